@@ -1,12 +1,15 @@
 import { DESCRIPTOR_LIFE_MS, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
-import { chooseGrouping, commonPrefix, prefixMatches, type Plan, type Regions } from '../placement/index.ts'
+import { chooseGrouping, commonPrefix, type Plan, type Regions } from '../placement/index.ts'
 import {
   answerLocally,
+  elderFirst,
   EVERYWHERE,
   isSignedAnswer,
+  Shortcuts,
   touchedRegions,
   type Answer,
+  type Assignment,
   type CellGossip,
   type Density,
   type Grouping,
@@ -44,9 +47,9 @@ export class CellSource implements CandidateSource {
 }
 
 /** A part of the grid that is still to be asked, and in which step of the search it was heard of. */
-interface Errand extends Referral {
+interface Errand extends Assignment {
   readonly step: number
-  /** How likely the first contact's own cell is touched: 2 wholly, 1 in part, 0 not at all. */
+  /** What the first contact's own cell is likely to bring: 3 it matches itself; the cell is touched 2 wholly, 1 in part, 0 not at all. */
   readonly promise: number
   /** Who was asked for just this part already, and knew only whom to ask. */
   readonly tried: readonly PeerId[]
@@ -64,6 +67,7 @@ class CellSeeking implements Seeking {
   readonly #where: string
   #cell: CellGossip
   #regions: Regions | undefined
+  #shortcuts: Shortcuts | undefined
   #attributes: readonly string[] = []
   #errands: Errand[] = []
   readonly #given = new Set<PeerId>()
@@ -85,6 +89,8 @@ class CellSeeking implements Seeking {
   #cellCount = 1
   #contactCount = 0
   #stepCount = 0
+  /** The step of what is asked because of the answers so far. */
+  #nextStep = 1
   #failedCount = 0
   #resume: () => void = () => {}
 
@@ -116,7 +122,7 @@ class CellSeeking implements Seeking {
     this.#target = this.#given.size + count
     if (!this.#hasBegun) this.#begin()
     this.#giveSpare()
-    this.#askOn(1)
+    this.#askOn(this.#nextStep)
     if (this.#isDone) return
     const isOver = new Promise<void>((resolve) => (this.#resume = resolve))
     const stop = (): void => this.#resume()
@@ -127,6 +133,11 @@ class CellSeeking implements Seeking {
 
   get #isDone(): boolean {
     return this.#given.size >= this.#target || this.isExhausted || this.#options.signal.aborted
+  }
+
+  /** Asked for beyond what is wanted: some will turn out to be gone, and to ask again for these would take another step. */
+  get #reserveCount(): number {
+    return Math.min(RESERVE_COUNT_MAX, Math.ceil(this.#target * RESERVE_SHARE))
   }
 
   /** What this node holds, and the way to the rest. */
@@ -146,7 +157,22 @@ class CellSeeking implements Seeking {
     this.#chooseGrouping()
     const { grouping } = this.#cell
     this.#priorYield = this.#yieldOf((this.#spare.length + 0.5) / (this.#heldCount + 1), grouping)
+    this.#shortcuts = new Shortcuts(
+      { keyOf: grouping.keyOf, regions: this.#regions!, density: this.#dependencies.densityOf(this.#cell) },
+      this.#neighbours(),
+    )
     this.#add(this.#elsewhere(), 1)
+  }
+
+  /** Matches first, whose cells have more of their kind; then the members of all its cells, of whose deaths a node hears. */
+  #neighbours(): Descriptor[] {
+    const { selection, callEnv } = this.#dependencies
+    const members = selection.cells.all.flatMap(({ grouping }) => grouping.cell.descriptors())
+    const known = new Set([...this.#spare, ...shuffle(members, callEnv.rng)])
+    return elderFirst(
+      [...known].filter(({ peer }) => peer !== callEnv.self),
+      callEnv,
+    )
   }
 
   /** Who is to be asked for what this node does not know. Where it has just joined that is everything: others of its cell know better. */
@@ -196,12 +222,12 @@ class CellSeeking implements Seeking {
   /** What an errand brought, or this node knows itself. */
   #add(referrals: readonly Referral[], step: number, from?: Errand): void {
     const { rng } = this.#dependencies.callEnv
-    const errands = referrals.map((referral) => ({
-      ...referral,
-      step,
-      promise: this.#promiseOf(referral),
-      tried: from !== undefined && isSameRegion(referral, from) ? from.tried : [],
-    }))
+    const errands = referrals.flatMap((referral) => {
+      const whole = { ...referral, except: from?.except ?? [] }
+      const isAgain = from !== undefined && isSameRegion(referral, from)
+      const parts = isAgain ? [whole] : this.#shortcuts!.divide(whole)
+      return parts.map((part) => ({ ...part, step, promise: this.#promiseOf(part), tried: isAgain ? from.tried : [] }))
+    })
     this.#errands.push(...errands)
     shuffle(this.#errands, rng)
     this.#errands.sort((one, other) => one.promise - other.promise)
@@ -209,6 +235,7 @@ class CellSeeking implements Seeking {
 
   #promiseOf({ contacts }: Referral): number {
     const { grouping } = this.#cell
+    if (this.#plan.admits(contacts[0]!, this.#dependencies.callEnv)) return 3
     const overlap = this.#regions!.overlaps(grouping.keyOf(contacts[0]!), grouping.depth)
     return overlap === 'all' ? 2 : overlap === 'some' ? 1 : 0
   }
@@ -219,7 +246,9 @@ class CellSeeking implements Seeking {
     const missing = this.#target - this.#given.size
     const expected = (2 * this.#priorYield + this.#broughtCount) / (2 + this.#answeredCount)
     const generosity = GENEROSITY[Math.min(step, GENEROSITY.length - 1)]!
-    const wantedInFlight = Math.min(PARALLEL_COUNT_MAX, Math.ceil((missing * generosity) / Math.max(expected, 0.01)))
+    const atOnceCount = Math.min(PARALLEL_COUNT_MAX, PARALLEL_COUNT + 2 * this.#answeredCount)
+    const shortCount = (missing + this.#reserveCount) / Math.max(expected, 0.01) - this.#inFlightCount
+    const wantedInFlight = Math.min(atOnceCount, this.#inFlightCount + Math.ceil(shortCount * generosity))
     while (missing > 0 && !signal.aborted && this.#errands.length > 0 && this.#inFlightCount < wantedInFlight) {
       const errand = this.#errands.pop()!
       void this.#run(errand, Math.max(step, errand.step))
@@ -233,17 +262,27 @@ class CellSeeking implements Seeking {
     let answered = false
     const tried = [...errand.tried]
     while (!answered && !this.#options.signal.aborted) {
-      const contact = this.#contactFor(errand, tried)
-      if (contact === undefined) break
-      tried.push(contact.peer)
-      const answer = await this.#ask(contact, errand, lastStep++)
-      answered = answer !== undefined
-      if (answer === undefined) this.#unable.add(contact.peer)
-      else this.#take(contact, { ...errand, tried }, answer, lastStep)
+      const first = await this.#askSome(errand, tried, lastStep)
+      if (first === 'nobody') break
+      lastStep++
+      answered = first !== undefined
+      if (first !== undefined) this.#take({ ...errand, tried }, first, lastStep)
     }
     this.#inFlightCount--
     if (!answered) this.#giveUp(errand)
     this.#askOn(lastStep)
+  }
+
+  /** The first answer of those who are next for an errand, and are added to `tried`. Late in a search two are asked: one may be silent. */
+  async #askSome(errand: Errand, tried: PeerId[], step: number): Promise<AnswerOf | 'nobody' | undefined> {
+    const asking: Promise<AnswerOf>[] = []
+    while (asking.length < (step >= HEDGED_STEP ? 2 : 1)) {
+      const contact = this.#contactFor(errand, tried)
+      if (contact === undefined) break
+      tried.push(contact.peer)
+      asking.push(this.#ask(contact, errand, step).then((answered) => answered ?? Promise.reject()))
+    }
+    return asking.length === 0 ? 'nobody' : Promise.any(asking).catch(() => undefined)
   }
 
   /** Nobody speaks for a region. Whoever was named for it may match all the same. */
@@ -252,20 +291,15 @@ class CellSeeking implements Seeking {
     if (!this.#options.signal.aborted) for (const contact of contacts) this.#give(contact.peer, [contact])
   }
 
-  /**
-   * Who may speak for a region: a contact that was named for it, a match that was found there, or somebody nearer to it than this node. Who is
-   * nearest knows best who is there: if that is only whom this search has tried, there is nobody else to ask.
-   */
-  #contactFor({ key, depth, contacts, tried: before }: Errand, tried: readonly PeerId[]): Descriptor | undefined {
+  /** Who may speak for a region: a contact that was named for it, else whoever is nearest to it, and has contacts of its own there. */
+  #contactFor({ key, contacts }: Errand, tried: readonly PeerId[]): Descriptor | undefined {
     if (tried.length >= TRIED_COUNT_MAX) return undefined
-    const { grouping } = this.#cell
-    const isNew = ({ peer }: Descriptor): boolean => !tried.includes(peer) && !this.#unable.has(peer)
+    const { self, rng } = this.#dependencies.callEnv
+    const isNew = ({ peer }: Descriptor): boolean => peer !== self && !tried.includes(peer) && !this.#unable.has(peer)
     const named = contacts.find(isNew)
-    if (named !== undefined || before.length > 0) return named
-    return (
-      this.#found.find((one) => prefixMatches(grouping.keyOf(one), key, depth) && isNew(one)) ??
-      grouping.nearer(key, TRIED_COUNT_MAX, this.#dependencies.callEnv.rng).find(isNew)
-    )
+    if (named !== undefined) return named
+    const nearer = this.#cell.grouping.nearer(key, TRIED_COUNT_MAX, rng)
+    return this.#shortcuts!.nearest(key, [...this.#found, ...nearer], isNew)
   }
 
   async #ask(contact: Descriptor, { key, depth, skip }: Referral, step: number): Promise<AnswerOf | undefined> {
@@ -282,23 +316,26 @@ class CellSeeking implements Seeking {
       depth,
       skip,
       where: this.#where,
-      wanted: Math.max(this.#target, this.#options.wantedCount),
-      lacking: Math.max(0, this.#target - this.#given.size),
+      wanted: Math.max(this.#target, this.#options.wantedCount) + this.#reserveCount,
+      lacking: Math.max(0, this.#target - this.#given.size) + this.#reserveCount,
     }
     try {
       const limits = { timeoutMs: Math.min(leftMs, SILENT_MS), signal: this.#options.signal }
       const answer = await callEnv.call(peer, question, limits)
-      if (answer.type !== 'answer') return undefined
-      if (isSignedAnswer(peer, question, answer, callEnv)) return { question, answer }
-      onRefused(peer, 'forged')
+      if (answer.type === 'answer') {
+        if (isSignedAnswer(peer, question, answer, callEnv)) return { contact, question, answer }
+        onRefused(peer, 'forged')
+      }
     } catch {
       if (!this.#options.signal.aborted) onSilent(peer)
     }
+    this.#unable.add(peer)
     return undefined
   }
 
-  #take(contact: Descriptor, errand: Errand, answered: AnswerOf, nextStep: number): void {
-    const { answer } = answered
+  #take(errand: Errand, answered: AnswerOf, nextStep: number): void {
+    const { contact, answer } = answered
+    this.#nextStep = Math.max(this.#nextStep, nextStep)
     this.#answeredCount++
     if (answer.memberCount > 0) this.#cellCount++
     this.#broughtCount += Math.min(this.#give(contact.peer, answer.descriptors).length, answer.matchCount)
@@ -308,7 +345,7 @@ class CellSeeking implements Seeking {
       errand,
     )
     const oneOf = answer.matchCount === 0 ? AUDIT_EMPTY_ONE_OF : AUDIT_ONE_OF
-    if (this.#dependencies.callEnv.rng.below(oneOf) === 0) void this.#audit(contact, errand, answered)
+    if (this.#dependencies.callEnv.rng.below(oneOf) === 0) void this.#audit(errand, answered)
   }
 
   /** Checked, each node once, and only what the query admits. */
@@ -333,7 +370,7 @@ class CellSeeking implements Seeking {
    * Now and then another member of the same cell is asked the same: what the first one left out, though everyone there has known of it
    * for long, is held against it; and the search has it after all.
    */
-  async #audit(first: Descriptor, errand: Errand, { question, answer }: AnswerOf): Promise<void> {
+  async #audit(errand: Errand, { contact: first, question, answer }: AnswerOf): Promise<void> {
     const { grouping } = this.#cell
     if (answer.descriptors.length < answer.matchCount || answer.matchCount >= question.wanted) return
     const isNear = (descriptor: Descriptor): boolean =>
@@ -361,18 +398,24 @@ function isSameRegion(one: Region, other: Region): boolean {
 }
 
 interface AnswerOf {
+  readonly contact: Descriptor
   readonly question: Question
   readonly answer: Answer & { readonly type: 'answer' }
 }
 
-/** Nodes asked at once. */
-const PARALLEL_COUNT_MAX = 48
+/** Nodes asked at once: so many at first, and two more with each answer, which shows that connections are made in time. */
+const PARALLEL_COUNT = 64
+const PARALLEL_COUNT_MAX = 256
+/** From this step on a silent node is not waited for alone. */
+const HEDGED_STEP = 3
+const RESERVE_SHARE = 0.15
+const RESERVE_COUNT_MAX = 32
 /** A node that has not answered by then is taken for silent, and another is asked. */
 const SILENT_MS = 1_000
 /** Nodes asked about one region until one answers. */
-const TRIED_COUNT_MAX = 6
+const TRIED_COUNT_MAX = 10
 /** How many times what is missing is asked for, in the first steps of a search and in later ones. */
-const GENEROSITY = [1.25, 1.25, 3, 12]
+const GENEROSITY = [1.1, 1.1, 3, 12]
 /** One of so many answers is compared with another's; of those that give nobody, more. */
 const AUDIT_ONE_OF = 32
 const AUDIT_EMPTY_ONE_OF = 8

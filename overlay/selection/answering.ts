@@ -13,6 +13,7 @@ import { SLOT_BITS, SLOT_COUNT, SLOT_SIZE } from './contacts.ts'
 import type { Density } from './density.ts'
 import { DEPTH_MAX, slotOf, type Grouping } from './grouping.ts'
 import { REFERRAL_COUNT_MAX, type Referral, type Region } from './question.ts'
+import { ALL_PARTS, isWithin, keyOfPart, skipped } from './region.ts'
 
 /** What one node can say of a region, of its own knowledge. */
 export interface LocalAnswer {
@@ -88,16 +89,6 @@ function membersAt(level: number, { cell, keyOf, ownKey }: Grouping): readonly D
   return cell.descriptors().filter((one) => commonPrefix(keyOf(one), ownKey) === level)
 }
 
-/** Whether a key lies in the region. */
-function isWithin(key: number, region: Region): boolean {
-  return prefixMatches(key, region.key, region.depth) && ((region.skip >>> partOf(key, region.depth)) & 1) === 0
-}
-
-/** Which of its eight parts a key lies in that lies in the region. */
-function partOf(key: number, depth: number): number {
-  return slotOf(key, depth - 1)
-}
-
 /**
  * Whom to ask at one level. What one cell is likely to hold is one part of the region: asking for each slot would be to ask the same
  * cell again and again.
@@ -168,30 +159,10 @@ function contactsIn(
  * In the same order, but for those who came or changed a moment ago: they are heard of last and would be asked first, but are still finding
  * out who is in their cells.
  */
-function elderFirst(contacts: readonly Descriptor[], { wallMs }: Surroundings): Descriptor[] {
+export function elderFirst(contacts: readonly Descriptor[], { wallMs }: Surroundings): Descriptor[] {
   const isElder = ({ expiresMs }: Descriptor): boolean => expiresMs < wallMs + DESCRIPTOR_LIFE_MS - NEWCOMER_MS
   return [...contacts.filter(isElder), ...contacts.filter((contact) => !isElder(contact))]
 }
 
 /** How long a node is taken to need until it answers for its cells. */
 const NEWCOMER_MS = 30_000
-
-/** Which of the eight parts of a prefix nobody asks for, or no match can be in. */
-function skipped(key: number, depth: number, region: Region, regions: Regions): number {
-  let skip = 0
-  for (let part = 0; part < SLOT_COUNT; part++) {
-    const within = keyOfPart(key, depth, part)
-    const partDepth = Math.min(depth + SLOT_BITS, DEPTH_MAX)
-    if (!isWithin(within, region) || regions.overlaps(within, partDepth) === 'none') skip |= 1 << part
-  }
-  return skip
-}
-
-/** A key with this prefix, and the part's bits after it. */
-function keyOfPart(key: number, depth: number, part: number): number {
-  const shift = DEPTH_MAX - depth - SLOT_BITS
-  if (shift < 0) return key
-  return (key & ~((SLOT_COUNT - 1) << shift)) | (part << shift)
-}
-
-const ALL_PARTS = (1 << SLOT_COUNT) - 1

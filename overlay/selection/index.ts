@@ -1,5 +1,12 @@
 export { Answerer, isSignedAnswer } from './answerer.ts'
-export { answerLocally, EVERYWHERE, touchedRegions, type LocalAnswer, type LocalQuery } from './answering.ts'
+export {
+  answerLocally,
+  elderFirst,
+  EVERYWHERE,
+  touchedRegions,
+  type LocalAnswer,
+  type LocalQuery,
+} from './answering.ts'
 export type { Block } from './block.ts'
 export { Cell } from './cell.ts'
 export { CellGossip, type KnownCell } from './cell-gossip.ts'
@@ -20,3 +27,4 @@ export {
   type SelectionEvent,
   type SelectionTimer,
 } from './selection.ts'
+export { Shortcuts, type Assignment } from './shortcuts.ts'
