@@ -10,8 +10,9 @@ import type { Stage } from './scenario.ts'
 /** A node that has been up for so long is one that everybody may be expected to find. */
 const SETTLED_MS = 2 * CYCLE_MS
 const ASKERS_DRAWN = 8
-/** How long a question may take. */
+/** How long a question may take, and how much longer for each node that it wants: each is asked itself whether it lives. */
 export const FIND_MS_MAX = 10_000
+const WANTED_MS = 1
 
 /** What came of one question. */
 export interface Outcome {
@@ -83,7 +84,7 @@ export class Questions {
 
   /** Lets time pass until every question has its answer, or its asker is gone. */
   async finish(): Promise<void> {
-    await this.#stage.simulation.until(() => this.#openCount === 0, 2 * FIND_MS_MAX)
+    await this.#stage.simulation.until(() => this.#openCount === 0, 2 * this.#timeoutMs(WANT_ALL))
     this.lostCount += this.#openCount
     this.demandSound()
   }
@@ -103,7 +104,7 @@ export class Questions {
     const aliveMs = this.#grid.sinceMs(asker)
     this.#grid
       .discoveryAt(asker)
-      .find({ where: question.where, count: question.count }, { timeoutMs: FIND_MS_MAX })
+      .find({ where: question.where, count: question.count }, { timeoutMs: this.#timeoutMs(question.count) })
       .then(
         (result) => {
           this.outcomes.push(this.#judge(result, question, { cycle, startedMs }))
@@ -115,6 +116,10 @@ export class Questions {
           this.#lose()
         },
       )
+  }
+
+  #timeoutMs(wantedCount: number): number {
+    return FIND_MS_MAX + WANTED_MS * Math.min(wantedCount, this.#grid.upCount)
   }
 
   #lose(): void {
