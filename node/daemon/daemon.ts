@@ -8,7 +8,7 @@ import { measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import type { Network } from '../net/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
-import { createSurface, MetricsRegistry } from '../surface/index.ts'
+import { createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
 import { DaemonApplications } from './applications.ts'
 import { DaemonCore } from './core.ts'
@@ -110,7 +110,8 @@ async function start(
     resolve: (name, options) => applications.resolve(name, options),
   })
   ends.push(() => tunnels.stop())
-  const jobSockets = new JobSockets(applications, log)
+  const served = Promise.withResolvers<Surface>()
+  const jobSockets = new JobSockets(applications, served.promise, log)
 
   const metrics = new MetricsRegistry()
   const plugins = await startPlugins(options.plugins, {
@@ -124,6 +125,7 @@ async function start(
       applications,
       groups,
       serveJob: (path, job) => jobSockets.serve(path, job),
+      surface: served.promise,
       metrics,
       log,
     },
@@ -156,7 +158,7 @@ async function start(
     version: dependencies.version,
     log,
   })
-  jobSockets.begin(surface)
+  served.resolve(surface)
   waysIn = await openWaysIn(surface, { data, network, intake, apiPort: options.apiPort, log })
   ends.push(() => waysIn.close())
   ends.push(startTidying(log))

@@ -1,5 +1,4 @@
 import type { JobCaller, JobSocket, Log } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
 import { closeServer, listenOnSocket, nodeListener, type Surface } from '../surface/index.ts'
 import type { DaemonApplications } from './applications.ts'
 
@@ -10,23 +9,17 @@ const CONNECTIONS_COUNT_MAX = 64
 export class JobSockets {
   readonly #applications: DaemonApplications
   readonly #log: Log
-  #surface: Surface | undefined
+  readonly #surface: Promise<Surface>
 
-  constructor(applications: DaemonApplications, log: Log) {
+  /** Units may run before there is a surface; until then they wait. */
+  constructor(applications: DaemonApplications, surface: Promise<Surface>, log: Log) {
+    this.#surface = surface
     this.#applications = applications
     this.#log = log
   }
 
-  /** Units may run before there is a surface; until then they are told to wait. */
-  begin(surface: Surface): void {
-    this.#surface = surface
-  }
-
   async serve(path: string, job: JobCaller): Promise<JobSocket & { close(): Promise<void> }> {
-    const surface: Surface = (request, caller) => {
-      if (this.#surface === undefined) throw new RoostError('BUSY', 'this node is still starting')
-      return this.#surface(request, caller)
-    }
+    const surface: Surface = async (request, caller) => (await this.#surface)(request, caller)
     const server = await listenOnSocket(
       path,
       nodeListener(surface, () => ({ via: 'job', job }), this.#log),

@@ -14,7 +14,7 @@ import type {
 import type { HostLease } from '../host/index.ts'
 import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'
-import type { MetricsRegistry } from '../surface/index.ts'
+import type { MetricsRegistry, Surface } from '../surface/index.ts'
 import type { DaemonApplications } from './applications.ts'
 
 export interface PluginHostingDependencies {
@@ -27,6 +27,8 @@ export interface PluginHostingDependencies {
   readonly groups: DaemonGroups
   /** Serves a unit of a job; `close` leaves what it published. */
   readonly serveJob: (path: string, job: JobCaller) => Promise<JobSocket & { close(): Promise<void> }>
+  /** There once all plugins have started. */
+  readonly surface: Promise<Surface>
   readonly metrics: MetricsRegistry
   readonly log: Logger
 }
@@ -95,7 +97,10 @@ export async function leaseHost(
         },
       }
     },
-    peerFetch: (peer) => network.peerFetch(peer),
+    peerFetch: (peer) =>
+      peer === network.self
+        ? async (input, init) => (await dependencies.surface)(new Request(input, init), { via: 'peer', peer })
+        : network.peerFetch(peer),
     service: <T>(name: string) => service(name) as T,
     metrics: section.metrics,
   }

@@ -86,7 +86,7 @@ export interface Host extends ProtocolHost {
   readonly trust: Trust
   /** When the machine is not to be given work. */
   readonly maintenance: Maintenance
-  /** HTTP to another node's routes, over libp2p; the path is what stands behind the host in the URL. The other side sees this node as the peer. */
+  /** HTTP to a node's routes, over libp2p or, to its own, in process; the path is what stands behind the host in the URL. The other side sees this node as the peer. */
   peerFetch(peer: PeerId): Fetch
   /**
    * Serves this daemon's routes, as far as a job may use them, on a Unix socket for one unit. The path has at most 103 bytes, in a
