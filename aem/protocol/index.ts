@@ -78,6 +78,7 @@ export {
   type JobId,
   type UnitId,
 } from './ids.ts'
+export { CONTROLLERS_ASKED_MAX } from './controller-search.ts'
 export { JobService } from './job-service.ts'
 export type { Governor } from './governors.ts'
 export { isGrowing, lackOf, type Lack } from './lack.ts'

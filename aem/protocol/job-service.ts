@@ -10,8 +10,9 @@ import {
 import { Ledger } from './accounting/index.ts'
 import { BadNodes, type Avoided } from './bad-nodes.ts'
 import { Controller, jobNotFound, type JobOptions } from './controller.ts'
+import { findController, type SearchPorts } from './controller-search.ts'
 import type { JobEvent } from './events.ts'
-import { jobIdOf, submittedIdOf, type JobId, type UnitId } from './ids.ts'
+import { isJobId, jobIdOf, submittedIdOf, type JobId, type UnitId } from './ids.ts'
 import type { JobView } from './job-view.ts'
 import type { UnitExit, UnitOrder } from './launcher.ts'
 import type { JobReply, JobRequest, QueuePlace } from './messages.ts'
@@ -110,6 +111,11 @@ export class JobService implements Service<JobRequest, JobReply> {
     return this.#held.has(home) ? this.#world!.surroundings.self : (this.#host?.controllerOf(home) ?? home)
   }
 
+  /** Who controls a job, wherever that is. Fails as `findController` does. */
+  findController(jobId: JobId, ports: SearchPorts): Promise<PeerId> {
+    return findController(jobId, this.#world!, ports)
+  }
+
   /** Units of others are held here no more. */
   drain(): void {
     this.#host?.drain()
@@ -173,6 +179,11 @@ export class JobService implements Service<JobRequest, JobReply> {
       case 'who-controls': {
         const { epoch, mandate } = this.#demandTenure(request.home).tenure
         return { type: 'controls', epoch, ...(mandate && { mandate }) }
+      }
+      case 'who-has': {
+        const isController = this.view(request.jobId) !== undefined
+        if (isController || (await this.#ports.keeps?.(request.jobId))) return { type: 'has', isController }
+        return { type: 'refused', reason: 'no such job is kept here' }
       }
     }
   }
@@ -352,6 +363,7 @@ export class JobService implements Service<JobRequest, JobReply> {
   resolve(prefix: string): JobId {
     this.#openHost()
     const text = prefix.toLowerCase()
+    if (isJobId(text) && this.view(text)) return text
     const matching = text === '' ? [] : this.views().filter(({ id }) => id.startsWith(text))
     if (matching.length > 1)
       throw new RoostError('ID_AMBIGUOUS', `${matching.length} jobs here begin with ${prefix}`, { data: { prefix } })

@@ -165,9 +165,12 @@ const request = shape.union({
   govern: shape.record({ home: shape.peerId, ...right }),
   /** By a node whose controller does not answer. Answered `controls` by who controls the home's jobs, else `CONTROLLER_SUPERSEDED`. */
   'who-controls': shape.record({ home: shape.peerId }),
+  /** To any node. Answered `has` by who controls this job or keeps its log, `refused` by everybody else. */
+  'who-has': shape.record({ jobId: placedJobId }),
 })
 
 const reply = shape.union({
+  has: shape.record({ isController: shape.boolean }),
   held: shape.record({}),
   /** `isNew`: it did not wait there before. Without a place where that is not known yet. */
   waiting: shape.record({ isNew: shape.boolean, place: shape.optional(queuePlace) }),

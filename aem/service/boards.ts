@@ -225,6 +225,14 @@ export class Boards {
     return this.#dependencies.host.groups.list().find((one) => one.kind === BOARDS_KIND && one.name === name)
   }
 
+  /** Whether the log of a job is on a board here, or on its way onto one. */
+  async keeps(jobId: JobId): Promise<boolean> {
+    const { loneJobs, jobLogs } = this.#dependencies
+    const isMoving = loneJobs.isClosed && !this.#ownBoard.isShared
+    if (isMoving && (await jobLogs.read(jobId, 1)).length > 0) return true
+    return [...this.#boards.values()].some((board) => board.log(jobId, 1).length > 0)
+  }
+
   /** The one job on the boards that this node keeps whose id begins so. */
   idOf(prefix: string): JobId | undefined {
     const ids = [...this.#boards.values()].flatMap((board) => board.jobs().filter((id) => id.startsWith(prefix)))

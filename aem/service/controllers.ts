@@ -1,14 +1,19 @@
 import { errorFromRecord, RoostError, asRoostError, type PeerId } from '../../overlay/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
-import { isJobId, parseJobEvent, type JobEvent, type JobId } from '../protocol/index.ts'
+import {
+  CONTROLLERS_ASKED_MAX,
+  isJobId,
+  parseJobEvent,
+  type JobEvent,
+  type JobId,
+  type JobService,
+} from '../protocol/index.ts'
 import { boundedJson, boundedText } from './bounded-body.ts'
 import { jobListSchema, type JobList, type JobListQuery } from './schemas.ts'
 
-/** Nodes that are asked for one answer. Beyond it the rest is named as not asked. */
-export const CONTROLLERS_ASKED_MAX = 64
 /** Jobs elsewhere whose controllers are remembered; beyond it the one that was found first is looked up again. */
 const FOUND_COUNT_MAX = 1_000
-/** How long they have together. */
+/** How long nodes that are asked together have. */
 const ASK_TIMEOUT_MS = 3_000
 /** A thousand jobs of some 600 bytes, and room for long names. */
 const LIST_BYTES_MAX = 4_194_304
@@ -19,30 +24,23 @@ const ERROR_BYTES_MAX = 65_536
 /** How long a log may take to arrive: a controller that stands still would hold its watchers for ever. */
 const LOG_TIMEOUT_MS = 15_000
 
-/** How long a job that the directory knows is looked for while nobody controls it: a few elections. */
-const TAKEOVER_MS = 6_000
-const LOOK_AGAIN_MS = 250
-
-type Reach = Pick<Host, 'self' | 'nodes' | 'directory' | 'peerFetch' | 'surroundings'>
+type Reach = Pick<Host, 'self' | 'nodes' | 'directory' | 'peerFetch'>
 
 /** Where jobs are controlled, and how to ask there. */
 export class Controllers {
   readonly #host: Reach
+  readonly #find: JobService['findController']
   /** Controllers that said so themselves. A job stays with its controller, and a look-up takes a dozen requests. */
   readonly #found = new Map<JobId, PeerId>()
 
-  constructor(host: Reach) {
+  constructor(host: Reach, find: JobService['findController']) {
     this.#host = host
+    this.#find = find
   }
 
-  /** Who may control a job with this whole id, beside this node, as the directory has it. */
-  async find(jobId: JobId): Promise<readonly PeerId[]> {
-    try {
-      const { controllers } = await this.#host.directory.findJob(jobId)
-      return controllers.filter((controller) => controller !== this.#host.self)
-    } catch {
-      return []
-    }
+  /** Whether jobs are found by asking everybody. */
+  get isSmallGrid(): boolean {
+    return this.#living().length <= CONTROLLERS_ASKED_MAX
   }
 
   /** Who said last that it controls the job. */
@@ -56,16 +54,17 @@ export class Controllers {
   }
 
   /**
-   * The job elsewhere whose id begins so, and its controller. A whole id is looked up in the directory; a prefix, and an id
-   * that the directory does not know (yet), is asked of the living nodes. One that `isThere` for sure is waited for while nobody controls
-   * it. `JOB_NOT_FOUND`, `ID_AMBIGUOUS`; `GROUP_UNREACHABLE` where it is there, and nobody has taken it over in that time.
+   * The job whose id begins so, and its controller; a prefix is asked of the living nodes. `JOB_NOT_FOUND`, `ID_AMBIGUOUS`;
+   * `GROUP_UNREACHABLE` where it is there, and nobody takes it over in time.
    */
-  async resolve(prefix: string, { isThere = false } = {}): Promise<{ id: JobId; controller: PeerId }> {
+  async resolve(prefix: string): Promise<{ id: JobId; controller: PeerId }> {
     if (isJobId(prefix)) {
       const known = this.#found.get(prefix)
       if (known !== undefined) return { id: prefix, controller: known }
-      const controller = await this.#search(prefix, isThere)
-      if (controller === undefined) throw unled(prefix, isThere)
+      const controller = await this.#find(prefix, {
+        living: () => this.#living(),
+        pointers: (id) => this.#pointers(id),
+      })
       this.#remember(prefix, controller)
       return { id: prefix, controller }
     }
@@ -80,20 +79,6 @@ export class Controllers {
         data: { ids: [...found.keys()].slice(0, 10) },
       })
     return { id: first[0], controller: first[1] }
-  }
-
-  /** Where the job is known and nobody says that he controls it, somebody is about to take it over. */
-  async #search(id: JobId, isThere: boolean): Promise<PeerId | undefined> {
-    const { surroundings } = this.#host
-    const untilMs = surroundings.nowMs + TAKEOVER_MS
-    for (;;) {
-      const pointers = await this.find(id)
-      // Any member may have put it there: it counts once that node says so too.
-      const controller = (await this.#whoControls(id, pointers)) ?? (await this.#whoControls(id, this.#living()))
-      const isKnown = isThere || pointers.length > 0
-      if (controller !== undefined || !isKnown || surroundings.nowMs > untilMs) return controller
-      await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
-    }
   }
 
   /** Nodes that may control jobs of `user`; of whoever it is, every living one. Never this node. */
@@ -155,7 +140,7 @@ export class Controllers {
     }
   }
 
-  /** One request to another node's job routes. A failed status is thrown as the error that it carries. */
+  /** One request to a node's job routes. A failed status is thrown as the error that it carries. */
   async ask(node: PeerId, path: string, init: RequestInit = {}): Promise<Response> {
     let response: Response
     try {
@@ -176,14 +161,9 @@ export class Controllers {
     if (this.#found.size > FOUND_COUNT_MAX) this.#found.delete(this.#found.keys().next().value!)
   }
 
-  /** Which of these nodes controls a job, as it says itself. */
-  async #whoControls(id: JobId, nodes: readonly PeerId[]): Promise<PeerId | undefined> {
-    const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
-    const asking = nodes.slice(0, CONTROLLERS_ASKED_MAX).map(async (node) => {
-      await (await this.ask(node, `/jobs/${id}`, { signal })).body?.cancel()
-      return node
-    })
-    return await Promise.any(asking).catch(() => undefined)
+  async #pointers(id: JobId): Promise<readonly PeerId[]> {
+    const record = await this.#host.directory.findJob(id).catch(() => undefined)
+    return record?.controllers ?? []
   }
 
   #living(): readonly PeerId[] {
@@ -192,12 +172,4 @@ export class Controllers {
       .filter((node) => node.state === 'alive' && node.id !== this.#host.self)
       .map((node) => node.id)
   }
-}
-
-function unled(id: JobId, isThere: boolean): RoostError {
-  if (!isThere) return new RoostError('JOB_NOT_FOUND', `no node that answers controls job ${id}`)
-  return new RoostError('GROUP_UNREACHABLE', `job ${id} is there, but nobody controls it at the moment`, {
-    certain: true,
-    hint: 'most of the nodes that keep it must be there; try again in a moment',
-  })
 }

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { isFinal, type JobId, type JobService, type JobView } from '../protocol/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
+import type { Controllers } from './controllers.ts'
 
 /** A record lives two days in the directory; well before that it is put again. */
 const REPUBLISH_MS = 6 * 3_600_000
@@ -14,10 +15,14 @@ const PUT_GAP_MS = 250
 /** How long an ended job stays in the directory. Later it is found by asking the nodes that controlled jobs of its user. */
 const ENDED_KEPT_MS = 2 * 24 * 3_600_000
 
-/** Keeps the directory's pointers to the jobs of this node fresh. */
+/**
+ * Keeps the directory's pointers to the jobs of this node fresh. In a grid that is asked as a whole a pointer only tells of a job whose
+ * keepers are all away: there jobs get one that last, and the others when the grid has grown.
+ */
 export class JobRecords {
   readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'surroundings'>
   readonly #service: Pick<JobService, 'views' | 'tenures'>
+  readonly #grid: Pick<Controllers, 'isSmallGrid'>
   /** When the record of a job is to be put again; at once where there is none. */
   readonly #dueMs = new Map<JobId, number>()
   readonly #timer: NodeJS.Timeout
@@ -27,17 +32,25 @@ export class JobRecords {
   constructor(
     host: Pick<Host, 'self' | 'directory' | 'log' | 'surroundings'>,
     service: Pick<JobService, 'views' | 'tenures'>,
+    grid: Pick<Controllers, 'isSmallGrid'>,
   ) {
+    this.#grid = grid
     this.#host = host
     this.#service = service
     this.#timer = setInterval(() => void this.refresh(), TICK_MS).unref()
   }
 
-  /** Puts what is due, one after another: a new job at once, if it comes alone. */
+  submitted({ owner }: JobView): void {
+    this.#announce(owner)
+    if (!this.#grid.isSmallGrid) void this.refresh()
+  }
+
+  /** Puts what is due, one after another. */
   async refresh(): Promise<void> {
     if (this.#isPutting) return
     this.#isPutting = true
     const { signal } = this.#ending
+    for (const owner of new Set(this.#service.views().map((view) => view.owner))) this.#announce(owner)
     for (let view = this.#nextDue(); view && !signal.aborted; view = this.#nextDue()) {
       await this.#put(view)
       await pause(PUT_GAP_MS, undefined, { signal, ref: false }).catch(() => {})
@@ -61,13 +74,20 @@ export class JobRecords {
       for (const id of this.#dueMs.keys()) if (!wanted.has(id)) this.#dueMs.delete(id)
     }
     const due = views.filter((view) => nowMs >= (this.#dueMs.get(view.id) ?? -Infinity))
-    return due.find((view) => !isFinal(view.state)) ?? due[0]
+    const goingOn = due.filter((view) => !isFinal(view.state))
+    if (this.#grid.isSmallGrid) return goingOn.find((view) => wallMs - view.submittedAtMs >= TICK_MS)
+    return goingOn[0] ?? due[0]
+  }
+
+  /** The directory says it once, and tries again by itself. */
+  #announce(user: string): void {
+    const { directory, log } = this.#host
+    directory.announceUser(user).catch((error: unknown) => log.debug({ user, error }, 'user not announced'))
   }
 
   async #put(view: JobView): Promise<void> {
     const { directory, log, self, surroundings } = this.#host
     try {
-      await directory.announceUser(view.owner)
       const tenure = this.#service.tenures.find(({ home }) => home === view.controller)
       const others = (tenure?.mandate?.holders ?? []).filter((holder) => holder !== self)
       const epoch = tenure?.epoch ?? 1

@@ -419,8 +419,8 @@ export class Jobs {
     } catch (thrown) {
       const isElsewhere = thrown instanceof RoostError && thrown.code === 'JOB_NOT_FOUND' && caller.via !== 'peer'
       if (!isElsewhere) throw thrown
-      const id = this.#dependencies.boards.idOf(prefix)
-      return this.#dependencies.controllers.resolve(id ?? prefix, { isThere: id !== undefined })
+      const { controllers, boards } = this.#dependencies
+      return controllers.resolve(boards.idOf(prefix) ?? prefix)
     }
   }
 

@@ -65,7 +65,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const toldStore = await ToldStore.open(database, host.surroundings)
   const mailCommand = mailCommandOf(host)
   const growth = new Growth()
-  const controllers = new Controllers(host)
+  const controllers: Controllers = new Controllers(host, (jobId, search) => service.findController(jobId, search))
   const check = checkWith(trust)
   if (!loneJobs.isClosed) await forgetOldJobs(loneJobs, { wallMs: host.surroundings.wallMs, log })
 
@@ -115,6 +115,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     governors: openGovernorStore(database),
     ledger,
     check,
+    keeps: (jobId) => boards.keeps(jobId),
     endElsewhere: (jobId) => elsewhere.end(jobId),
     reservationElsewhere: (jobId) => elsewhere.reservation(jobId),
     capacity: capacityOf(host, launcher),
@@ -124,7 +125,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       log.info({ job: view.id, event: event.type, state: view.state }, 'job event')
       void publish(host, view.id, publicEvent(event))
       notifier.happened(view)
-      if (event.type === 'submitted') void records.refresh()
+      if (event.type === 'submitted') records.submitted(view)
     },
     onTrouble: ({ about, error }) => log.warn({ about, error }, 'trouble with a job'),
   }
@@ -133,7 +134,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     ...leaseOf(host),
     ...(copiesCount > 1 && { statementBytesMax: BOARD_STATEMENT_BYTES_MAX }),
   })
-  const records = new JobRecords(host, service)
+  const records = new JobRecords(host, service, controllers)
   const notifier = new Notifier({ host, service, store: toldStore, mailCommand })
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, service)
   const elsewhere = new JobsElsewhere({ service, controllers, env, hints: host.events })

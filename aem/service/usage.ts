@@ -1,9 +1,9 @@
 import { asRoostError, RoostError, type Crypto, type PeerId } from '../../overlay/index.ts'
 import { RECORD_FORMATS, recordFromJson, Totals, type FormatName, type RecordFormat } from '../accounting/index.ts'
-import { isTrueRecord, type UsageRecord } from '../protocol/index.ts'
+import { CONTROLLERS_ASKED_MAX, isTrueRecord, type UsageRecord } from '../protocol/index.ts'
 import type { UsageLedger } from '../store/index.ts'
 import { boundedLines } from './bounded-body.ts'
-import { CONTROLLERS_ASKED_MAX, type Controllers } from './controllers.ts'
+import type { Controllers } from './controllers.ts'
 import type { Asking } from './jobs.ts'
 import type { UsageQuery, UsageSums, UsageTotalsQuery } from './schemas.ts'
 

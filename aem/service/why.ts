@@ -76,7 +76,7 @@ export class WhyNot {
       )
     const view = service.view(submittedIdOf(id)) && (await service.find(id))
     if (view === undefined) {
-      const { controller } = await controllers.resolve(id)
+      const { controller } = await controllers.resolve(submittedIdOf(id))
       const response = await controllers.ask(controller, `/jobs/${id}/why`, passedOn(asking))
       return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
     }

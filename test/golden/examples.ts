@@ -301,8 +301,10 @@ const jobRequest: Examples<JobRequest> = {
   govern: { type: 'govern', home: peer, epoch: 7, mandate },
   renew: { type: 'renew', home: peer, units: [unitId] },
   'who-controls': { type: 'who-controls', home: peer },
+  'who-has': { type: 'who-has', jobId },
 }
 const jobReply: Examples<JobReply> = {
+  has: { type: 'has', isController: true },
   held: { type: 'held' },
   waiting: {
     type: 'waiting',

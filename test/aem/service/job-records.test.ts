@@ -14,7 +14,7 @@ test('jobs that come at once are announced one after another, those first that h
   const views = [{ id: 'first', state: 'running' }]
   const surroundings = { nowMs: 0, wallMs: 0 }
   const host = { self: 'self', directory, surroundings, log: { debug: () => {} } }
-  const records = new JobRecords(host as never, { views: () => views, tenures: [] } as never)
+  const records = new JobRecords(host as never, { views: () => views, tenures: [] } as never, { isSmallGrid: false })
   onTestFinished(() => records.stop())
   void records.refresh()
   for (const [id, state] of [
@@ -40,7 +40,11 @@ test('a record that nobody took is not put again and again', async () => {
   }
   const surroundings = { nowMs: 0, wallMs: 0 }
   const host = { self: 'self', directory, surroundings, log: { debug: () => {} } }
-  const records = new JobRecords(host as never, { views: () => [{ id: 'a', state: 'running' }], tenures: [] } as never)
+  const records = new JobRecords(
+    host as never,
+    { views: () => [{ id: 'a', state: 'running' }], tenures: [] } as never,
+    { isSmallGrid: false },
+  )
   onTestFinished(() => records.stop())
   await records.refresh()
   await records.refresh()
@@ -48,4 +52,26 @@ test('a record that nobody took is not put again and again', async () => {
   surroundings.nowMs = 60_000
   await records.refresh()
   expect(triesCount).toBe(2)
+})
+
+test('in a small grid only jobs that last get a record, and the others when it has grown', async () => {
+  const published: string[] = []
+  const directory = {
+    announceUser: async () => {},
+    publishJob: async ({ jobId }: { jobId: string }) => void published.push(jobId),
+  }
+  const views = [
+    { id: 'over', state: 'done', submittedAtMs: 0 },
+    { id: 'new', state: 'running', submittedAtMs: 59_000 },
+    { id: 'lasting', state: 'running', submittedAtMs: 0 },
+  ]
+  const host = { self: 'self', directory, surroundings: { nowMs: 0, wallMs: 60_000 } }
+  const grid = { isSmallGrid: true }
+  const records = new JobRecords(host as never, { views: () => views, tenures: [] } as never, grid)
+  onTestFinished(() => records.stop())
+  await records.refresh()
+  expect(published).toEqual(['lasting'])
+  grid.isSmallGrid = false
+  await records.refresh()
+  expect(published).toEqual(['lasting', 'new', 'over'])
 })

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { Machine, until, type Outcome } from '../../support/machine.ts'
+import { Machine, until } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
 /** Jobs that three real daemons keep, and what becomes of them when the one that they were submitted at dies. */
@@ -31,13 +31,13 @@ async function submit(text: string, files: Readonly<Record<string, string>> = {}
   return (await machine.json('submit', join(machine.home, 'job.yaml'))).id
 }
 
-test('a job runs on to its end, and is watched all the way, when the node that it was submitted at is killed', async () => {
+test('a job runs on to its end, and is watched all the way, also at who takes it over, when the node that it was submitted at is killed', async () => {
   const [first, , , watching] = members as [Member, Member, Member, Member]
   const id = await submit('run: sleep 6; exit 3\nwhere: worker == "n2"\n')
-  const watched: Promise<Outcome> = watching.machine.run('wait', id)
+  const watched = Promise.all(members.slice(1).map(({ machine }) => machine.run('wait', id)))
   await until('it runs', async () => (await stateOf(watching, id)) === 'running')
   await kill(first)
-  expect((await watched).status).toBe(3)
+  expect(await watched).toMatchObject([{ status: 3 }, { status: 3 }, { status: 3 }])
   const job = await watching.machine.json('show', id)
   expect(job).toMatchObject({ state: 'failed', exitCode: 3, units: [{ attempt: 1, state: 'exited' }] })
 })
