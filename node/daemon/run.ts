@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module'
 import { EXIT } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
 import { startDaemon } from './daemon.ts'
@@ -41,6 +42,8 @@ export async function runDaemon(
     const daemon = await startDaemon(options, { ...parts, log, onStop: (how) => setImmediate(() => stop(how)) })
     const { id, name, grid, addresses, api } = daemon
     log.info({ id, name, grid, addresses, api }, 'ready')
+    // Node.js writes it when a process ends in order, which for a daemon is in weeks, or never.
+    flushCompileCache()
     const how = await asked
     clearTimeout(abandoning)
     log.info({ how }, 'stopping')
