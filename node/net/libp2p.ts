@@ -23,6 +23,7 @@ import { compareAddresses } from './dial-order.ts'
 import type { Gate } from './gate.ts'
 import { lazyTls } from './lazy-tls.ts'
 import { RPC_LIMITS } from './pubsub-guard.ts'
+import { cachePeers } from './peer-cache.ts'
 import { RecordStore } from './record-store.ts'
 import type { Prefer } from './record-store.ts'
 import type { ReservationStore } from './relays.ts'
@@ -207,6 +208,7 @@ export async function makeGridNode(
         })(gate.guard(components)),
     },
   })
+  cachePeers(libp2p.peerStore)
   return {
     libp2p,
     records: records!,
