@@ -49,7 +49,7 @@ const JOIN_STREAMS_COUNT_MAX = 2
  * When kad-dht's table is filled by asking around, by number of admitted peers: left to itself it stays near empty for minutes. Each
  * asking also starts a timer in kad-dht that never ends, so there are only these.
  */
-const REFRESH_AT_PEERS_COUNTS: readonly number[] = [1, 8, 64]
+const REFRESH_AT_PEERS_COUNTS: readonly number[] = [1, 64]
 
 /**
  * Starts this node on the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and then nothing of it is left
