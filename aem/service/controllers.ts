@@ -81,15 +81,17 @@ export class Controllers {
     return { id: first[0], controller: first[1] }
   }
 
-  /** Nodes that may control jobs of `user`; of whoever it is, every living one. Never this node. */
+  /**
+   * Nodes that may control jobs of `user`; of whoever it is, every living one. Never this node. In a small grid the directory only adds who is away, and
+   * will be missed.
+   */
   async of(user: string | undefined): Promise<readonly PeerId[]> {
-    if (user === undefined) return this.#living()
-    try {
-      const found = await this.#host.directory.findControllers(user, { timeoutMs: ASK_TIMEOUT_MS })
-      return found.filter((node) => node !== this.#host.self)
-    } catch {
-      return this.#living()
-    }
+    const { nodes, directory, self } = this.#host
+    const living = this.#living()
+    const { isSmallGrid } = this
+    if (user === undefined || (isSmallGrid && nodes.list().every(({ state }) => state === 'alive'))) return living
+    const found = await directory.findControllers(user, { timeoutMs: ASK_TIMEOUT_MS }).catch(() => living)
+    return [...new Set([...(isSmallGrid ? living : []), ...found])].filter((node) => node !== self)
   }
 
   /** The lists of these nodes, and who did not give one. */

@@ -63,6 +63,8 @@ const SLEEP_S_MIN = 2
 const JOBS_AT_ONCE = 8
 /** How late the late are: by then a job of a moment is over, or well under way. */
 const LATE_MS = 2_000
+/** Between two looks at all metrics, for each daemon: a look costs more than a job. */
+const LOOK_MS = 400
 const PROGRESS_MS = 10_000
 const METRICS: readonly string[] = [
   'roost_net_event_topics_count',
@@ -303,7 +305,7 @@ class Crowd {
   async #lookAtMetrics(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#readMetrics()
-      await sleep(2_000)
+      await sleep(LOOK_MS * this.#grid.length)
     }
   }
 
