@@ -1,6 +1,6 @@
-import { RoostError } from '../../overlay/index.ts'
+import { parseDurationMs, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { isLabelName, JOB_STATES, LABEL_NAME_WORDS, parseDurationMs } from '../protocol/index.ts'
+import { isLabelName, JOB_STATES, LABEL_NAME_WORDS } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
 import { ask, pause } from './daemon.ts'
 import { ago, shortId } from './format.ts'

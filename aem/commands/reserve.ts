@@ -1,6 +1,6 @@
-import { RoostError, type Plain } from '../../overlay/index.ts'
+import { parseDurationMs, RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { isFinal, parseDurationMs, readDescription } from '../protocol/index.ts'
+import { isFinal, readDescription } from '../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../service/index.ts'
 import { ask, jobEvents } from './daemon.ts'
 import { shortId } from './format.ts'

@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
-import { cpuMsOf, parseDurationMs } from '../protocol/index.ts'
+import { parseDurationMs, RoostError } from '../../overlay/index.ts'
+import { cpuMsOf } from '../protocol/index.ts'
 import type { Top } from '../service/index.ts'
 import { ask, linesOf } from './daemon.ts'
 import { duration, shortId, sizeText } from './format.ts'

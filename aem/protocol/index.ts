@@ -112,7 +112,6 @@ export { READ_ACTION, readReading } from './reading.ts'
 export { sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
 export { RESIZE_ACTION, type Size } from './resize.ts'
 export { NODE_LOSS_CHOICES, RETRIES_DEFAULT } from './retry.ts'
-export { parseDurationMs } from './quantity.ts'
 export {
   BOARD_STATEMENT_BYTES_MAX,
   EVENT_DATA_CHARS_MAX,

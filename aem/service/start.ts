@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
-import { parseBytes, RoostError, type Attributes, type CallEnv } from '../../overlay/index.ts'
+import { parseBytes, parseDurationMs, RoostError, type Attributes, type CallEnv } from '../../overlay/index.ts'
 import { hostIn, type BackEnd, type FetchInput } from '../execution/index.ts'
 import {
   BOARD_STATEMENT_BYTES_MAX,
@@ -8,7 +8,6 @@ import {
   isFinal,
   jobWire,
   JobService,
-  parseDurationMs,
   publicEvent,
   submittedIdOf,
   VOLUMES_ATTRIBUTE,

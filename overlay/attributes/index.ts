@@ -22,3 +22,4 @@ export {
   type KnownAttribute,
 } from './table.ts'
 export { attributeFromText } from './text.ts'
+export { parseDurationMs } from './duration.ts'

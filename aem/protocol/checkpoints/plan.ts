@@ -1,6 +1,5 @@
-import { shape, type Shape } from '../../../overlay/index.ts'
+import { parseDurationMs, shape, type Shape } from '../../../overlay/index.ts'
 import { malformedJob, type FieldReader } from '../field-reader.ts'
-import { parseDurationMs } from '../quantity.ts'
 import { isJobId } from '../ids.ts'
 import { jobId, signalName } from '../shapes.ts'
 import { SIGNAL_NUMBERS } from '../signals.ts'

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { asRoostError, parseBytes } from '../../../overlay/index.ts'
-import { parseDurationMs, readDescription } from '../../../aem/protocol/index.ts'
+import { asRoostError, parseBytes, parseDurationMs } from '../../../overlay/index.ts'
+import { readDescription } from '../../../aem/protocol/index.ts'
 
 function fault(value: unknown): { code: string; path: unknown; hint: string; line?: number; column?: number } {
   try {
