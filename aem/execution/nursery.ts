@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { RoostError } from '../../overlay/index.ts'
 import { attendedWords, CAN_ATTEND, PERL_SHIM, WNOHANG } from './perl-shim.ts'
 import { shimArguments, type ShimOptions } from './shim.ts'
+import { spawnApart } from './spawn-apart.ts'
 
 /** A shim that is to run a unit. */
 export interface Beginning {
@@ -62,7 +63,7 @@ export class Nursery {
   }
 
   #start(): ChildProcess {
-    const perl = spawn('perl', ['-e', PROGRAM], {
+    const perl = spawnApart('perl', ['-e', PROGRAM], {
       detached: true,
       // Options for Perl in the daemon's environment were meant for others.
       env: { PATH: process.env['PATH'] },
@@ -110,7 +111,7 @@ export class Nursery {
 
 /** The same where there is no nursery. */
 export async function beginHere({ shim, cwd, env }: Beginning): Promise<Begun> {
-  const child = spawn('/bin/sh', shimArguments(shim), { cwd, env, detached: true, stdio: 'ignore' })
+  const child = spawnApart('/bin/sh', shimArguments(shim), { cwd, env, detached: true, stdio: 'ignore' })
   const ended = new Promise<boolean>((resolve) => child.once('exit', () => resolve(true)))
   try {
     await once(child, 'spawn')

@@ -1,4 +1,4 @@
-import { spawn, type ChildProcess } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
@@ -8,6 +8,7 @@ import { pipeline } from 'node:stream/promises'
 import { RoostError } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import type { UnitUser } from './isolation/index.ts'
+import { spawnApart } from './spawn-apart.ts'
 
 /** The longest sandbox that is saved: as long as the longest file that a node fetches. */
 export const SANDBOX_BYTES_MAX = 64 * 1024 ** 3
@@ -62,7 +63,7 @@ interface Place {
 
 function spawnTar(options: readonly string[], { sandbox, user, input }: Place): ChildProcess {
   const env = { PATH: process.env['PATH'], LC_ALL: 'C' }
-  return spawn('tar', options, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
+  return spawnApart('tar', options, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
 }
 
 async function success(tar: ChildProcess): Promise<void> {

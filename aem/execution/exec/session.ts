@@ -1,7 +1,8 @@
-import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process'
+import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import type { TerminalSize } from '../../protocol/index.ts'
+import { spawnApart } from '../spawn-apart.ts'
 import { entering, type RunningUnit } from './inside.ts'
 import { onTerminal, resizeTerminal } from './terminal.ts'
 
@@ -24,7 +25,7 @@ export class ExecSession {
     const { argv, env } = entering(inner, command, { hasTerminal: terminal !== undefined })
     const [program, ...words] = terminal ? onTerminal(argv, terminal) : argv
     this.#hasTerminal = terminal !== undefined
-    this.#child = spawn(program!, words, {
+    this.#child = spawnApart(program!, words, {
       cwd: unit.directory.work,
       env: { ...env, SHELL: '/bin/sh' },
       detached: true,

@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { chown, mkdir, open } from 'node:fs/promises'
@@ -9,6 +8,7 @@ import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { RoostError } from '../../../overlay/index.ts'
 import { NOBODY, type Isolator } from '../isolation/index.ts'
 import { unusable } from './image.ts'
+import { spawnApart } from '../spawn-apart.ts'
 
 /**
  * Archives come from anybody, and have been used to write where they should not: by `..`, by links, by devices. So tar(1) unpacks them within the isolation of a unit: it sees the
@@ -96,7 +96,7 @@ async function run(
   { image, signal, bytesMax }: Unpacking,
 ): Promise<number> {
   const decompressor = input && (await decompressorFor(input.archive, image))
-  const child = spawn(program!, words, { stdio: ['pipe', 'ignore', 'pipe'], signal, killSignal: 'SIGKILL' })
+  const child = spawnApart(program!, words, { stdio: ['pipe', 'ignore', 'pipe'], signal, killSignal: 'SIGKILL' })
   let said = ''
   child.stderr.on('data', (chunk: Buffer) => (said = `${said}${chunk.toString()}`.slice(-SAID_CHARS_MAX)))
   let bytes = 0
