@@ -25,7 +25,7 @@ export interface BackEnd extends Launcher, Suspender {
   readings(): ReadonlyMap<UnitId, Reading>
   /** Resolves when the unit has ended; at once for one that is not known. */
   whenEnded(unitId: UnitId): Promise<void>
-  /** Why a unit has not begun that somebody else is to begin; undefined where it has, or is unknown. */
+  /** Why a unit has not begun; undefined where it has, or is unknown. */
   waitOf(unitId: UnitId): Promise<UnitWait | undefined>
   /** A process of this machine that may become a unit; `PROCESS_NOT_FOUND`, `DENIED` or `CONFLICT` where it may not. */
   attachable(pid: number): AttachableProcess

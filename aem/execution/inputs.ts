@@ -1,10 +1,17 @@
 import { createHash } from 'node:crypto'
-import { mkdir, open } from 'node:fs/promises'
+import { mkdir, open, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import type { GridFiles } from '../../overlay/contract/index.ts'
 import { isSafeName } from '../disk/index.ts'
-import { sandboxFileOf, volumePathOf, type InputFile, type RemoteFile, type UnitOrder } from '../protocol/index.ts'
+import {
+  sandboxFileOf,
+  volumePathOf,
+  type InputFile,
+  type RemoteFile,
+  type UnitOrder,
+  type UnitWait,
+} from '../protocol/index.ts'
 import { download, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
 
@@ -20,18 +27,45 @@ export type SandboxSource = (order: UnitOrder, file: RemoteFile) => FileSource
 /** How long all the inputs of one unit may take that come from the controller. Beyond it the unit does not start. */
 export const INPUTS_TIMEOUT_MS = 10 * 60_000
 
+/** A sandbox into which files come, and how far that is. */
+export class Staging {
+  readonly #sandbox: string
+  #last: { readonly file: string; readonly fetchedCount: number } | undefined
+
+  constructor(sandbox: string) {
+    this.#sandbox = sandbox
+  }
+
+  /** Where the next file goes. */
+  async placeOf(name: string): Promise<string> {
+    if (!isSafeName(name)) throw refused({ name }, 'its name leads out of the sandbox')
+    const path = join(this.#sandbox, name)
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    this.#last = { file: name, fetchedCount: (this.#last?.fetchedCount ?? -1) + 1 }
+    return path
+  }
+
+  /** Of the file that was begun last. */
+  async progress(): Promise<UnitWait | undefined> {
+    const last = this.#last
+    if (last === undefined) return undefined
+    const { size } = await stat(join(this.#sandbox, last.file)).catch(() => ({ size: 0 }))
+    return { ...last, bytes: size }
+  }
+}
+
 /**
  * Puts the inputs of a unit that were submitted into its sandbox, one after another. `UNIT_FAILED` where a name would leave the sandbox or the
  * bytes are not those that the user signed; the file then holds nothing that anybody may use.
  */
 export async function fetchInputs(
   order: UnitOrder,
-  sandbox: string,
+  staging: Staging,
   fetchInput: FetchInput,
   signal: AbortSignal,
 ): Promise<void> {
   for (const input of order.inputs) {
-    const file = await placeOf(input, sandbox)
+    const file = await staging.placeOf(input.name)
     await writeVerified(input, file, await fetchInput(order, input.name, signal))
   }
 }
@@ -45,7 +79,7 @@ export interface RemoteMeans {
 /** The same for those that lie elsewhere. They take as long as they take. The node fetches for a unit nothing of itself that this would not reach. */
 export async function fetchRemoteInputs(
   order: UnitOrder,
-  sandbox: string,
+  staging: Staging,
   { sourceOf, files, hasNetwork }: RemoteMeans,
   signal: AbortSignal,
 ): Promise<void> {
@@ -53,22 +87,14 @@ export async function fetchRemoteInputs(
   for (const remote of order.remoteInputs ?? []) {
     if (volumePathOf(remote.url)) {
       if (!files) throw refused(remote, 'this node has no volumes')
-      const inSandbox = (name: string): Promise<string> => placeOf({ name }, sandbox)
-      await fetchFromVolume(files, { order, remote, placeOf: inSandbox, signal })
+      await fetchFromVolume(files, { order, remote, placeOf: (name) => staging.placeOf(name), signal })
       continue
     }
-    const file = await placeOf(remote, sandbox)
+    const file = await staging.placeOf(remote.name)
     if (!sandboxFileOf(remote.url)) await download(remote, file, signal, options)
     else if (sourceOf) await downloadFrom(sourceOf(order, remote), file, signal)
     else throw refused(remote, 'this node cannot fetch from the sandboxes of other jobs')
   }
-}
-
-async function placeOf(input: { readonly name: string }, sandbox: string): Promise<string> {
-  if (!isSafeName(input.name)) throw refused(input, 'its name leads out of the sandbox')
-  const file = join(sandbox, input.name)
-  await mkdir(dirname(file), { recursive: true, mode: 0o700 })
-  return file
 }
 
 async function writeVerified(input: InputFile, file: string, bytes: ReadableStream<Uint8Array>): Promise<void> {

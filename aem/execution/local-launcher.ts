@@ -17,6 +17,7 @@ import {
   type UnitId,
   type UnitOrder,
   type UnitUsage,
+  type UnitWait,
 } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
@@ -248,8 +249,10 @@ export class LocalLauncher implements BackEnd {
     return this.#units.get(unitId)?.order
   }
 
-  /** Units begin here as soon as they are told to. */
-  async waitOf(): Promise<undefined> {}
+  /** Units begin here as soon as they have their files. */
+  async waitOf(unitId: UnitId): Promise<UnitWait | undefined> {
+    return this.#units.get(unitId)?.staging?.progress()
+  }
 
   async whenEnded(unitId: UnitId): Promise<void> {
     await this.#units.get(unitId)?.ended.promise

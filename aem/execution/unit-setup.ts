@@ -11,6 +11,7 @@ import {
   fetchInputs,
   fetchRemoteInputs,
   INPUTS_TIMEOUT_MS,
+  Staging,
   type FetchInput,
   type FetchSaved,
   type SandboxSource,
@@ -97,11 +98,11 @@ export class UnitSetup {
 
   async #fetchInputs(unit: Unit): Promise<void> {
     const { order } = unit
-    const directory = unit.directory!
+    const staging = (unit.staging = new Staging(unit.directory!.work))
     const timeout = AbortSignal.timeout(INPUTS_TIMEOUT_MS)
     const signal = AbortSignal.any([unit.preparation.signal, timeout])
     try {
-      await fetchInputs(order, directory.work, this.#dependencies.fetchInput, signal)
+      await fetchInputs(order, staging, this.#dependencies.fetchInput, signal)
     } catch (thrown) {
       if (timeout.aborted)
         throw new RoostError('UNIT_FAILED', 'its input files did not come in time', { cause: thrown })
@@ -109,7 +110,8 @@ export class UnitSetup {
     }
     const { sandboxSource: sourceOf, files } = this.#dependencies
     const means = { sourceOf, files, hasNetwork: unit.confinement?.hasNetwork ?? true }
-    await fetchRemoteInputs(order, directory.work, means, unit.preparation.signal)
+    await fetchRemoteInputs(order, staging, means, unit.preparation.signal)
+    unit.staging = undefined
   }
 
   /** An image may take minutes to unpack, and others wait for it, too: it is unpacked to the end, whether or not this unit still waits. */

@@ -2,6 +2,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { UnitId, UnitOrder, UnitUsage } from '../protocol/index.ts'
 import type { Cgroup } from './cgroup/index.ts'
 import type { Confinement } from './confinement.ts'
+import type { Staging } from './inputs.ts'
 import type { Meter } from './metering/index.ts'
 import { isRunning } from './process.ts'
 import type { UnitDirectory } from './unit-directory.ts'
@@ -16,6 +17,8 @@ export interface Unit {
   state: 'preparing' | 'running' | 'ended'
   /** Gives up while its sandbox is prepared. */
   readonly preparation: AbortController
+  /** While its input files come. */
+  staging: Staging | undefined
   /** Whether we hear of the end of its shim. Others are looked at. */
   isAnnounced: boolean
   outputStoppedAtMs: number | undefined
@@ -77,6 +80,7 @@ export function newUnit(order: UnitOrder, state: Unit['state']): Unit {
     directory: undefined,
     state,
     preparation: new AbortController(),
+    staging: undefined,
     isAnnounced: false,
     outputStoppedAtMs: undefined,
     socket: undefined,

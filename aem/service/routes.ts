@@ -376,9 +376,9 @@ const routes = {
   unitWait: createRoute({
     method: 'get',
     path: '/units/{unitId}/wait',
-    summary: 'What a unit waits for that this node has given to a batch system',
+    summary: 'What a unit waits for: a batch system, or an input file',
     request: { headers: readingHeadersSchema, params: z.object(unitIdParameter) },
-    responses: json(waitSchema, 'As the batch system says it'),
+    responses: json(waitSchema, 'As it is at this moment'),
   }),
   unitOutput: createRoute({
     method: 'get',

@@ -411,7 +411,12 @@ export const roomSchema = z
 /** An answer without `wait` says that the unit has begun, or waits for nobody else. */
 export const waitSchema = z
   .object({
-    wait: z.object({ system: z.string(), reason: z.string().optional(), startsAtMs: z.number().optional() }).optional(),
+    wait: z
+      .union([
+        z.object({ system: z.string(), reason: z.string().optional(), startsAtMs: z.number().optional() }),
+        z.object({ file: z.string(), bytes: z.number(), fetchedCount: z.number() }),
+      ])
+      .optional(),
   })
   .openapi('UnitWait')
 const wallMs = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER)

@@ -191,6 +191,7 @@ export class BatchLauncher implements BackEnd {
 
   async waitOf(unitId: UnitId): Promise<UnitWait | undefined> {
     const unit = this.#units.get(unitId)
+    if (unit?.staging) return unit.staging.progress()
     return unit?.state === 'preparing' ? this.#cluster.waitOf(unit.label) : undefined
   }
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { fetchRemoteInputs } from '../../../aem/execution/inputs.ts'
+import { fetchRemoteInputs, Staging } from '../../../aem/execution/inputs.ts'
 import type { RemoteFile } from '../../../aem/protocol/index.ts'
 import type { BorrowedVolume, GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
@@ -56,7 +56,7 @@ async function fetched(
   const loans = [{ volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }]
   const order = orderFor('true', { remoteInputs: [{ name: 'in/data', ...remote }], loans })
   const means = { sourceOf: undefined, files, hasNetwork: true }
-  await fetchRemoteInputs(order, sandbox, means, new AbortController().signal)
+  await fetchRemoteInputs(order, new Staging(sandbox), means, new AbortController().signal)
   const found = readdirSync(sandbox, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
   const paths = found.map((entry) => join(entry.parentPath, entry.name)).toSorted()
   return Object.fromEntries(paths.map((path) => [path.slice(sandbox.length + 1), readFileSync(path, 'utf8')]))

@@ -1,6 +1,9 @@
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { cancel } from '../../../aem/commands/cancel.ts'
 import { resize } from '../../../aem/commands/resize.ts'
 import { run, type RunOptions } from '../../../aem/commands/run.ts'
@@ -32,6 +35,22 @@ async function asked(terminal: Terminal, subject: string): Promise<Why> {
   await why(terminal.context, subject, {})
   return terminal.documents.at(-1) as Why
 }
+
+test('of a job whose input is on its way it is told how far that is', async () => {
+  const server = createServer(({ url }, response) =>
+    url === '/small' ? response.end('a') : response.write(Buffer.alloc(2 ** 21)),
+  )
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const owner = terminalAt(nodes[0]!)
+  await submit(owner.context, jobFile(`run: date\nnodes: 3\nstage: { from: { a: ${url}/small, b: ${url}/large } }`))
+  const { id } = owner.documents[0] as { id: string }
+  await expect
+    .poll(async () => (await asked(owner, id)).headline, { timeout: 30_000 })
+    .toMatch(/it fetches input file 2, b: 2 ?MiB so far/)
+  await cancel(owner.context, [id], {})
+})
 
 describe('of a job that waits', () => {
   test.each([0, 1, 2])('node %i says which condition each node fails, with its value', async (index) => {
