@@ -1,13 +1,15 @@
 import type { GroupState, Host } from '../../overlay/contract/index.ts'
-import { RoostError, sample, type PeerId } from '../../overlay/index.ts'
+import { RoostError, sample, type PeerId, type Rng } from '../../overlay/index.ts'
 import { HOLDERS_COUNT_MAX, signMandate, type BoardHead } from '../protocol/index.ts'
 import { BOARDS_KIND, type GroupOfBoard } from './board-group.ts'
 
 /** How long members may take to come in, until others are tried. Nobody waits for that: jobs are taken alone meanwhile. */
 const JOIN_MS_MAX = 60_000
 const POLL_MS = 25
-/** How long a member may be away until another takes its place: longer than a restart and a night's update, shorter than a second loss. */
-const REPLACE_MS = 10 * 60_000
+/** How long a member may be away until another takes its place: longer than a restart. A second loss within it stops the board. */
+const REPLACE_MS = 60_000
+/** And until it leaves where there is no other, which costs the jobs their copies: longer than a night's update. */
+const SHRINK_MS = 10 * 60_000
 const ASK_MS = 10_000
 
 export interface OwnBoardDependencies {
@@ -86,7 +88,7 @@ export class OwnBoard {
     const others = members.filter((peer) => peer !== host.self)
     const { reachableCount } = this
     const { fresh, leaving } = nextChange(others, {
-      gone: others.find((peer) => this.#isGone(peer)),
+      awayMs: (peer) => this.#awayMs(peer),
       spares: this.#choose(reachableCount, new Set(members)),
       reachableCount,
     })
@@ -143,21 +145,17 @@ export class OwnBoard {
     await asker().execute({ type: 'found', mandate }, { timeoutMs: ASK_MS })
   }
 
-  #isGone(peer: PeerId): boolean {
+  #awayMs(peer: PeerId): number {
     const { nodes, surroundings } = this.#dependencies.host
     const node = nodes.get(peer)
-    if (node === undefined || node.state === 'alive' || node.state === 'suspect') return false
-    return surroundings.nowMs - node.sinceMs > REPLACE_MS
+    if (node === undefined || node.state === 'alive' || node.state === 'suspect') return 0
+    return surroundings.nowMs - node.sinceMs
   }
 
   #choose(count: number, except: ReadonlySet<PeerId>): readonly PeerId[] {
     const { nodes, surroundings } = this.#dependencies.host
     const alive = nodes.list().filter(({ id, state }) => state === 'alive' && !except.has(id))
-    return sample(
-      alive.map(({ id }) => id),
-      count,
-      surroundings.rng,
-    )
+    return likelyToStay(alive, count, surroundings.rng)
   }
 
   #members(): readonly PeerId[] {
@@ -173,15 +171,31 @@ export class OwnBoard {
 export function nextChange(
   others: readonly PeerId[],
   {
-    gone,
+    awayMs = () => 0,
     spares = [],
     reachableCount,
-  }: { gone?: PeerId | undefined; spares?: readonly PeerId[]; reachableCount: number },
+  }: { awayMs?: (peer: PeerId) => number; spares?: readonly PeerId[]; reachableCount: number },
 ): { readonly fresh: readonly PeerId[]; readonly leaving?: PeerId | undefined } {
   const count = 1 + others.length
+  const gone = others.find((peer) => awayMs(peer) > (spares.length > 0 ? REPLACE_MS : SHRINK_MS))
   if (gone !== undefined) return { fresh: spares.slice(0, 1), leaving: gone }
   if (count < reachableCount) return { fresh: spares.slice(0, reachableCount - count) }
   return { fresh: [], ...(count % 2 === 0 && { leaving: others[0] }) }
+}
+
+/**
+ * So many of these nodes, first of the half that has been there for longest: who has stayed tends to stay (Maymounkov and Mazières, Kademlia,
+ * section 2.2). Within a half by chance, so that the eldest does not keep every board.
+ */
+export function likelyToStay(
+  nodes: readonly { readonly id: PeerId; readonly sinceMs: number }[],
+  count: number,
+  rng: Rng,
+): readonly PeerId[] {
+  const byAge = sample(nodes, nodes.length, rng).toSorted((one, other) => one.sinceMs - other.sinceMs)
+  const eldersCount = Math.ceil(byAge.length / 2)
+  const elders = sample(byAge.slice(0, eldersCount), count, rng)
+  return [...elders, ...sample(byAge.slice(eldersCount), count - elders.length, rng)].map(({ id }) => id)
 }
 
 /** A group of four survives no more than one of three. */
