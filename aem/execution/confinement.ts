@@ -3,6 +3,7 @@ import type { UnitOrder } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
 import { NOBODY, type UnitUser } from './isolation/index.ts'
 import type { ExecutionMeans } from './means.ts'
+import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
 import type { Unit } from './unit.ts'
 import { userFor } from './user-ids.ts'
 
@@ -46,6 +47,9 @@ export class Confinements {
     if (isolator === undefined && order.isolate) return `this node cannot isolate units${because(isolationLacks)}`
     if (isolator === undefined && this.#isOthers(order))
       return `this node runs as root, and cannot keep the units of other members apart from that${because(isolationLacks)}`
+    const tool = order.checkpoint?.tool
+    if (tool !== undefined && PROCESS_CHECKPOINTERS[tool]?.needsRoot && this.#isConfined(order))
+      return `${tool} saves only units that run as root, which here are those of the node's own user that are not isolated`
     if (users && this.#isConfined(order) && this.#userFor(order) === undefined)
       return 'all user ids of this node are taken, until what the units of other members have left there is cleared away'
     return undefined

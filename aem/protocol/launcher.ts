@@ -165,6 +165,8 @@ export interface Publisher {
 
 /** What keeps the sandboxes of units where they outlast their node. */
 export interface Saver {
+  /** Whether what saves the processes of a unit has failed since this was asked last. */
+  hasToolFailed?(unitId: UnitId): Promise<boolean>
   /** Copies the sandbox of a unit that runs, or has ended, as it is at one moment, and gives its bytes. What runs stands still meanwhile, and goes on whatever comes of it. */
   pack(unitId: UnitId, checkpoint: number): Promise<number>
   /** Resolves when most of the keepers have the copy on their disks. It is gone from here afterwards, or where they have not. */

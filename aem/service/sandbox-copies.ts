@@ -1,6 +1,7 @@
-import { constants, copyFile, open, rm } from 'node:fs/promises'
+import { constants, copyFile, open, rm, unlink } from 'node:fs/promises'
+import { join } from 'node:path'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
-import { packSandbox, type BackEnd } from '../execution/index.ts'
+import { NOT_SAVED_NAME, packSandbox, type BackEnd } from '../execution/index.ts'
 import type { JobId, Saver, Saving, UnitId } from '../protocol/index.ts'
 import type { Controllers } from './controllers.ts'
 import { fileAnswer, type WantedPart } from './peer-file.ts'
@@ -29,6 +30,14 @@ export class SandboxCopies implements Saver {
 
   constructor(dependencies: SandboxCopiesDependencies) {
     this.#dependencies = dependencies
+  }
+
+  async hasToolFailed(unitId: UnitId): Promise<boolean> {
+    const { work } = this.#dependencies.launcher.directoryOf(unitId)
+    return unlink(join(work, NOT_SAVED_NAME)).then(
+      () => true,
+      () => false,
+    )
   }
 
   async pack(unitId: UnitId, checkpoint: number): Promise<number> {

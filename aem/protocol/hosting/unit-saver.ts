@@ -54,14 +54,17 @@ export class UnitSaver {
 
   /** Tells a program that wants to know, and gives it its time, or until it ends. */
   async #haveWritten(unit: UnitRecord): Promise<void> {
-    const { signal, withinMs = 0 } = unit.order.checkpoint ?? {}
+    const { signal, withinMs = 0, tool } = unit.order.checkpoint ?? {}
     if (signal === undefined || unit.hasEnded) return
     const { surroundings, sleep } = this.#world
     await this.#ports.launcher.signal(unit.id, signal)
-    for (const untilMs = surroundings.nowMs + withinMs; !unit.hasEnded && surroundings.nowMs < untilMs;)
+    for (const untilMs = surroundings.nowMs + withinMs; !unit.hasEnded && surroundings.nowMs < untilMs;) {
+      if (tool !== undefined && (await this.#ports.saver.hasToolFailed?.(unit.id)))
+        throw new RoostError('UNIT_FAILED', `${tool} could not save its processes; its stderr says why`)
       await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - surroundings.nowMs))
+    }
     // Without its processes what is in its sandbox is not what it goes on with.
-    if (unit.order.checkpoint?.tool !== undefined && !unit.hasEnded)
+    if (tool !== undefined && !unit.hasEnded)
       throw new RoostError('UNIT_FAILED', 'its processes were not saved in time')
   }
 

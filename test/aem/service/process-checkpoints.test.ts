@@ -1,43 +1,77 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { migrate } from '../../../aem/commands/checkpoint.ts'
+import { checkpoint, migrate } from '../../../aem/commands/checkpoint.ts'
 import { get } from '../../../aem/commands/get.ts'
+import { logs } from '../../../aem/commands/logs.ts'
+import { signal } from '../../../aem/commands/signal.ts'
 import { submit } from '../../../aem/commands/submit.ts'
 import { wait } from '../../../aem/commands/wait.ts'
-import { findProcessCheckpointers } from '../../../aem/execution/process-checkpointers.ts'
-import { temporaryDirectory } from '../execution/fixture.ts'
+import { Confinements } from '../../../aem/execution/confinement.ts'
+import { findProcessCheckpointers, PROCESS_CHECKPOINTERS } from '../../../aem/execution/process-checkpointers.ts'
+import { orderFor, temporaryDirectory } from '../execution/fixture.ts'
 import { Grid, statusOf, terminalAt } from './grid.ts'
 
 const found = findProcessCheckpointers()
-if (!found.includes('dmtcp')) console.warn('skipped: there is no DMTCP on this machine (https://dmtcp.sourceforge.io)')
+const tools = Object.keys(PROCESS_CHECKPOINTERS)
+for (const tool of tools) if (!found.includes(tool)) console.warn(`skipped: no ${tool} works on this machine`)
 
-test.runIf(found.includes('dmtcp'))(
-  'a program that knows nothing of it goes on elsewhere with its memory',
+/** A job on a grid of two that counts in its memory, until it gets USR1. */
+async function counting(tool: string, before = '') {
+  const grid = new Grid()
+  const [home, other] = [terminalAt(await grid.add(0)), terminalAt(await grid.add(1))]
+  const directory = temporaryDirectory()
+  const file = join(directory, 'job.json')
+  const run = `${before} trap 'exit 3' USR1; n=0; while [ $n -lt 2000 ]; do n=$((n + 1)); echo $n >>steps; echo $n; sleep 0.05; done`
+  writeFileSync(file, JSON.stringify({ run, checkpoint: { with: tool }, stage: { out: ['steps'] } }))
+  await submit(home.context, file)
+  const id = home.lines[0]!
+  const steps = async (): Promise<number[]> => {
+    await get(other.context, id, ['steps'], { to: directory, force: true })
+    return readFileSync(join(directory, 'steps'), 'utf8').trim().split('\n').map(Number)
+  }
+  const stepsCount = async (): Promise<number> => (await steps().catch(() => [])).length
+  const goesOn = async (): Promise<void> => {
+    await expect.poll(stepsCount, { timeout: 30_000 }).toBeGreaterThan(0)
+    await expect.poll(stepsCount, { timeout: 30_000 }).toBeGreaterThan((await stepsCount()) + 5)
+  }
+  const end = async (): Promise<number> => {
+    await signal(other.context, id, 'USR1', {})
+    return statusOf(wait(other.context, [id]))
+  }
+  await goesOn()
+  return { id, at: other, steps, goesOn, end }
+}
+
+for (const tool of tools)
+  test.runIf(found.includes(tool))(
+    `by ${tool} a program that knows nothing of it goes on elsewhere with its memory`,
+    async () => {
+      const { id, at, steps, goesOn, end } = await counting(tool)
+      await migrate(at.context, id, {})
+      await goesOn()
+      expect(await end()).toBe(3)
+      const all = await steps()
+      expect(all).toEqual(all.map((_, index) => index + 1))
+      await logs(at.context, id, { attempt: 2 })
+      expect(Number.parseInt(at.stdout(), 10)).toBeGreaterThan(5)
+    },
+  )
+
+test.runIf(found.includes('criu'))(
+  'a program that cannot be saved runs on, and who asked is told at once',
   async () => {
-    const grid = new Grid()
-    const [home, other] = [terminalAt(await grid.add(0)), terminalAt(await grid.add(1))]
-    const directory = temporaryDirectory()
-    const gate = join(directory, 'gate')
-    const file = join(directory, 'job.json')
-    const count = `n=0; until [ -e ${gate} ]; do n=$((n + 1)); echo $n >>steps; sleep 0.05; done; exit 3`
-    writeFileSync(file, JSON.stringify({ run: count, checkpoint: { with: 'dmtcp' }, stage: { out: ['steps'] } }))
-    await submit(home.context, file)
-    const [id] = home.lines
-    const steps = async (): Promise<number[]> => {
-      await get(other.context, id!, ['steps'], { to: directory, force: true })
-      return readFileSync(join(directory, 'steps'), 'utf8').trim().split('\n').map(Number)
-    }
-    await expect.poll(async () => (await steps().catch(() => [])).length, { timeout: 20_000 }).toBeGreaterThan(5)
-    const before = await steps()
-    await migrate(other.context, id!, {})
-    await expect
-      .poll(async () => (await steps().catch(() => [])).length, { timeout: 30_000 })
-      .toBeGreaterThan(before.length + 5)
-    writeFileSync(gate, '')
-    expect(await statusOf(wait(other.context, [id!]))).toBe(3)
-    const all = await steps()
-    expect(all).toEqual(all.map((_, index) => index + 1))
+    // CRIU takes along no more than a mebibyte of a file that was removed.
+    const { id, at, goesOn, end } = await counting('criu', 'seq 1000000 >large; exec 5<large; rm large;')
+    await expect(checkpoint(at.context, [id], {})).rejects.toThrow('criu could not save its processes')
+    await goesOn()
+    expect(await end()).toBe(3)
   },
-  90_000,
 )
+
+test('a unit that is kept apart from the machine is refused what needs root', () => {
+  const confinements = new Confinements({ isolator: { name: 'unshare', wrap: () => [] } }, () => [])
+  const isolated = (tool: string) => orderFor('true', { isolate: { network: false }, checkpoint: { tool } })
+  expect(confinements.objectionTo(isolated('criu'))).toContain('run as root')
+  expect(confinements.objectionTo(isolated('dmtcp'))).toBeUndefined()
+})
