@@ -6,7 +6,7 @@ import type { ConnectionEncrypter, StreamMuxer, StreamMuxerFactory } from '@libp
  * and its receiver two more, which give the sender back the few bytes of window that the message took. On loopback a write is most of
  * what a message costs at all, and it wakes the other side each time.
  *
- * Both mendings reach into what libp2p calls its own; where that has changed they do nothing, and messages cost what they did.
+ * These mendings reach into what libp2p calls its own; where that has changed they do nothing, and messages cost what they did.
  */
 
 /** What is used of a connection over TCP: `@libp2p/tcp`, socket-to-conn. */
@@ -23,8 +23,10 @@ export function inOneWrite<Components>(
     const encrypter = make(components)
     return {
       protocol: encrypter.protocol,
-      secureInbound: (connection, options) => encrypter.secureInbound(gathered(connection), options),
-      secureOutbound: (connection, options) => encrypter.secureOutbound(gathered(connection), options),
+      secureInbound: (connection, options) =>
+        encrypter.secureInbound(gathered(connection), options).then(withoutTraces),
+      secureOutbound: (connection, options) =>
+        encrypter.secureOutbound(gathered(connection), options).then(withoutTraces),
     }
   }
 }
@@ -48,6 +50,24 @@ function gathered<Connection extends object>(connection: Connection): Connection
     return sendData.call(tcp, data)
   }
   return connection
+}
+
+/** What is used of a connection by noise: `@libp2p/noise`, utils. */
+interface NoiseConnection {
+  readonly decoder?: { lengthDecoder?(buffer: { readonly byteLength: number }): number }
+}
+const NOTHING_MORE = new RangeError('all is read')
+
+/** Noise learns that it has read all by an error, whose stack trace took a twentieth of a busy daemon's time. One error does for all. */
+function withoutTraces<Secured extends { readonly connection: object }>(secured: Secured): Secured {
+  const { decoder } = secured.connection as NoiseConnection
+  const readLength = decoder?.lengthDecoder
+  if (readLength)
+    decoder.lengthDecoder = (buffer) => {
+      if (buffer.byteLength === 0) throw NOTHING_MORE
+      return readLength(buffer)
+    }
+  return secured
 }
 
 /** What is used of yamux: `@libp2p/yamux`, muxer, and the specification's number for the frame. */

@@ -4,7 +4,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import type { ConnectionEncrypter, Libp2p, Stream, StreamMuxerFactory } from '@libp2p/interface'
 import { createLibp2p } from 'libp2p'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import { inOneWrite, withFewerWindowUpdates } from '../../../node/net/thrift.ts'
 
 const ECHO = '/echo'
@@ -20,6 +20,17 @@ test('a message on an open stream leaves in one write, and asks for none in retu
   for (let round = 0; round < 50; round++) await echoed(stream, 100)
   // There and back.
   expect(counts).toEqual({ writes: 100, windowUpdates: 0 })
+})
+
+test('no error is made to read a message', async () => {
+  const { stream } = await openEcho()
+  const made = vi.fn(Reflect.construct)
+  vi.stubGlobal(
+    'RangeError',
+    new Proxy(RangeError, { construct: made as never, apply: (kind, _, given) => made(kind, given) }),
+  )
+  await echoed(stream, 100).finally(() => vi.unstubAllGlobals())
+  expect(made).not.toHaveBeenCalled()
 })
 
 test('what is sent in one callback leaves in one write', async () => {
