@@ -24,6 +24,8 @@ import type { FindReply, NodeReport, Status } from '../../node/surface/index.ts'
 
 /** A question to one daemon is given up after this. */
 const ASK_MS_MAX = 30_000
+/** A job whose node is killed begins anew when its lease is over. */
+const JOB_MS_MAX = 120_000
 const COMMAND_MS_MAX = 60_000
 
 /** Real daemons on loopback, many of them, for scripts that break them and their tests. Numbers are from 1. */
@@ -123,7 +125,11 @@ export class LiveGrid {
 
   /** Resolves with a job's last event, once it has ended. */
   async ended(number: number, job: string): Promise<{ readonly state: string; readonly reason: string }> {
-    const events = await (await this.fetchOf(number)(`/aem/jobs/${job}/events?from=1&follow=true`)).text()
+    const events = await (
+      await this.fetchOf(number)(`/aem/jobs/${job}/events?from=1&follow=true`, {
+        signal: AbortSignal.timeout(JOB_MS_MAX),
+      })
+    ).text()
     return JSON.parse(events.trim().split('\n').at(-1)!) as { state: string; reason: string }
   }
 
