@@ -366,6 +366,11 @@ export const ERROR_CODES = {
     meaning: 'two paths are in different volumes',
     hint: '`roost fs cp` copies from one to another',
   },
+  EBUSY: {
+    exit: EXIT.conflict,
+    meaning: 'a file is pinned',
+    hint: '`roost fs stat` shows by whom and for how long; `roost fs unpin` ends it',
+  },
   EROFS: {
     exit: EXIT.failed,
     meaning: 'snapshots of a volume stay as they are',

@@ -32,6 +32,11 @@ const GIVEN_UP_EVERY = 12
 /** The same of what is done by who may make snapshots. */
 const SNAPSHOT_EVERY = 4
 const SNAPSHOTS_COUNT_MAX = 6
+/** One in so many things that are done is a pin or a reservation, for so long at most. */
+const RETAIN_EVERY = 24
+const RETAINED_MS_MAX = 2_000
+/** There is no room for two. */
+const RESERVED_BYTES = 600_000
 const WRITE_MS_MAX = 200
 /** Answers that say what a directory is like. Others say that something else went wrong. */
 const ANSWERS = ['ENOENT', 'EEXIST']
@@ -51,7 +56,19 @@ export class FileUser {
 
   /** One thing to one of the files in a directory. */
   async act(directory: string): Promise<void> {
-    await this.do(directory, this.#draw())
+    if (this.#dependencies.rng.below(RETAIN_EVERY) === 0) await this.#retain(directory)
+    else await this.do(directory, this.#draw())
+  }
+
+  /** Pins a file or reserves room, for a moment. What others are refused for it has certainly not happened, so that histories need not know. */
+  async #retain(directory: string): Promise<void> {
+    const { rng } = this.#dependencies
+    const forMs = 1 + rng.below(RETAINED_MS_MAX)
+    const command =
+      rng.below(2) === 0
+        ? ({ type: 'pin', place: { path: `${directory}/${drawTwo(rng)[0]}` }, forMs } as const)
+        : ({ type: 'reserve', place: { path: directory }, bytes: RESERVED_BYTES, forMs } as const)
+    await this.#daemon.volume.tell('entry', command).catch(() => {})
   }
 
   async do(directory: string, input: FileInput): Promise<FileOperation> {

@@ -6,6 +6,7 @@ import { faultOf } from './catalog-fault.ts'
 import { cheapCipher } from './cheap-cipher.ts'
 import { FileMachine, type FileDaemon } from './file-machine.ts'
 import type { Board } from './groups.ts'
+import { PinWatch } from './pin-watch.ts'
 import { digestOf } from './object-disk.ts'
 
 /** A catalog is looked at as a whole after one command in so many. */
@@ -23,6 +24,7 @@ export class FilesGrid {
   /** What stands at each place of the log, as the first replica to come there had it. */
   readonly #log = new Map<number, string>()
   readonly #catalogs = new Map<PeerId, { readonly catalog: Catalog; index: number }>()
+  readonly #pins = new PinWatch()
   #broken: string | undefined
 
   constructor(simulation: Simulation, nodesCount: number, { key }: { readonly key?: Uint8Array | undefined } = {}) {
@@ -149,8 +151,12 @@ export class FilesGrid {
         this.#hearCommand(at, command, context)
         seen.index = context.index
         try {
-          return service.apply(command, context)
+          const reply = service.apply(command, context)
+          const fault = this.#pins.hear(seen.catalog, { command, reply }, context)
+          if (fault !== undefined) this.blame('a pin holds', fault)
+          return reply
         } finally {
+          this.#demandRoom(seen.catalog, context.atMs)
           if (context.index % LOOK_EVERY === 0) this.#demandSound(seen.catalog)
         }
       },
@@ -175,11 +181,19 @@ export class FilesGrid {
     if (known !== said) this.blame('all replicas have one log', `${at} has another command at ${index}`)
   }
 
-  #demandSound(catalog: Catalog): void {
+  #demandRoom(catalog: Catalog, atMs: number): void {
     if (!catalog.volume) return
     const { usedBytes, quotaBytes = Infinity } = catalog.volume
     if (usedBytes > quotaBytes) this.blame('a quota holds', `${usedBytes} bytes are used of ${quotaBytes}`)
-    const fault = faultOf(catalog)
+    let promisedBytes = usedBytes
+    for (const [, { bytes, untilMs }] of catalog.rows.reservations.entriesFrom(''))
+      if (untilMs > atMs) promisedBytes += bytes
+    if (promisedBytes > quotaBytes)
+      this.blame('what is reserved is there', `${promisedBytes} of ${quotaBytes} bytes are promised`)
+  }
+
+  #demandSound(catalog: Catalog): void {
+    const fault = catalog.volume && faultOf(catalog)
     if (fault !== undefined) this.blame('a tree is a tree', fault)
   }
 

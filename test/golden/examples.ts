@@ -557,6 +557,11 @@ const catalogCommands: Examples<CatalogCommand> = {
   lock: { type: 'lock', ...said, place: filePlace, handle: 6, from: 0, until: 7, isExclusive: true, isMore: true },
   unlock: { type: 'unlock', ...said, inode: 7, handle: 6, from: 0 },
   'renew-locks': { type: 'renew-locks', ...said, inode: 7, handle: 6 },
+  pin: { type: 'pin', ...said, place: filePlace, forMs: 60_000 },
+  unpin: { type: 'unpin', ...said, place: filePlace, isAll: true },
+  'set-lifetime': { type: 'set-lifetime', ...said, place: filePlace, forMs: 60_000 },
+  reserve: { type: 'reserve', ...said, place: filePlace, bytes: 7, forMs: 60_000 },
+  unreserve: { type: 'unreserve', ...said, place: filePlace, isAll: false },
 }
 const mapKey = new Uint8Array(32)
 const catalogQueries: Examples<CatalogQuery> = {
@@ -608,6 +613,7 @@ const catalogReplies: Examples<CatalogReply> = {
     keyId: new Uint8Array(16),
     usedBytes: 7,
     inodesCount: 2,
+    reservations: [{ member: peer, bytes: 7, leftMs: 5 }],
   },
   permit: { type: 'permit', capability },
   signers: { type: 'signers', id: object.volume, signers: [peer] },
@@ -629,7 +635,13 @@ const catalogReplies: Examples<CatalogReply> = {
   held: { type: 'held', hashes: [object.hash], next: '5/00000001!' },
   entry: {
     type: 'entry',
-    entry: { ...fileEntry, members: { [other]: 6 }, defaults: { mode: 0o750, members: { [other]: 4 } } },
+    entry: {
+      ...fileEntry,
+      lifetimeMs: 5,
+      pins: [{ member: peer, leftMs: 5 }],
+      members: { [other]: 6 },
+      defaults: { mode: 0o750, members: { [other]: 4 } },
+    },
   },
   entries: { type: 'entries', entries: [{ name: 'b', entry: fileEntry }], isWhole: true },
   found: { type: 'found', found: [{ path: 'a/b', entry: fileEntry }], closedCount: 1, next: 'a/c' },

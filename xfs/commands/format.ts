@@ -14,11 +14,12 @@ export function wholeText(filesCount: number): string {
   return `${filesCount} ${filesCount === 1 ? 'file' : 'files'} whole`
 }
 
-/** `14 s`, `3 min`, `26 h`. */
+/** `14 s`, `3 min`, `26 h`, `30 d`. */
 export function durationText(lengthMs: number): string {
   const seconds = Math.ceil(lengthMs / 1_000)
   if (seconds < 100) return `${seconds} s`
-  return seconds < 6_000 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`
+  if (seconds < 6_000) return `${Math.round(seconds / 60)} min`
+  return seconds < 360_000 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} d`
 }
 
 /** What people see of a node's or member's id: what peer ids of ed25519 keys all begin with, and six more. */

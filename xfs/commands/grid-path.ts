@@ -9,9 +9,9 @@ export interface GridPath {
 
 const FORM = /^([a-z0-9][a-z0-9-]*):(.*)$/s
 
-/** Undefined for what is a path of this machine: `./a:b` is one too. */
+/** A logical file name has the volume first: `lfn:/home/a` is `home:/a`. Undefined for what is a path of this machine: `./a:b` is one too. */
 export function parseGridPath(text: string): GridPath | undefined {
-  const [, volume, path] = FORM.exec(text) ?? []
+  const [, volume, path] = FORM.exec(text.replace(/^lfn:\/*([^/]+)/, '$1:')) ?? []
   return volume === undefined ? undefined : { volume, path: path!.startsWith('/') ? path! : `/${path}` }
 }
 

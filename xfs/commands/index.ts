@@ -19,6 +19,7 @@ export const commands: CommandModule = {
     registerCopying(fs, context)
     registerChanging(fs, context)
     registerLocking(fs, context)
+    registerRetention(fs, context)
   },
 }
 
@@ -280,6 +281,45 @@ function registerLocking(fs: Command, context: CommandContext): void {
     .description('show who has locked a file, or parts of it')
     .argument('<path>', PATH)
     .action(async (path: string) => (await import('./lock.ts')).listLocks(context, path))
+}
+
+function registerRetention(fs: Command, context: CommandContext): void {
+  fs.command('pin')
+    .description('have files stay as they are, with all their copies, for a time')
+    .argument('<paths...>', PATH)
+    .requiredOption('--for <duration>', 'such as 12h or 30d')
+    .action(async (paths: string[], options: { for: string }) =>
+      (await import('./retention.ts')).pin(context, paths, options),
+    )
+  fs.command('unpin')
+    .description('end your pins of files')
+    .argument('<paths...>', PATH)
+    .option('--all', "everybody's, of files that you own")
+    .action(async (paths: string[], options: { all?: true }) =>
+      (await import('./retention.ts')).unpin(context, paths, options),
+    )
+  fs.command('expire')
+    .description('have files go by themselves')
+    .argument('<paths...>', PATH)
+    .requiredOption('--in <duration>', 'such as 12h or 30d; `never` takes it back')
+    .action(async (paths: string[], options: { in: string }) =>
+      (await import('./retention.ts')).expire(context, paths, options),
+    )
+  fs.command('reserve')
+    .description("keep some of a volume's quota for what you are going to write")
+    .argument('<directory>', `${PATH}, of any in which you may write`)
+    .argument('<size>', 'such as 50GiB')
+    .requiredOption('--for <duration>', 'such as 12h or 30d')
+    .action(async (path: string, size: string, options: { for: string }) =>
+      (await import('./retention.ts')).reserve(context, path, size, options),
+    )
+  fs.command('unreserve')
+    .description('give back what is left of your reservation')
+    .argument('<volume>')
+    .option('--all', "everybody's, in a volume that you own")
+    .action(async (volume: string, options: { all?: true }) =>
+      (await import('./retention.ts')).unreserve(context, volumeName(volume), options),
+    )
 }
 
 /** What is copied or moved, and where to. */

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, StoreList, VolumeReport } from '../service/index.ts'
 import { expand, expandOne } from './expand.ts'
-import { modeText, shortId, sizeText, timeText } from './format.ts'
+import { durationText, modeText, shortId, sizeText, timeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
 
@@ -66,6 +66,8 @@ export async function show(context: CommandContext, path: string): Promise<void>
   output.line(`inode     ${entry.inode}, version ${entry.version}`)
   output.line(`modified  ${new Date(entry.modifiedMs).toISOString()}`)
   output.line(`changed   ${new Date(entry.changedMs).toISOString()}`)
+  if (entry.lifetimeMs !== undefined) output.line(`expires   in ${durationText(entry.lifetimeMs)}`)
+  for (const { member, leftMs } of entry.pins ?? []) output.line(`pinned    for ${durationText(leftMs)} by ${member}`)
   for (const [name, value] of Object.entries(entry.attributes ?? {})) output.line(`${name}=${value}`)
 }
 
@@ -105,6 +107,15 @@ export async function room(context: CommandContext): Promise<void> {
     copies: `${copiesCount}, ${quorumCount} at once`,
   }))
   if (volumes.length > 0) output.table(volumeRows, ['volume', 'used', 'quota', 'files', 'copies'])
+  const reserved = volumes.flatMap(({ name: volume, reservations = [] }) =>
+    reservations.map(({ member, bytes, leftMs }) => ({
+      volume,
+      reserved: sizeText(bytes),
+      by: shortId(member),
+      for: durationText(leftMs),
+    })),
+  )
+  if (reserved.length > 0) output.table(reserved, ['volume', 'reserved', 'by', 'for'])
   output.table(
     stores.map(({ id, freeBytes, zone = '' }) => ({ store: shortId(id), free: sizeText(freeBytes), zone })),
     ['store', 'free', 'zone'],

@@ -1,10 +1,11 @@
 import { createInterface } from 'node:readline/promises'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { parseBytes, RoostError } from '../../overlay/index.ts'
+import { RoostError } from '../../overlay/index.ts'
 import type { VolumeReport } from '../service/index.ts'
 import { demandNoKey, withNewKey } from './volume-keys.ts'
 import { sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
+import { bytesOf } from './quantities.ts'
 
 export interface PolicyOptions {
   readonly copies?: number
@@ -12,7 +13,7 @@ export interface PolicyOptions {
   readonly quota?: string
 }
 
-const ADDRESSES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'sftp'])
+const ADDRESSES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'sftp'])
 
 export interface NewVolumeOptions extends PolicyOptions {
   readonly encrypted?: true
@@ -83,17 +84,11 @@ function policyOf({ copies, quorum, quota }: PolicyOptions) {
   return {
     ...(copies !== undefined && { copiesCount: copies }),
     ...(quorum !== undefined && { quorumCount: quorum }),
-    ...(quota !== undefined && { quotaBytes: bytesOf(quota) }),
+    ...(quota !== undefined && { quotaBytes: bytesOf(quota, '--quota') }),
   }
 }
 
 function promiseOf({ copiesCount, quorumCount, quotaBytes, keyId }: VolumeReport): string {
   const quota = quotaBytes === undefined ? '' : `; ${sizeText(quotaBytes)} at most`
   return `${copiesCount} stores keep each file, ${quorumCount} before it counts${quota}${keyId === undefined ? '' : '; encrypted'}`
-}
-
-function bytesOf(text: string): number {
-  const bytes = parseBytes(text)
-  if (bytes !== undefined) return bytes
-  throw new RoostError('USAGE', `--quota ${text}: no size`, { hint: 'write it as 500MB or 100GiB' })
 }

@@ -98,7 +98,8 @@ const routes = {
   change: createRoute({
     method: 'post',
     path: '/volumes/{volume}/changes',
-    summary: 'Changes names, directories, links and modes: all of one change, or nothing',
+    summary:
+      'Changes names, directories, links, modes, pins, lifetimes and reservations: all of one change, or nothing',
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(changeSchema) },
     responses: json(z.object({ entry: entrySchema.optional() }), 'On the disks of most who keep the catalog'),

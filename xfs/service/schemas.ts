@@ -1,5 +1,5 @@
 import { z } from '@hono/zod-openapi'
-import { PATH_CHARS_MAX, WHERE_CHARS_MAX } from '../protocol/index.ts'
+import { PATH_CHARS_MAX, RETENTION_MS_MAX, WHERE_CHARS_MAX } from '../protocol/index.ts'
 
 /** What the routes take and give. Times are Unix milliseconds. */
 
@@ -8,6 +8,8 @@ const count = z.int().min(0)
 const peer = z.string().max(64)
 const mode = z.int().min(0).max(0o7777).openapi({ description: 'Permissions, as `chmod` has them, as a plain number.' })
 const path = text.min(1).max(PATH_CHARS_MAX).openapi({ description: 'From the root of the volume.' })
+
+const forMs = z.int().min(1).max(RETENTION_MS_MAX).openapi({ description: 'From now on, in milliseconds.' })
 
 export const volumeParamsSchema = z.object({ volume: text.min(1).max(64) })
 
@@ -26,6 +28,11 @@ export const volumeSchema = z
     keyId: keyId.optional(),
     usedBytes: count,
     inodesCount: count,
+    reservations: z
+      .array(z.object({ member: peer, bytes: count, leftMs: count }))
+      .readonly()
+      .optional()
+      .openapi({ description: 'What is kept of the quota for single members.' }),
   })
   .openapi('Volume')
 
@@ -71,6 +78,11 @@ export const entrySchema = z
       .object({ mode, members })
       .optional()
       .openapi({ description: 'Of a directory: what is new in it begins with that.' }),
+    lifetimeMs: count.optional().openapi({ description: 'After so long this name goes.' }),
+    pins: z
+      .array(z.object({ member: peer, leftMs: count }))
+      .readonly()
+      .optional(),
   })
   .openapi('FileEntry')
 
@@ -166,6 +178,11 @@ export const changeSchema = z
         .max(64),
     }),
     change('set-attributes', { path, given: attributes.optional(), gone: z.array(text.max(255)).max(16).optional() }),
+    change('pin', { path, forMs }),
+    change('unpin', { path, isAll: z.boolean() }),
+    change('set-lifetime', { path, forMs: forMs.optional() }),
+    change('reserve', { path, bytes: z.int().min(1), forMs }),
+    change('unreserve', { path, isAll: z.boolean() }),
   ])
   .openapi('FileChange')
 

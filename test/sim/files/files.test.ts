@@ -7,6 +7,8 @@ import { play, type Report } from '../../../sim/play.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
 import { Catalog, FileHandles, FileReader, FileWriter, Repair, UsedVolume } from '../../../xfs/protocol/index.ts'
 import { FileMaps } from '../../../xfs/protocol/catalog/file-maps.ts'
+import { Pins } from '../../../xfs/protocol/catalog/pins.ts'
+import { Quota } from '../../../xfs/protocol/catalog/quota.ts'
 import { Tree } from '../../../xfs/protocol/catalog/tree.ts'
 
 afterEach(() => vi.restoreAllMocks())
@@ -131,6 +133,16 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       plant(Catalog.prototype, 'read', (_catalog, given, whole) =>
         given[0].type === 'held' ? { type: 'held', hashes: [] } : whole(...given),
       ),
+  ],
+  [
+    'a pin ends a second early',
+    'a pin holds',
+    () => plant(Pins.prototype, 'of', (_pins, [inode, atMs], whole) => whole(inode, atMs + 1_000)),
+  ],
+  [
+    'what others have reserved is not counted',
+    'what is reserved is there',
+    () => plant(Quota.prototype, 'reservations', () => []),
   ],
   ['nobody mends', 'copies are made anew', () => plant(Repair.prototype, 'round', async () => true)],
   [

@@ -15,11 +15,12 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { access } from '../../../xfs/commands/access.ts'
-import { makeDirectories, move, remove } from '../../../xfs/commands/change.ts'
+import { makeDirectories, move, remove, touch } from '../../../xfs/commands/change.ts'
 import { copy, get, put } from '../../../xfs/commands/copy.ts'
 import { health } from '../../../xfs/commands/health.ts'
 import { show, where } from '../../../xfs/commands/list.ts'
 import { changeReplica } from '../../../xfs/commands/replica.ts'
+import { expire, pin, reserve, unpin, unreserve } from '../../../xfs/commands/retention.ts'
 import { listSnapshots, makeSnapshot, removeSnapshot } from '../../../xfs/commands/snapshots.ts'
 import { scrub } from '../../../xfs/commands/scrub.ts'
 import { key } from '../../../xfs/commands/volume-keys.ts'
@@ -136,6 +137,25 @@ test('what was written while a node was away is brought there once it is back', 
     },
     60_000,
   )
+})
+
+test('a file goes by itself unless it is pinned, and room is reserved out of a quota', async () => {
+  await at(1, (context) => touch(context, ['home:/a.tmp', 'home:/b.tmp']))
+  await at(2, (context) => pin(context, ['lfn:/home/a.tmp'], { for: '1h' }))
+  await at(2, (context) => expire(context, ['home:/*.tmp'], { in: '1ms' }))
+  await until('the other one has gone', async () => {
+    await at(1, (context) => health(context, 'home', { now: true }))
+    return (await at(1, (context) => show(context, 'home:/b.tmp')).catch((error) => error)).code === 'ENOENT'
+  })
+  await expect(at(1, (context) => remove(context, ['home:/a.tmp'], {}))).rejects.toMatchObject({ code: 'EBUSY' })
+  await at(1, (context) => unpin(context, ['home:/a.tmp'], {}))
+  await at(1, (context) => remove(context, ['home:/a.tmp'], {}))
+
+  await at(1, (context) => policy(context, 'home', { quota: '2GiB' }))
+  await at(2, (context) => reserve(context, 'home:/', '1GiB', { for: '1h' }))
+  expect(await at(1, (context) => policy(context, 'home', {}))).toMatchObject({ reservations: [{ bytes: 2 ** 30 }] })
+  await at(2, (context) => unreserve(context, 'home', {}))
+  expect(await at(1, (context) => policy(context, 'home', {}))).not.toHaveProperty('reservations')
 })
 
 test('of an encrypted volume nothing can be read in what nodes keep, and all of it by who has its key', async () => {

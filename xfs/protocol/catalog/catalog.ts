@@ -31,6 +31,7 @@ import {
 import { wantsDirectory } from './path.ts'
 import { Peers } from './peers.ts'
 import { posixError } from './posix.ts'
+import { Retention } from './retention.ts'
 import { ATTRIBUTES_COUNT_MAX, Rows, type Extent, type Inode, type Volume } from './rows.ts'
 import { Snapshots } from './snapshots.ts'
 import { Vouching } from './vouching.ts'
@@ -82,13 +83,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly tree = new Tree(this.rows)
   readonly maps = new FileMaps(this.rows)
   readonly snapshots = new Snapshots(this.rows)
+  readonly #retention = new Retention(this.rows, this.tree)
   readonly #changedMaps = new ChangedMaps(this.rows, this.maps)
   readonly #locks = new Locks(this.rows.locks)
   readonly #peers = new Peers(this.rows.peers)
   readonly #vouching = new Vouching(this.rows.vouched)
   readonly #lending = new Lending(this.rows.vouched)
   readonly #keeper: CatalogKeeper
-  /** The group's time at the last command, for those who only ask. */
+  /** The group's time at the command that is being applied; for those who only ask, at the last one. */
   #atMs = 0
 
   constructor(keeper: CatalogKeeper) {
@@ -99,7 +101,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'found') return this.#found(command, { peer, atMs })
     this.#demandFounded()
     this.#atMs = atMs
-    if (command.type === 'tidy') return { type: 'tidied', isAll: this.maps.sweep(atMs, TIDIED_COUNT_MAX) }
+    if (command.type === 'tidy') return this.#tidy({ atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
     if (command.type === 'add-copy') return this.#addCopy(command)
     if (command.type === 'drop-copy') return this.#dropCopy(command)
@@ -156,6 +158,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'renew-locks':
         this.#locks.renew(this.#holder(command, by, peer), atMs)
         return { type: 'done' }
+      default:
+        return this.#toldWithTimes(this.#retention.apply(command, by, atMs))
     }
   }
 
@@ -195,9 +199,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.rows.volume.get('')
   }
 
-  /** Whether something is left of what is gone, for `tidy`. */
+  /** Whether something is left of what is gone, or is to go some time, for `tidy`. */
   get hasRemains(): boolean {
-    return this.rows.retired.size + this.rows.released.size > 0
+    return this.rows.retired.size + this.rows.released.size > 0 || this.#retention.isWaiting
+  }
+
+  /** Whether the file of this map is to keep all its copies. */
+  isPinned(map: number): boolean {
+    return this.#retention.pins.isOnMap(map, this.#atMs)
   }
 
   peerOf(store: number): PeerId {
@@ -246,10 +255,16 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#told(ROOT)
   }
 
+  #tidy(moment: Moment): CatalogReply {
+    const hasEnded = this.#retention.sweep(moment.groupMs, TIDIED_COUNT_MAX, (spot) => this.#unlink(spot, moment))
+    return { type: 'tidied', isAll: hasEnded && this.maps.sweep(moment.groupMs, TIDIED_COUNT_MAX) }
+  }
+
   #setPolicy({ type: _type, by: _by, atMs: _atMs, quotaBytes, ...copies }: Of<'set-policy'>, by: number): CatalogReply {
     const { quotaBytes: quotaBefore, ...before } = this.#demandOwned(by)
     const volume = { ...before, ...copies }
     demandQuorum(volume)
+    if (quotaBytes) this.#retention.quota.demandKept(quotaBytes, { atMs: this.#atMs, path: volumeNameOf(volume.id) })
     const quota = quotaBytes ?? quotaBefore
     this.rows.volume.set('', {
       ...volume,
@@ -313,6 +328,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       this.#demandRemoved(replaced, by, isDirectory)
       this.#unlink(replaced, { atMs, groupMs })
     }
+    this.#retention.setEnd(target, this.#retention.endOf(source))
+    this.#retention.setEnd(source, undefined)
     this.tree.detach(source.directory, source.name, atMs)
     this.tree.attach(target.directory, target.name, source.inode, atMs)
     this.tree.setInode(source.inode, { ...this.tree.inode(source.inode), changedMs: atMs })
@@ -355,7 +372,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     // What a member gives away he cannot have counted as his any more; only who made the volume may.
     if (owner !== undefined && by !== this.#demandFounded().owner) throw posixError('EPERM', path)
     if (modifiedMs !== undefined || sizeBytes !== undefined || attributes) this.tree.demand('write', number, by, path)
-    if (sizeBytes !== undefined) this.#truncate(number, sizeBytes, { path, atMs, groupMs, index })
+    if (sizeBytes !== undefined) this.#truncate(number, sizeBytes, { path, by, atMs, groupMs, index })
     this.tree.setInode(number, {
       ...this.tree.inode(number),
       changedMs: atMs,
@@ -402,17 +419,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #truncate(
     number: number,
     sizeBytes: number,
-    { path, atMs, groupMs, index }: Moment & { readonly path: string; readonly index: number },
+    { path, by, atMs, groupMs, index }: Moment & { readonly path: string; readonly by: number; readonly index: number },
   ): void {
     const { type, map } = this.tree.inode(number)
     if (type === 'directory') throw posixError('EISDIR', path)
-    this.#demandQuota(sizeBytes - this.tree.inode(number).sizeBytes, path)
+    this.#demandChangeable({ inode: number, path }, sizeBytes, by)
     // Another map: who reads the file as it was reads on.
     if (map !== undefined) {
       this.maps.copy(map, index)
       this.maps.cut(index, sizeBytes)
     }
-    this.#setBytes(number, { sizeBytes, map: map && index, version: index }, { atMs, groupMs })
+    this.#setBytes(number, { sizeBytes, map: map && index, version: index }, { by, atMs, groupMs })
   }
 
   #vouch({ by, word }: Of<'vouch'>, said: Pick<ApplyContext, 'peer' | 'atMs'>): CatalogReply {
@@ -443,6 +460,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const hash = kept[0]?.hash ?? ''
     if (kept.some((copy) => copy.volume !== id || copy.hash !== hash || !isAcknowledged(copy, crypto)))
       throw new RoostError('SIGNATURE_INVALID', 'these stores have not signed that they have this object')
+    if (this.isPinned(map)) throw posixError('EBUSY', `object ${hash}`, 'its file is pinned')
     const numbers = new Set(kept.flatMap((copy) => this.#peers.find(copy.store) ?? []))
     const dropped = { hash, store: this.#peers.find(store) ?? -1, kept: numbers, keptCount: copiesCount }
     if (!this.maps.dropCopy({ map, block, at }, dropped))
@@ -547,7 +565,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (inode?.type === 'directory' || wantsDirectory(spot.path)) throw posixError('EISDIR', spot.path)
     if (spot.inode === undefined) this.tree.demandFree(spot, by)
     else this.tree.demand('write', spot.inode, by, spot.path)
-    this.#demandQuota(sizeBytes - (inode?.sizeBytes ?? 0), spot.path)
+    this.#demandChangeable(spot, sizeBytes, by)
     return spot
   }
 
@@ -558,7 +576,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     { mode, by, atMs, groupMs }: Moment & { readonly mode: number; readonly by: number },
   ): CatalogReply {
     const number = inode ?? this.#create(directory, name!, { type: 'file', mode, owner: by }, atMs)
-    this.#setBytes(number, bytes, { atMs, groupMs })
+    this.#setBytes(number, bytes, { by, atMs, groupMs })
     return this.#told(number)
   }
 
@@ -578,10 +596,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return number
   }
 
-  #setBytes(number: number, { map, ...bytes }: Bytes, { atMs, groupMs }: Moment): void {
+  #setBytes(number: number, { map, ...bytes }: Bytes, { by, atMs, groupMs }: Moment & { readonly by: number }): void {
     const { map: before, ...inode } = this.tree.inode(number)
     if (before !== undefined) this.maps.retire(before, groupMs)
-    this.#use(bytes.sizeBytes - inode.sizeBytes)
+    this.#retention.quota.use(bytes.sizeBytes - inode.sizeBytes, by)
     const times = { modifiedMs: atMs, changedMs: atMs }
     this.tree.setInode(number, { ...inode, ...bytes, ...times, ...(map !== undefined && { map }) })
   }
@@ -592,10 +610,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const isOne = this.tree.inode(spot.inode).type === 'directory'
     if (isOne !== isDirectory) throw posixError(isOne ? 'EISDIR' : 'ENOTDIR', spot.path)
     if (isDirectory && !this.tree.isEmpty(spot.inode)) throw posixError('ENOTEMPTY', spot.path)
+    this.#retention.pins.demandNone(spot.inode, this.#atMs, spot.path)
   }
 
   /** With the last name goes the thing. */
-  #unlink({ directory, name, inode: number }: FoundSpot, { atMs, groupMs }: Moment): void {
+  #unlink(spot: FoundSpot, { atMs, groupMs }: Moment): void {
+    const { directory, name, inode: number } = spot
+    this.#retention.setEnd(spot, undefined)
     this.tree.detach(directory, name!, atMs)
     const inode = this.tree.inode(number)
     if (inode.type !== 'directory' && inode.linksCount > 1) {
@@ -603,18 +624,16 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       return
     }
     if (inode.map !== undefined) this.maps.retire(inode.map, groupMs)
-    this.#use(-inode.sizeBytes)
+    this.#retention.quota.use(-inode.sizeBytes)
     this.rows.inodes.delete(String(number))
   }
 
-  #demandQuota(moreBytes: number, path: string): void {
-    const { usedBytes, quotaBytes = Infinity } = this.#demandFounded()
-    if (moreBytes > 0 && usedBytes + moreBytes > quotaBytes) throw posixError('EDQUOT', path)
-  }
-
-  #use(bytes: number): void {
-    const volume = this.#demandFounded()
-    this.rows.volume.set('', { ...volume, usedBytes: volume.usedBytes + bytes })
+  /** What must hold for a file, or one that is not there yet, to get other bytes. */
+  #demandChangeable({ inode, path }: Pick<Spot, 'inode' | 'path'>, sizeBytes: number, by: number): void {
+    const { pins, quota } = this.#retention
+    if (inode !== undefined) pins.demandNone(inode, this.#atMs, path)
+    const hadBytes = inode === undefined ? 0 : this.tree.inode(inode).sizeBytes
+    quota.demand(sizeBytes - hadBytes, { by, atMs: this.#atMs, path })
   }
 
   #held(from: string, peer: PeerId): CatalogReply {
@@ -650,7 +669,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const by = this.#peers.find(query.by) ?? -1
     const { tree, place } = this.#seen(query.place)
     const spot = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
-    if (query.type === 'look') return this.#told(spot.inode, tree)
+    if (query.type === 'look') return tree === this.tree ? this.#toldWithTimes(spot) : this.#told(spot.inode, tree)
     tree.demand('read', spot.inode, by, spot.path)
     if (query.type === 'find') return this.#find(tree, spot, query, by)
     if (query.type === 'locks') return this.#locksOf(tree, spot)
@@ -735,6 +754,22 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { type: 'entry', entry: this.#entry(number, tree) }
   }
 
+  #toldWithTimes(spot: FoundSpot): CatalogReply {
+    const endMs = this.#retention.endOf(spot)
+    const pins = this.#retention.pins.of(spot.inode, this.#atMs).map((pin) => this.#left(pin))
+    const times = { ...(endMs !== undefined && { lifetimeMs: this.#leftMs(endMs) }), ...(pins.length > 0 && { pins }) }
+    return { type: 'entry', entry: { ...this.#entry(spot.inode, this.tree), ...times } }
+  }
+
+  /** Whose a pin or a reservation is, and for how much longer: the group's time means nothing to others. */
+  #left({ member, untilMs }: { readonly member: number; readonly untilMs: number }) {
+    return { member: this.#peers.peerOf(member), leftMs: this.#leftMs(untilMs) }
+  }
+
+  #leftMs(untilMs: number): number {
+    return Math.max(0, Math.floor(untilMs - this.#atMs))
+  }
+
   /** Without what may be long. */
   #listed(number: number, tree: Tree): Entry {
     const {
@@ -765,7 +800,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #volumeAsTold({ nextInode: _next, secret: _secret, hasSurplus: _hasSurplus, owner, ...volume }: Volume) {
-    return { ...volume, owner: this.#peers.peerOf(owner), inodesCount: this.rows.inodes.size }
+    const reservations = this.#retention.quota
+      .reservations(this.#atMs)
+      .map((one) => ({ ...this.#left(one), bytes: one.bytes }))
+    return {
+      ...volume,
+      owner: this.#peers.peerOf(owner),
+      inodesCount: this.rows.inodes.size,
+      ...(reservations.length > 0 && { reservations }),
+    }
   }
 
   /** With the numbers that stores have here. An object counts once so many stores have it as the volume wants. */

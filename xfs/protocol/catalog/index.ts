@@ -10,6 +10,7 @@ export {
   catalogQuery,
   catalogReply,
   PATH_CHARS_MAX,
+  RETENTION_MS_MAX,
   WHERE_CHARS_MAX,
   type CatalogCommand,
   type CatalogQuery,

@@ -3,6 +3,8 @@ import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
 import { healthShape } from './health.ts'
+import { PINS_COUNT_MAX } from './pins.ts'
+import { RESERVATIONS_COUNT_MAX } from './quota.ts'
 import {
   ATTRIBUTE_NAME_CHARS_MAX,
   attributes,
@@ -39,6 +41,10 @@ export const WHERE_CHARS_MAX = 8_192
 
 /** Bytes of a file: without `until` to its end, wherever that will be. */
 const range = { from: number, until: shape.optional(number) }
+
+/** The longest pin, lifetime or reservation: ten years. */
+export const RETENTION_MS_MAX = 3_650 * 86_400_000
+const forMs = shape.integer(1, RETENTION_MS_MAX)
 
 /** Who asks, and what time it is there. */
 const by = { by: shape.peerId, atMs: number }
@@ -174,6 +180,16 @@ export const catalogCommand = shape.union({
   unlock: shape.record({ ...by, inode: number, handle: number, ...range }),
   /** The handle is still there, and wants to keep its locks. */
   'renew-locks': shape.record({ ...by, inode: number, handle: number }),
+  /** A file stays as it is, with all its copies, for so long at least. */
+  pin: shape.record({ ...by, place, forMs }),
+  /** The member's own pin ends; `isAll`: everybody's, for who owns the file. */
+  unpin: shape.record({ ...by, place, isAll: shape.boolean }),
+  /** This name goes after so long; without a time, never. */
+  'set-lifetime': shape.record({ ...by, place, forMs: shape.optional(forMs) }),
+  /** So much of the quota is kept for a member who may write there. */
+  reserve: shape.record({ ...by, place, bytes: shape.integer(1), forMs }),
+  /** No longer; `isAll`: for nobody, by the word of who owns the volume. */
+  unreserve: shape.record({ ...by, place, isAll: shape.boolean }),
 })
 export type CatalogCommand = ShapeOf<typeof catalogCommand>
 
@@ -238,6 +254,9 @@ const entry = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
+  /** What is left of its lifetime, under the name that was asked for. */
+  lifetimeMs: shape.optional(number),
+  pins: shape.optional(shape.list(shape.record({ member: shape.peerId, leftMs: number }), PINS_COUNT_MAX)),
 })
 /** An inode as it is told. */
 export type Entry = ShapeOf<typeof entry>
@@ -253,6 +272,9 @@ export const catalogReply = shape.union({
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
     usedBytes: number,
     inodesCount: number,
+    reservations: shape.optional(
+      shape.list(shape.record({ member: shape.peerId, bytes: number, leftMs: number }), RESERVATIONS_COUNT_MAX),
+    ),
   }),
   permit: shape.record({ capability: capabilityShape }),
   signers: shape.record({ id: text, signers: shape.list(shape.peerId, VOTERS_MAX) }),

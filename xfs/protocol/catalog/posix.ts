@@ -16,6 +16,7 @@ const MEANINGS = {
   EROFS: 'snapshots stay as they are',
   ESTALE: 'it has changed since',
   EAGAIN: 'somebody else has locked it',
+  EBUSY: 'it is pinned',
   ENOLCK: 'it has no such lock',
 } as const
 

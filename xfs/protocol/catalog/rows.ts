@@ -1,6 +1,7 @@
 import { shape, SortedTable, type Given, type PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
+import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { PastTrees } from './past-trees.ts'
 import { vouchedShape, type Vouched } from './vouching.ts'
@@ -89,6 +90,14 @@ export interface Snapshot {
   readonly usedBytes: number
 }
 
+/** Room of the quota that is kept for one member. */
+export interface Reservation {
+  /** What is left of it. */
+  readonly bytes: number
+  /** By the group's time. */
+  readonly untilMs: number
+}
+
 export const SECRET_BYTES = 16
 export const KEY_ID_BYTES = 16
 export const ATTRIBUTES_COUNT_MAX = 16
@@ -173,12 +182,19 @@ export class Rows {
 
   /** By `inode/node/member/handle`. */
   readonly locks = new SortedTable<HeldLocks>(heldLocksShape)
+  /** By `map/member`. */
+  readonly pins = new Deadlines()
+  /** Of names, by the keys of `entries`. */
+  readonly lifetimes = new Deadlines()
+  /** By member. */
+  readonly reservations = new SortedTable<Reservation>(shape.record({ bytes: number, untilMs: shape.real }))
 
   /** In the order in which snapshots of the catalog have them: what is new comes last. */
   get #all(): readonly SortedTable<any>[] {
     const { volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed } = this
     const first = [volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed]
-    return [...first, this.snapshots, this.kept, this.released, this.locks]
+    const timed = [...this.pins.tables, ...this.lifetimes.tables, this.reservations]
+    return [...first, this.snapshots, this.kept, this.released, this.locks, ...timed]
   }
 
   /** All that goes with the volume. */

@@ -90,7 +90,7 @@ export class Caretaker {
     }
   }
 
-  /** Has the catalog forget what is gone: commands do so too, where there are some. */
+  /** Has the catalog end what is over, and forget what is gone. */
   async #tidy(volume: Volume): Promise<void> {
     const { self, surroundings } = this.#dependencies.host
     for (let isAll = false; !isAll && !this.#isStopped;) {

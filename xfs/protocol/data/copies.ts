@@ -129,7 +129,7 @@ function surplusIn(catalog: Catalog, from: string): { readonly pieces: Piece[]; 
   for (const { key, place, extent } of catalog.maps.extentsFrom(from)) {
     if (seenCount++ >= SLICE_COUNT && key !== last) return { pieces, next: `${last}!` }
     last = key
-    if (extent.stores.length > catalog.volume!.copiesCount)
+    if (extent.stores.length > catalog.volume!.copiesCount && !catalog.isPinned(place.map))
       pieces.push({ place, hash: extent.hash, stores: extent.stores.map((store) => catalog.peerOf(store)) })
   }
   return { pieces, next: undefined }

@@ -1,0 +1,82 @@
+import type { CommandContext } from '../../overlay/contract/index.ts'
+import type { FileChange, FileEntry } from '../service/index.ts'
+import { expand } from './expand.ts'
+import { durationText, sizeText } from './format.ts'
+import { GridFiles } from './grid-files.ts'
+import { gridPath, textOf } from './grid-path.ts'
+import { bytesOf, lastingMsOf } from './quantities.ts'
+
+/** `roost fs pin`: files stay as they are. */
+export function pin(
+  context: CommandContext,
+  paths: readonly string[],
+  options: { readonly for: string },
+): Promise<void> {
+  const forMs = lastingMsOf(options.for, '--for')
+  return changeEach(context, paths, (path) => ({ type: 'pin', path, forMs }))
+}
+
+/** `roost fs unpin`. */
+export function unpin(
+  context: CommandContext,
+  paths: readonly string[],
+  { all }: { readonly all?: true },
+): Promise<void> {
+  return changeEach(context, paths, (path) => ({ type: 'unpin', path, isAll: all === true }))
+}
+
+/** `roost fs expire`: files go by themselves. */
+export function expire(
+  context: CommandContext,
+  paths: readonly string[],
+  options: { readonly in: string },
+): Promise<void> {
+  const lifetime = options.in !== 'never' && { forMs: lastingMsOf(options.in, '--in') }
+  return changeEach(context, paths, (path) => ({ type: 'set-lifetime', path, ...lifetime }))
+}
+
+/** `roost fs reserve`: some of a quota is kept for this user. */
+export async function reserve(
+  context: CommandContext,
+  directory: string,
+  size: string,
+  options: { readonly for: string },
+): Promise<void> {
+  const { volume, path } = gridPath(directory)
+  const [bytes, forMs] = [bytesOf(size, 'reserve'), lastingMsOf(options.for, '--for')]
+  await new GridFiles(context).change(volume, { type: 'reserve', path, bytes, forMs })
+  context.output.document({ volume, bytes, forMs })
+  context.output.line(`${volume}: ${sizeText(bytes)} are yours for ${durationText(forMs)}`)
+}
+
+/** `roost fs unreserve`. */
+export async function unreserve(
+  context: CommandContext,
+  volume: string,
+  { all }: { readonly all?: true },
+): Promise<void> {
+  await new GridFiles(context).change(volume, { type: 'unreserve', path: '/', isAll: all === true })
+  context.output.document({ volume })
+  context.output.line(`${volume}: nothing is reserved${all ? '' : ' for you'} any more`)
+}
+
+async function changeEach(
+  context: CommandContext,
+  paths: readonly string[],
+  changeOf: (path: string) => FileChange,
+): Promise<void> {
+  const grid = new GridFiles(context)
+  const files: (FileEntry & { readonly path: string })[] = []
+  for (const place of await expand(grid, paths)) {
+    const entry = (await grid.change(place.volume, changeOf(place.path)))!
+    files.push({ path: textOf(place), ...entry })
+    context.output.line(`${textOf(place)}: ${fateOf(entry)}`)
+  }
+  context.output.document({ files })
+}
+
+function fateOf({ pins = [], lifetimeMs }: FileEntry): string {
+  const pinnedMs = Math.max(0, ...pins.map(({ leftMs }) => leftMs))
+  const pinned = pins.length === 0 ? 'not pinned' : `pinned for ${durationText(pinnedMs)}`
+  return `${pinned}; ${lifetimeMs === undefined ? 'does not expire' : `expires in ${durationText(Math.max(lifetimeMs, pinnedMs))}`}`
+}

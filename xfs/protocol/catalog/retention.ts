@@ -1,0 +1,92 @@
+import type { CatalogCommand } from './messages.ts'
+import { Pins } from './pins.ts'
+import { posixError } from './posix.ts'
+import { Quota } from './quota.ts'
+import type { Rows } from './rows.ts'
+import { ROOT, type FoundSpot, type Spot, type Tree } from './tree.ts'
+
+export type RetentionCommand = Extract<
+  CatalogCommand,
+  { readonly type: 'pin' | 'unpin' | 'set-lifetime' | 'reserve' | 'unreserve' }
+>
+
+/**
+ * What members ask of a volume for a time: that a file stays, that a name goes, that room is kept free. All of it ends by the group's own time, which no clock
+ * can make jump, and which stands still while the catalog has no leader: so nothing ends early.
+ */
+export class Retention {
+  readonly pins: Pins
+  readonly quota: Quota
+  readonly #rows: Rows
+  readonly #tree: Tree
+
+  constructor(rows: Rows, tree: Tree) {
+    this.#rows = rows
+    this.#tree = tree
+    this.pins = new Pins(rows.pins, tree)
+    this.quota = new Quota(rows)
+  }
+
+  /** Whether anything is to end some time. */
+  get isWaiting(): boolean {
+    const { pins, lifetimes, reservations } = this.#rows
+    return pins.size + lifetimes.size + reservations.size > 0
+  }
+
+  /** Does what a member asks, if they may, and gives what it was about. */
+  apply(command: RetentionCommand, by: number, atMs: number): FoundSpot {
+    const tree = this.#tree
+    const spot = tree.findExisting(command.place, by, { isLink: command.type === 'set-lifetime' })
+    const { inode, path } = spot
+    const isOfFiles = command.type !== 'reserve' && command.type !== 'unreserve'
+    if (isOfFiles && tree.inode(inode).type === 'directory') throw posixError('EISDIR', path)
+    switch (command.type) {
+      case 'pin':
+        tree.demand('read', inode, by, path)
+        this.pins.pin(inode, { member: by, untilMs: atMs + command.forMs }, { atMs, path })
+        break
+      case 'unpin':
+        if (command.isAll) tree.demandOwner(inode, by, path)
+        for (const { member } of this.pins.of(inode, atMs))
+          if (command.isAll || member === by) this.pins.unpin(inode, member)
+        break
+      case 'set-lifetime':
+        tree.demandRemovable(spot, by)
+        this.setEnd(spot, command.forMs === undefined ? undefined : atMs + command.forMs)
+        break
+      case 'reserve':
+        tree.demand('write', inode, by, path)
+        this.quota.reserve({ bytes: command.bytes, untilMs: atMs + command.forMs }, { by, atMs, path })
+        break
+      case 'unreserve':
+        if (command.isAll) tree.demandOwner(ROOT, by, path)
+        for (const { member } of this.quota.reservations(atMs))
+          if (command.isAll || member === by) this.quota.release(member)
+    }
+    return spot
+  }
+
+  /** When a name is to go. */
+  endOf({ directory, name }: Spot): number | undefined {
+    return name === undefined ? undefined : this.#rows.lifetimes.get(`${directory}/${name}`)
+  }
+
+  setEnd({ directory, name }: Spot, untilMs: number | undefined): void {
+    this.#rows.lifetimes.set(`${directory}/${name}`, untilMs)
+  }
+
+  /** Ends up to so many of each kind that are over; false where there may be more. A name of what is pinned lives as long as the pins were to. */
+  sweep(atMs: number, countMax: number, remove: (spot: FoundSpot) => void): boolean {
+    this.quota.sweep(atMs)
+    const pinsCount = this.#rows.pins.takeOver(atMs, countMax).length
+    const keys = this.#rows.lifetimes.takeOver(atMs, countMax)
+    for (const key of keys) {
+      const [directory, name] = key.split('/') as [string, string]
+      const spot = { directory: Number(directory), name, inode: this.#tree.entry(Number(directory), name)!, path: name }
+      const pins = this.pins.of(spot.inode, atMs)
+      if (pins.length === 0) remove(spot)
+      else this.setEnd(spot, Math.max(...pins.map(({ untilMs }) => untilMs)))
+    }
+    return Math.max(pinsCount, keys.length) < countMax
+  }
+}
