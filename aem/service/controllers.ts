@@ -86,12 +86,11 @@ export class Controllers {
    * will be missed.
    */
   async of(user: string | undefined): Promise<readonly PeerId[]> {
-    const { nodes, directory, self } = this.#host
+    const { directory, self } = this.#host
     const living = this.#living()
-    const { isSmallGrid } = this
-    if (user === undefined || (isSmallGrid && nodes.list().every(({ state }) => state === 'alive'))) return living
+    if (user === undefined) return living
     const found = await directory.findControllers(user, { timeoutMs: ASK_TIMEOUT_MS }).catch(() => living)
-    return [...new Set([...(isSmallGrid ? living : []), ...found])].filter((node) => node !== self)
+    return [...new Set([...(this.isSmallGrid ? living : []), ...found])].filter((node) => node !== self)
   }
 
   /** The lists of these nodes, and who did not give one. */

@@ -40,8 +40,8 @@ export class JobRecords {
     this.#timer = setInterval(() => void this.refresh(), TICK_MS).unref()
   }
 
-  /** A job was submitted. */
-  hurry(): void {
+  submitted({ owner }: JobView): void {
+    this.#announce(owner)
     if (!this.#grid.isSmallGrid) void this.refresh()
   }
 
@@ -50,6 +50,7 @@ export class JobRecords {
     if (this.#isPutting) return
     this.#isPutting = true
     const { signal } = this.#ending
+    for (const owner of new Set(this.#service.views().map((view) => view.owner))) this.#announce(owner)
     for (let view = this.#nextDue(); view && !signal.aborted; view = this.#nextDue()) {
       await this.#put(view)
       await pause(PUT_GAP_MS, undefined, { signal, ref: false }).catch(() => {})
@@ -78,10 +79,15 @@ export class JobRecords {
     return goingOn[0] ?? due[0]
   }
 
+  /** The directory says it once, and tries again by itself. */
+  #announce(user: string): void {
+    const { directory, log } = this.#host
+    directory.announceUser(user).catch((error: unknown) => log.debug({ user, error }, 'user not announced'))
+  }
+
   async #put(view: JobView): Promise<void> {
     const { directory, log, self, surroundings } = this.#host
     try {
-      await directory.announceUser(view.owner)
       const tenure = this.#service.tenures.find(({ home }) => home === view.controller)
       const others = (tenure?.mandate?.holders ?? []).filter((holder) => holder !== self)
       const epoch = tenure?.epoch ?? 1

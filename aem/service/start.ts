@@ -124,7 +124,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       log.info({ job: view.id, event: event.type, state: view.state }, 'job event')
       void publish(host, view.id, publicEvent(event))
       notifier.happened(view)
-      if (event.type === 'submitted') records.hurry()
+      if (event.type === 'submitted') records.submitted(view)
     },
     onTrouble: ({ about, error }) => log.warn({ about, error }, 'trouble with a job'),
   }
