@@ -55,7 +55,8 @@ async function protocolsOf(outsider: Libp2p): Promise<string[]> {
   await until('identify told the protocols', async () => {
     const known = (await outsider.peerStore.all()).find((peer) => peer.id.toString() === id)
     protocols = known?.protocols ?? []
-    return protocols.length > 0
+    // Identify itself is noted as soon as its stream is open, before it has told anything.
+    return protocols.some((protocol) => protocol.startsWith('/roost/'))
   })
   return protocols.toSorted()
 }
