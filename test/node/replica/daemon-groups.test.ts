@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { GroupState } from '../../../overlay/contract/index.ts'
 import { Machine, until } from '../../support/machine.ts'
 import type { Member } from '../../support/machines.ts'
@@ -59,8 +59,11 @@ describe('a group of three daemons', () => {
     expect(await append(first, 'open', 'a')).toEqual({ text: 'a' })
     expect(await append(second, 'open', 'b')).toEqual({ text: 'ab' })
     expect(await read(third, 'open')).toEqual({ text: 'ab' })
-    const { applications } = await second.machine.json('app', 'find', 'Name == "notes.open"')
-    expect(applications).toMatchObject([{ publisher: first.id, attributes: { GroupId: id } }])
+    // Who leads publishes it, and on a busy machine that may be another one by now.
+    await vi.waitFor(async () => {
+      const { applications } = await second.machine.json('app', 'find', 'Name == "notes.open"')
+      expect(applications).toMatchObject([{ publisher: (await leaderOf('open')).id, attributes: { GroupId: id } }])
+    }, 20_000)
     // It is nothing that people look for.
     expect((await second.machine.json('app', 'find')).applications).toEqual([])
     expect(await second.machine.ask('/notes/create', { name: 'open', members: [] })).toMatchObject({ code: 'CONFLICT' })
