@@ -403,7 +403,7 @@ interface AnswerOf {
   readonly answer: Answer & { readonly type: 'answer' }
 }
 
-/** Nodes asked at once: so many at first, and two more with each answer, which shows that connections are made in time. */
+/** Regions asked about at once: so many at first, and two more with each answer, which shows that connections are made in time. */
 const PARALLEL_COUNT = 64
 const PARALLEL_COUNT_MAX = 256
 /** From this step on a silent node is not waited for alone. */

@@ -41,7 +41,7 @@ export class Deadlines {
   }
 
   /** Takes away up to so many that are over, and gives their keys. */
-  takeOver(atMs: number, countMax: number): string[] {
+  takeEnded(atMs: number, countMax: number): string[] {
     const keys: string[] = []
     for (const [key, untilMs] of this.#byTime.entriesFrom('')) {
       if (untilMs > atMs || keys.length === countMax) break

@@ -78,8 +78,8 @@ export class Retention {
   /** Ends up to so many of each kind that are over; false where there may be more. A name of what is pinned lives as long as the pins were to. */
   sweep(atMs: number, countMax: number, remove: (spot: FoundSpot) => void): boolean {
     this.quota.sweep(atMs)
-    const pinsCount = this.#rows.pins.takeOver(atMs, countMax).length
-    const keys = this.#rows.lifetimes.takeOver(atMs, countMax)
+    const pinsCount = this.#rows.pins.takeEnded(atMs, countMax).length
+    const keys = this.#rows.lifetimes.takeEnded(atMs, countMax)
     for (const key of keys) {
       const [directory, name] = key.split('/') as [string, string]
       const spot = { directory: Number(directory), name, inode: this.#tree.entry(Number(directory), name)!, path: name }
