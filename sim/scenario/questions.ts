@@ -44,7 +44,10 @@ export class Questions {
   readonly #stage: Stage
   readonly #grid: DiscoveryGrid
   readonly #truths = new Map<Question, Truth>()
-  #openCount = 0
+  /** Questions whose moment has not come. */
+  #plannedCount = 0
+  /** For each that is being asked, whether its asker is still there: what a crashed node was waiting for never ends. */
+  readonly #open = new Set<() => boolean>()
   #failure: RoostError | undefined
 
   constructor(stage: Stage, grid: DiscoveryGrid) {
@@ -67,10 +70,11 @@ export class Questions {
   /** Asks one question at some moment of the cycle that begins now. */
   ask(question: Question, cycle: number): void {
     const { simulation } = this.#stage
-    this.#openCount++
+    this.#plannedCount++
     simulation.act(simulation.chance.real() * CYCLE_MS, () => {
+      this.#plannedCount--
       const asker = this.#drawAsker()
-      if (asker === undefined) this.#lose()
+      if (asker === undefined) this.lostCount++
       else this.#askAt(asker, question, cycle)
     })
   }
@@ -84,8 +88,13 @@ export class Questions {
 
   /** Lets time pass until every question has its answer, or its asker is gone. */
   async finish(): Promise<void> {
-    await this.#stage.simulation.until(() => this.#openCount === 0, 2 * this.#timeoutMs(WANT_ALL))
-    this.lostCount += this.#openCount
+    const isOver = (): boolean => {
+      for (const isThere of this.#open) if (isThere()) return false
+      return this.#plannedCount === 0
+    }
+    await this.#stage.simulation.until(isOver, 2 * this.#timeoutMs(WANT_ALL))
+    this.lostCount += this.#open.size
+    this.#open.clear()
     this.demandSound()
   }
 
@@ -102,29 +111,26 @@ export class Questions {
   #askAt(asker: number, question: Question, cycle: number): void {
     const startedMs = this.#stage.simulation.nowMs
     const aliveMs = this.#grid.sinceMs(asker)
+    const isThere = (): boolean => this.#grid.isUp(asker) && this.#grid.sinceMs(asker) === aliveMs
+    this.#open.add(isThere)
     this.#grid
       .discoveryAt(asker)
       .find({ where: question.where, count: question.count }, { timeoutMs: this.#timeoutMs(question.count) })
       .then(
         (result) => {
           this.outcomes.push(this.#judge(result, question, { cycle, startedMs }))
-          this.#openCount--
+          this.#open.delete(isThere)
         },
         (thrown: unknown) => {
           // Whoever is gone has nothing to answer for; what fails on a node that is there is a mistake.
-          if (this.#grid.isUp(asker) && this.#grid.sinceMs(asker) === aliveMs) this.#failure ??= asRoostError(thrown)
-          this.#lose()
+          if (isThere()) this.#failure ??= asRoostError(thrown)
+          if (this.#open.delete(isThere)) this.lostCount++
         },
       )
   }
 
   #timeoutMs(wantedCount: number): number {
     return FIND_MS_MAX + WANTED_MS * Math.min(wantedCount, this.#grid.upCount)
-  }
-
-  #lose(): void {
-    this.lostCount++
-    this.#openCount--
   }
 
   #judge(
