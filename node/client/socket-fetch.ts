@@ -1,4 +1,5 @@
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
+import { connect, type Socket } from 'node:net'
 import type { Fetch } from '../../overlay/contract/index.ts'
 import { errorFromRecord, RoostError } from '../../overlay/index.ts'
 
@@ -39,11 +40,12 @@ function send(
   return new Promise((resolve, reject) => {
     const outgoing = httpRequest(
       {
-        socketPath,
+        createConnection: () => connectTo(socketPath),
+        host: 'roost',
+        defaultPort: 80,
         path: pathname + search,
         method: request.method,
         headers: Object.fromEntries(request.headers),
-        agent: false,
         signal: options.signal,
       },
       resolve,
@@ -55,6 +57,15 @@ function send(
     else if (request.body) sendBody(request.body, outgoing).catch(fail)
     else outgoing.end()
   })
+}
+
+/** All connections read to this one place, from which HTTP's parser copies what it keeps: a buffer for each 64 KiB is half of what a download costs. */
+const READ = Buffer.allocUnsafeSlow(1_048_576)
+
+function connectTo(path: string): Socket {
+  const callback = (bytesCount: number): boolean => socket.emit('data', READ.subarray(0, bytesCount))
+  const socket = connect({ path, onread: { buffer: READ, callback } })
+  return socket
 }
 
 /**

@@ -5,6 +5,7 @@ import { connect, type AddressInfo } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
 import type { Caller, Log } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
+import { chunksOf, DisposingResponse } from './bulk.ts'
 import { errorResponse } from './error-response.ts'
 import type { Surface } from './surface.ts'
 
@@ -14,7 +15,7 @@ export type NodeListener = (request: IncomingMessage, response: ServerResponse) 
 export function nodeListener(surface: Surface, admit: (request: IncomingMessage) => Caller, log: Log): NodeListener {
   const listener = getRequestListener(async (request, { incoming }) => {
     try {
-      return await surface(request, admit(incoming as IncomingMessage))
+      return await surface(request, admit(incoming as IncomingMessage), chunksOf(incoming as IncomingMessage))
     } catch (error) {
       return errorResponse(error, log)
     }
@@ -133,7 +134,8 @@ export const SOCKET_PATH_BYTES_MAX = 103
 export const LOOPBACK_CONNECTIONS_COUNT_MAX = 1_024
 
 /** How long the head of a request, and the whole of it, may take: who says nothing, or a letter at a time, is cut off. */
-const SERVER_OPTIONS = { headersTimeout: 10_000, requestTimeout: 60_000, connectionsCheckingInterval: 2_000 } as const
+const TIMEOUTS = { headersTimeout: 10_000, requestTimeout: 60_000, connectionsCheckingInterval: 2_000 } as const
+const SERVER_OPTIONS = { ...TIMEOUTS, ServerResponse: DisposingResponse } as const
 
 /**
  * Within this a process that is not stopped takes the connections that the system has already made for it, and who made them has said what

@@ -28,7 +28,7 @@ export interface SurfaceDependencies {
 }
 
 /** One set of routes for all three ways in: the answer to a request, given who sent it. Never rejects. */
-export type Surface = (request: Request, caller: Caller) => Promise<Response>
+export type Surface = (request: Request, caller: Caller, chunks?: AsyncIterable<Uint8Array>) => Promise<Response>
 
 /** Core routes at the root, each plugin's under its name, with one description and one way to fail. */
 export function createSurface({ core, applications, plugins, metrics, version, log }: SurfaceDependencies): Surface {
@@ -41,7 +41,9 @@ export function createSurface({ core, applications, plugins, metrics, version, l
     onError: () =>
       errorResponse(new RoostError('MESSAGE_TOO_LARGE', `a request holds at most ${REQUEST_BYTES_MAX} bytes`), log),
   })
-  app.use((context, next) => (isStream(context.req, plugins) ? next() : limited(context, next)))
+  app.use((context, next) =>
+    isShort(context.req.raw) || isStream(context.req, plugins) ? next() : limited(context, next),
+  )
   app.get('/openapi.json', (context) => context.json(describe(described, plugins, version)))
   app.get('/metrics', async () => {
     const { contentType, text } = await metrics.render()
@@ -49,16 +51,22 @@ export function createSurface({ core, applications, plugins, metrics, version, l
   })
   app.route('/', described)
   app.all('/:plugin/*', (context) =>
-    toPlugin(context.req.raw, context.req.param('plugin'), context.env.caller, { plugins, log }),
+    toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log }),
   )
-  return async (request, caller) => {
+  return async (request, caller, chunks) => {
     try {
       demandJobAccess(request, caller)
-      return await app.fetch(request, { caller })
+      return await app.fetch(request, { caller, chunks })
     } catch (error) {
       return errorResponse(error, log)
     }
   }
+}
+
+/** Whether its head says that its body is within bounds. To look at the body would make a stream of it, which takes longer than most answers. */
+function isShort({ method, headers }: Request): boolean {
+  if (method === 'GET') return true
+  return !headers.has('transfer-encoding') && Number(headers.get('content-length') ?? Infinity) <= REQUEST_BYTES_MAX
 }
 
 /** Whether a request is to a route of a plugin that bounds its body itself. */
@@ -81,7 +89,7 @@ export type CoreRoutes = ReturnType<typeof ownRoutes>
 async function toPlugin(
   request: Request,
   name: string,
-  caller: Caller,
+  bindings: RouteBindings['Bindings'],
   { plugins, log }: Pick<SurfaceDependencies, 'plugins' | 'log'>,
 ): Promise<Response> {
   const failure = plugins.failure(name)
@@ -97,7 +105,8 @@ async function toPlugin(
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(routeNotFound(context.req.method, `/${name}${context.req.path}`), log))
   url.pathname = url.pathname.slice(name.length + 1)
-  return app.fetch(new Request(url, request), { caller })
+  // The same request under another address: a new one would have the body piped through it.
+  return app.fetch(Object.defineProperty(request, 'url', { value: url.href }), bindings)
 }
 
 /** Routes that know how to describe themselves, whichever they are. */

@@ -57,7 +57,14 @@ export interface PluginCheck {
 
 /** What a route handler may read of its request beside the request itself: `context.env.caller`. */
 export interface RouteBindings {
-  Bindings: { readonly caller: Caller }
+  Bindings: {
+    readonly caller: Caller
+    /**
+     * For large bodies, in the place of the request's own where it came over a connection: each chunk is gone when the next is asked for.
+     * The other way, chunks of a response that are `Disposable` may be disposed of once they are sent.
+     */
+    readonly chunks?: AsyncIterable<Uint8Array> | undefined
+  }
 }
 
 /** HTTP routes, relative to the plugin's mount point, and their OpenAPI 3.1 description. */
