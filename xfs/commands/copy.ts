@@ -1,10 +1,7 @@
-import { createReadStream, createWriteStream, type Stats } from 'node:fs'
-import { chmod, lstat, mkdir, readdir, readFile, readlink, rename, rm, stat, symlink } from 'node:fs/promises'
+import { createReadStream, readFileSync, writeFileSync, type Stats } from 'node:fs'
+import { chmod, lstat, mkdir, open, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
-import type { ReadableStream as WebStream } from 'node:stream/web'
-import { asRoostError, diskFault, RoostError } from '../../overlay/index.ts'
+import { asRoostError, diskFault, free, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
 import { safeName, several } from '../protocol/index.ts'
@@ -131,12 +128,12 @@ async function putTree(copying: Copying, source: string, target: GridPath): Prom
 async function putFile({ grid, tally }: Copying, source: string, found: Stats, target: GridPath): Promise<void> {
   if (found.isSymbolicLink()) await makeLink(grid, target, await readlink(source))
   else if (found.isFile() && found.size <= READ_BYTES) {
-    const bytes = await readFile(source)
+    const bytes = readFileSync(source)
     await grid.write(target, bytes, { mode: found.mode })
     tally.bytes(bytes.length)
   } else if (found.isFile()) {
-    const bytes = Readable.toWeb(createReadStream(source, { highWaterMark: READ_BYTES })) as ReadableStream<Uint8Array>
-    await grid.write(target, bytes.pipeThrough(tally.counting()), { mode: found.mode })
+    const bytes = tally.counting(createReadStream(source, { highWaterMark: READ_BYTES }), found.size)
+    await grid.write(target, bytes, { mode: found.mode })
   } else throw new RoostError('USAGE', `${source} is neither a file nor a directory`)
   tally.file()
 }
@@ -185,8 +182,13 @@ async function fetchFile({ grid, tally }: Copying, source: GridPath, entry: File
   const part = join(dirname(target), `.${basename(target)}.${process.pid}.part`)
   try {
     const { body } = await grid.read(source)
-    const bytes = (body ?? new Blob([]).stream()).pipeThrough(tally.counting())
-    await pipeline(Readable.fromWeb(bytes as WebStream), createWriteStream(part, { highWaterMark: READ_BYTES }))
+    await using file = await open(part, 'w')
+    for await (const bytes of tally.counting(body ?? [], entry.sizeBytes)) {
+      // A command has nothing else to do, and another thread would take longer to wake than this to write.
+      writeFileSync(file.fd, bytes)
+      free(bytes)
+    }
+    await file.close()
     await chmod(part, entry.mode & 0o777)
     await rename(part, target)
   } catch (thrown) {

@@ -70,7 +70,7 @@ export class GridFiles {
 
   async write(
     place: GridPath,
-    body: ReadableStream<Uint8Array> | Uint8Array<ArrayBuffer>,
+    bytes: AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>,
     {
       method = 'PUT',
       mode,
@@ -78,6 +78,7 @@ export class GridFiles {
     }: { readonly method?: 'PUT' | 'PATCH' | 'POST'; readonly mode: number; readonly headers?: Headers },
   ): Promise<FileEntry> {
     const url = `${urlOf(place)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}`
+    const body = bytes instanceof Uint8Array ? bytes : ReadableStream.from(bytes)
     const init = { method, body, headers, duplex: 'half' }
     return (await (await this.#fetch(place.volume, url, init as RequestInit)).json()) as FileEntry
   }

@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
-import { Readable } from 'node:stream'
+import type { Readable } from 'node:stream'
 import { diskFault, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { GridFiles } from './grid-files.ts'
@@ -19,8 +19,7 @@ export async function append(context: CommandContext, sources: readonly string[]
   const tally = new Tally(context.output)
   for (const source of sources) {
     const bytes = source === STDIN ? process.stdin : (await opened(source)).bytes
-    const body = Readable.toWeb(bytes) as ReadableStream<Uint8Array>
-    await grid.write(gridPath(target), body.pipeThrough(tally.counting()), { method: 'POST', mode: MODE })
+    await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST', mode: MODE })
     tally.file()
   }
   tally.end()
@@ -40,8 +39,7 @@ export async function overwrite(
   const { bytes, sizeBytes } = await opened(source)
   if (sizeBytes > 0) {
     const headers = { 'content-range': `bytes ${offset}-${offset + sizeBytes - 1}/*` }
-    const body = Readable.toWeb(bytes) as ReadableStream<Uint8Array>
-    await grid.write(gridPath(target), body.pipeThrough(tally.counting()), { method: 'PATCH', mode: MODE, headers })
+    await grid.write(gridPath(target), tally.counting(bytes, sizeBytes), { method: 'PATCH', mode: MODE, headers })
   }
   tally.file()
   tally.end()

@@ -1,6 +1,6 @@
 import type { Output } from '../../overlay/contract/index.ts'
 import { sizeText, wholeText } from './format.ts'
-import { ProgressLine } from './progress-line.ts'
+import { barText, ProgressLine } from './progress-line.ts'
 
 /** What a command has copied so far, said on stderr where it takes long. */
 export class Tally {
@@ -8,20 +8,25 @@ export class Tally {
   readonly #line: ProgressLine
   #filesCount = 0
   #bytes = 0
+  /** What is still to come of the files that are under way. */
+  #leftBytes = 0
 
   constructor(output: Output) {
     this.#output = output
     this.#line = new ProgressLine(output)
   }
 
-  /** Bytes on their way through here are counted. */
-  counting(): TransformStream<Uint8Array, Uint8Array> {
-    return new TransformStream({
-      transform: (bytes, controller) => {
-        controller.enqueue(bytes)
-        this.bytes(bytes.length)
-      },
-    })
+  /** The bytes of a file of this size, where that is known, are counted on their way through here. */
+  async *counting(
+    body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    sizeBytes = 0,
+  ): AsyncGenerator<Uint8Array, void, void> {
+    this.#leftBytes += sizeBytes
+    for await (const bytes of body) {
+      this.#leftBytes -= bytes.length
+      this.bytes(bytes.length)
+      yield bytes
+    }
   }
 
   bytes(count: number): void {
@@ -48,6 +53,10 @@ export class Tally {
   }
 
   #say(): void {
-    this.#line.say(() => `${sizeText(this.#bytes)} so far, ${wholeText(this.#filesCount)}`)
+    this.#line.say(() =>
+      this.#filesCount === 0 && this.#leftBytes > 0
+        ? barText(this.#bytes, this.#bytes + this.#leftBytes, this.#line.tookMs)
+        : `${sizeText(this.#bytes)} so far, ${wholeText(this.#filesCount)}`,
+    )
   }
 }

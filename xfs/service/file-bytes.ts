@@ -1,6 +1,6 @@
 import type { Context } from 'hono'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { free, RoostError } from '../../overlay/index.ts'
 import type { Member, PartOptions } from '../protocol/index.ts'
 import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
@@ -32,7 +32,8 @@ export async function getFile(
   if (range === 'unsatisfiable')
     return new Response(null, { status: 416, headers: { 'content-range': `bytes */${entry.sizeBytes}` } })
   const { from, until } = range ?? { from: 0, until: entry.sizeBytes }
-  return new Response(ReadableStream.from(read(from, until, context.req.raw.signal)) as ReadableStream<Uint8Array>, {
+  const pieces = disposable(read(from, until, context.req.raw.signal))
+  return new Response(ReadableStream.from(pieces) as ReadableStream<Uint8Array>, {
     status: range ? 206 : 200,
     headers: {
       ...told,
@@ -42,18 +43,21 @@ export async function getFile(
   })
 }
 
+async function* disposable(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array & Disposable, void, void> {
+  for await (const piece of pieces) yield Object.assign(piece, { [Symbol.dispose]: () => free(piece) })
+}
+
 /** Takes a whole file, of any length. `If-Match` names the version that it must have now, `If-None-Match: *` says that it must not be there. */
 export async function putFile(
   files: Files,
   { volume, path, member }: { readonly volume: string; readonly path: string; readonly member: Member },
   context: RouteContext,
 ): Promise<Response> {
-  const { body, signal } = context.req.raw
-  const entry = await files.write(volume, path, body ?? new Blob([]).stream(), {
+  const entry = await files.write(volume, path, context.env.chunks ?? bodyOf(context), {
     member,
     mode: modeOf(context.req.query('mode')),
     ifVersion: versionOf(context.req.header('if-match'), context.req.header('if-none-match')),
-    signal,
+    signal: context.req.raw.signal,
   })
   return context.json(entry, 200, { etag: tagOf(entry.version) })
 }

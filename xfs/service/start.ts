@@ -1,6 +1,5 @@
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host, RunningPlugin } from '../../overlay/contract/index.ts'
 import { parseBytes, RoostError } from '../../overlay/index.ts'
 import {
@@ -113,11 +112,22 @@ function dataHost({ self, surroundings, nodes, groups, log, trust }: Host, signa
     ...{ self, surroundings, nodes, groups, log, trust },
     hash: objectHash,
     cipher: volumeCipher,
-    async sleep(delayMs) {
-      await sleep(delayMs, undefined, { signal, ref: false }).catch(() => {
-        throw new RoostError('CANCELLED', 'this node stops')
-      })
-    },
+    sleep: sleeperOf(signal),
+  }
+}
+
+/** Thousands sleep at once, and a signal looks through all its listeners for each new one: so it has one for all. */
+function sleeperOf(signal: AbortSignal): DataHost['sleep'] {
+  const sleeping = new Set<() => void>()
+  signal.addEventListener('abort', () => sleeping.forEach((wake) => wake()))
+  return async (delayMs) => {
+    const { promise, resolve: wake } = Promise.withResolvers<void>()
+    const timer = setTimeout(wake, delayMs).unref()
+    sleeping.add(wake)
+    if (!signal.aborted) await promise
+    sleeping.delete(wake)
+    clearTimeout(timer)
+    if (signal.aborted) throw new RoostError('CANCELLED', 'this node stops')
   }
 }
 

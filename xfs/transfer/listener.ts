@@ -1,7 +1,7 @@
 import type { AddressInfo } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { Host } from '../../overlay/contract/index.ts'
-import { asRoostError, RoostError, type PeerId } from '../../overlay/index.ts'
+import { asRoostError, free, RoostError, type PeerId } from '../../overlay/index.ts'
 import { Buffers } from './buffers.ts'
 import { readHead, writeFrame } from './frame.ts'
 import { Grants, type Grant } from './grants.ts'
@@ -85,7 +85,10 @@ export class Listener {
   async #serve(socket: TLSSocket): Promise<void> {
     const grant = this.#grantOf.get(socket)
     const inflow = new Inflow(() => socket.resume())
-    socket.on('data', (bytes) => void (inflow.take(bytes) || socket.pause()))
+    socket.on('data', (bytes: Buffer) => {
+      if (!inflow.take(bytes)) socket.pause()
+      free(bytes)
+    })
     socket.on('error', () => undefined)
     socket.on('close', () => {
       this.#sockets.delete(socket)

@@ -1,4 +1,4 @@
-import { RoostError, type AbortSignalLike } from '../../overlay/index.ts'
+import { RoostError } from '../../overlay/index.ts'
 import type { AskObjects } from '../protocol/index.ts'
 import type { Channels } from './channels.ts'
 import { writeRequest } from './message.ts'
@@ -14,28 +14,24 @@ export interface WaysDependencies {
 export function askOver({ channels, routes }: WaysDependencies): AskObjects {
   return async (store, request, body, { timeoutMs = REQUEST_MS, signal: outer }) => {
     const head = writeRequest(request)
-    const late = AbortSignal.timeout(timeoutMs)
-    const given = signalOf(outer)
-    const signal = AbortSignal.any([given.signal, late])
+    // Not `AbortSignal.timeout`: it would stay, with all that hangs on it, for as long as the request might have taken.
+    const ending = new AbortController()
+    const { signal } = ending
+    const end = (): void => ending.abort()
+    const late = setTimeout(end, timeoutMs)
+    if (outer?.aborted) end()
+    else outer?.addEventListener('abort', end)
     try {
       return (await channels.ask(store, { head, body }, signal)) ?? (await routes.ask(store, request, body, signal))
     } catch (thrown) {
       const options = { cause: thrown, certain: false }
       if (outer?.aborted) throw new RoostError('CANCELLED', `the request to ${store} was given up`, options)
-      if (late.aborted) throw new RoostError('CALL_TIMEOUT', `${store} took more than ${timeoutMs} ms`, options)
+      if (signal.aborted) throw new RoostError('CALL_TIMEOUT', `${store} took more than ${timeoutMs} ms`, options)
       if (thrown instanceof RoostError) throw thrown
       throw new RoostError('CONNECTION_LOST', `the connection with ${store} broke before the answer`, options)
     } finally {
-      given.end()
+      clearTimeout(late)
+      outer?.removeEventListener('abort', end)
     }
   }
-}
-
-/** As the web has them, for as long as a request takes. */
-function signalOf(outer: AbortSignalLike | undefined): { readonly signal: AbortSignal; end(): void } {
-  const given = new AbortController()
-  const abort = (): void => given.abort()
-  if (outer?.aborted) abort()
-  else outer?.addEventListener('abort', abort)
-  return { signal: given.signal, end: () => outer?.removeEventListener('abort', abort) }
 }

@@ -9,7 +9,7 @@ import type { Stores } from './stores.ts'
 import type { UsedVolume } from './used-volume.ts'
 
 /** Objects that are fetched before they are wanted: what a reader holds in memory at most, in MiB. */
-const AHEAD_COUNT = 4
+const AHEAD_COUNT = 8
 /** How long a store may take for one object, before another is asked. */
 const GET_MS = 10_000
 

@@ -140,7 +140,7 @@ export class FileWriter {
 
   /** No store reads it any more. */
   #takeBack({ buffer }: Uint8Array): void {
-    if (buffer.byteLength === OBJECT_BYTES_MAX && this.#free.length < UNDER_WAY_COUNT_MAX / 2)
+    if (buffer.byteLength === OBJECT_BYTES_MAX && this.#free.length < UNDER_WAY_COUNT_MAX)
       this.#free.push(new Uint8Array(buffer))
   }
 
