@@ -5,8 +5,17 @@ import { execFileSync } from 'node:child_process'
 
 /** Resident memory, in MiB. */
 export function residentMib(pid: number): number {
+  return mibOf(pid, 'VmRSS')
+}
+
+/** The most that this has ever been. */
+export function peakResidentMib(pid: number): number {
+  return mibOf(pid, 'VmHWM')
+}
+
+function mibOf(pid: number, field: string): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8')
-  return Number(/^VmRSS:\s+(\d+)/m.exec(status)![1]) / 1024
+  return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)![1]) / 1024
 }
 
 /** Processor time used so far, user and system, in seconds. */
