@@ -9,6 +9,7 @@ import {
 import { CAPABILITY_MS, signCapability } from '../capability.ts'
 import { isAcknowledged, volumeNameOf, type VolumeId } from '../objects.ts'
 import { ACCESS_COUNT_MAX, changedAccess, inherited, mayUse, type MemberRights } from './access.ts'
+import { demandAttested } from './attested.ts'
 import { ChangedMaps } from './changed-maps.ts'
 import { FileMaps } from './file-maps.ts'
 import { findBelow } from './finding.ts'
@@ -21,6 +22,7 @@ import {
   catalogQuery,
   HELD_COUNT_MAX,
   LOCKS_COUNT_MAX,
+  type Attested,
   type CatalogCommand,
   type CatalogQuery,
   type CatalogReply,
@@ -209,6 +211,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#retention.pins.isOnMap(map, this.#atMs)
   }
 
+  /** What only those know who have a replica. */
+  get keepersKey(): Uint8Array {
+    return this.#keyTo('keepers')
+  }
+
   peerOf(store: number): PeerId {
     return this.#peers.peerOf(store)
   }
@@ -223,24 +230,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #found(
-    { by, atMs, id, word, secret, copiesCount, quorumCount, quotaBytes, keyId }: Of<'found'>,
+    { type: _type, by, atMs, word, ...volume }: Of<'found'>,
     said: Pick<ApplyContext, 'peer' | 'atMs'>,
   ): CatalogReply {
     if (this.volume) throw new RoostError('CONFLICT', 'this volume was made before')
-    demandQuorum({ copiesCount, quorumCount })
-    this.#vouching.take(word, by, { name: volumeNameOf(id), ...said }, this.#keeper)
+    demandQuorum(volume)
+    this.#vouching.take(word, by, { name: volumeNameOf(volume.id), ...said }, this.#keeper)
     const owner = this.#peers.numberOf(by)
-    this.rows.volume.set('', {
-      id,
-      secret,
-      owner,
-      copiesCount,
-      quorumCount,
-      ...(quotaBytes !== undefined && { quotaBytes }),
-      ...(keyId && { keyId }),
-      usedBytes: 0,
-      nextInode: ROOT + 1,
-    })
+    this.rows.volume.set('', { ...volume, owner, usedBytes: 0, nextInode: ROOT + 1 })
     const times = { modifiedMs: atMs, changedMs: atMs }
     this.tree.setInode(ROOT, {
       type: 'directory',
@@ -444,8 +441,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { type: 'done' }
   }
 
-  #addCopy({ map, block, at, copy, lost }: Of<'add-copy'>): CatalogReply {
-    const { id } = this.#demandFounded()
+  #addCopy({ map, block, at, copy, lost, key }: Of<'add-copy'>): CatalogReply {
+    const { id, isAttested } = this.#demandFounded()
+    // Or whoever may read a file could put himself in the place of all its stores.
+    if (isAttested && lost !== undefined && key?.join() !== this.keepersKey.join())
+      throw posixError('EPERM', `object ${copy.hash}`, 'only who keeps the catalog says that a copy is lost')
     if (copy.volume !== id || !isAcknowledged(copy, this.#keeper.surroundings.crypto))
       throw new RoostError('SIGNATURE_INVALID', `${copy.store} has not signed that it has this object`)
     const stores = { store: this.#peers.numberOf(copy.store), lost: lost === undefined ? lost : this.#peers.find(lost) }
@@ -475,13 +475,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #stage(
-    { map, stores, extents }: Of<'stage'>,
+    { map, ...attested }: Of<'stage'>,
     by: number,
     { index, atMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
     if (map !== undefined) this.#demandStaged(map, by)
     const staged = map ?? index
-    this.maps.stage(staged, this.#numbered({ stores, extents }), { by, atMs })
+    this.maps.stage(staged, this.#numbered(attested), { by, atMs })
     return { type: 'staged', map: staged }
   }
 
@@ -490,7 +490,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #write(
-    { place, mode, sizeBytes, map, stores, extents, ifVersion, atMs }: Of<'write'>,
+    { place, mode, sizeBytes, map, ifVersion, atMs, ...attested }: Of<'write'>,
     by: number,
     { index, atMs: groupMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
@@ -500,7 +500,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (ifVersion !== undefined && ifVersion !== version)
       throw posixError(ifVersion === 0 ? 'EEXIST' : 'ESTALE', place.path)
     const written = map ?? index
-    if (!this.maps.finish(written, this.#numbered({ stores, extents }), sizeBytes))
+    if (!this.maps.finish(written, this.#numbered(attested), sizeBytes))
       throw posixError('EINVAL', place.path, `these are not the pieces of ${sizeBytes} bytes`)
     const bytes = { sizeBytes, map: sizeBytes === 0 ? undefined : written, version: index }
     return this.#fill(target, bytes, { mode, by, atMs, groupMs })
@@ -533,8 +533,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#fill(target, { sizeBytes, map: index, version: index }, { mode: mode ?? 0, by, atMs, groupMs })
   }
 
-  #placed(pieces: readonly number[], { stores, extents }: Located): readonly Extent[] {
-    if (pieces.length === extents.length) return this.#numbered({ stores, extents })
+  #placed(pieces: readonly number[], attested: Attested): readonly Extent[] {
+    const { extents } = attested
+    if (pieces.length === extents.length) return this.#numbered(attested)
     throw new RoostError('USAGE', `${extents.length} pieces have ${pieces.length} places`)
   }
 
@@ -745,8 +746,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }
   }
 
-  /** Only who was given a file's first block has it. */
-  #keyTo(map: number): Uint8Array {
+  /** That to a map has only who was given its first block. */
+  #keyTo(map: number | 'keepers'): Uint8Array {
     return this.#keeper.surroundings.crypto.hash([this.#demandFounded().secret, map])
   }
 
@@ -799,7 +800,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     )
   }
 
-  #volumeAsTold({ nextInode: _next, secret: _secret, hasSurplus: _hasSurplus, owner, ...volume }: Volume) {
+  #volumeAsTold({
+    nextInode: _next,
+    secret: _secret,
+    hasSurplus: _hasSurplus,
+    isAttested: _isAttested,
+    owner,
+    ...volume
+  }: Volume) {
     const reservations = this.#retention.quota
       .reservations(this.#atMs)
       .map((one) => ({ ...this.#left(one), bytes: one.bytes }))
@@ -811,12 +819,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }
   }
 
-  /** With the numbers that stores have here. An object counts once so many stores have it as the volume wants. */
-  #numbered({ stores, extents }: Located): readonly Extent[] {
-    const { quorumCount } = this.#demandFounded()
-    for (const { hash, stores: places } of extents)
-      if (places.some((at) => at >= stores.length) || (hash !== '' && new Set(places).size < quorumCount))
-        throw new RoostError('USAGE', `each object is to be on ${quorumCount} stores before it is a file's`)
+  /** With the numbers that stores have here. */
+  #numbered(attested: Attested): readonly Extent[] {
+    demandAttested(attested, this.#demandFounded(), this.#keeper.surroundings.crypto)
+    const { stores, extents } = attested
     const numbers = stores.map((store) => this.#peers.numberOf(store))
     return extents.map((extent) => ({ ...extent, stores: extent.stores.map((at) => numbers[at]!) }))
   }

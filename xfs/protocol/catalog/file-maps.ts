@@ -35,11 +35,11 @@ export class FileMaps {
     return this.#rows.blocks.get(blockKey(map, 0)) !== undefined
   }
 
-  /** Adds the next block to a map that is being written, which is a new one, under this number, where there is none yet. */
+  /** Adds the next extents to a map that is being written, which is a new one, under this number, where there is none yet. */
   stage(map: number, extents: readonly Extent[], upload: Omit<Upload, 'blocksCount'>): void {
-    const blocksCount = this.#rows.uploads.get(String(map))?.blocksCount ?? 0
-    this.keepUpload(map, upload, blocksCount + 1)
-    this.#rows.blocks.set(blockKey(map, blocksCount), extents)
+    const stagedCount = this.#stagedCount(map)
+    this.keepUpload(map, upload, Math.ceil((stagedCount + extents.length) / BLOCK_EXTENTS_COUNT))
+    this.#append(map, stagedCount, extents)
   }
 
   /** Somebody goes on writing a map, or begins to. */
@@ -55,9 +55,9 @@ export class FileMaps {
 
   /** Ends an upload with its last extents: the map is a file's from now on. False where it is not one of a file of this size. */
   finish(map: number, extents: readonly Extent[], sizeBytes: number): boolean {
-    const blocksCount = this.#rows.uploads.get(String(map))?.blocksCount ?? 0
-    if (!fits(blocksCount * BLOCK_EXTENTS_COUNT + extents.length, sizeBytes)) return false
-    if (extents.length > 0) this.#rows.blocks.set(blockKey(map, blocksCount), extents)
+    const stagedCount = this.#stagedCount(map)
+    if (!fits(stagedCount + extents.length, sizeBytes)) return false
+    this.#append(map, stagedCount, extents)
     this.#rows.uploads.delete(String(map))
     return true
   }
@@ -149,6 +149,18 @@ export class FileMaps {
   /** Clears some of what is over away; false where there is more. */
   sweep(atMs: number, countMax = SWEPT_COUNT_MAX): boolean {
     return this.#release(atMs, countMax) && this.#clear(atMs, countMax)
+  }
+
+  /** Extents that an upload has so far. */
+  #stagedCount(map: number): number {
+    const last = (this.#rows.uploads.get(String(map))?.blocksCount ?? 0) - 1
+    return last < 0 ? 0 : last * BLOCK_EXTENTS_COUNT + this.block(map, last).length
+  }
+
+  #append(map: number, stagedCount: number, extents: readonly Extent[]): void {
+    let block = Math.floor(stagedCount / BLOCK_EXTENTS_COUNT)
+    const left = [...this.block(map, block), ...extents]
+    while (left.length > 0) this.#rows.blocks.set(blockKey(map, block++), left.splice(0, BLOCK_EXTENTS_COUNT))
   }
 
   /** Maps that a snapshot had which is gone are the next older one's that has them, or nobody's. */

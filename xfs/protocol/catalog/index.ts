@@ -5,6 +5,8 @@ export { healthShape, type Health } from './health.ts'
 export { LOCK_END, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 export { LOCK_MS } from './locks.ts'
 export {
+  ATTESTED_COUNT_MAX,
+  type Attested,
   BLOCK_STORES_COUNT_MAX,
   catalogCommand,
   catalogQuery,

@@ -56,8 +56,21 @@ export interface Located {
   readonly stores: readonly PeerId[]
   readonly extents: readonly Extent[]
 }
+/** Objects that a writer names at once: with all their signatures they fit into a command. A block has a whole number of these. */
+export const ATTESTED_COUNT_MAX = 64
+/** The same as a writer says it: for each extent the signatures of its stores, in their order. */
+const attested = {
+  ...located,
+  signatures: shape.optional(shape.list(shape.list(shape.bytes(64), COPIES_COUNT_MAX), ATTESTED_COUNT_MAX)),
+}
+export interface Attested extends Located {
+  readonly signatures?: readonly (readonly Uint8Array[])[]
+}
 /** The same with the places that they have in a file, counted in pieces. */
-const placed = { pieces: shape.list(number, BLOCK_EXTENTS_COUNT), ...located }
+const placed = { pieces: shape.list(number, BLOCK_EXTENTS_COUNT), ...attested }
+
+/** To one map, or to what only keepers may do: a hash. */
+const key = shape.bytes(32)
 
 export const catalogCommand = shape.union({
   found: shape.record({
@@ -70,6 +83,7 @@ export const catalogCommand = shape.union({
     quotaBytes: shape.optional(number),
     /** Of one whose objects are encrypted, which stays so. */
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
+    isAttested: shape.optional(shape.boolean),
   }),
   /** Other promises from now on: copies are made, or go, after that. A quota of 0 is none. */
   'set-policy': shape.record({
@@ -110,7 +124,7 @@ export const catalogCommand = shape.union({
   }),
   /** Says what single members may do, and what is new in a directory begins with: all of these changes, or none. */
   'set-access': shape.record({ ...by, place, changes: shape.list(accessChange, 2 * ACCESS_COUNT_MAX) }),
-  /** Another store has an object of a file too, by its signed word; and one that was lost is counted on no more. */
+  /** Another store has an object of a file too, by its signed word; and one that was lost is counted on no more, by the keepers' `key`. */
   'add-copy': shape.record({
     ...by,
     map: number,
@@ -118,6 +132,7 @@ export const catalogCommand = shape.union({
     at: number,
     copy: parseAcknowledgement,
     lost: shape.optional(shape.peerId),
+    key: shape.optional(key),
   }),
   /** A store need not keep an object of a file any more: as many others as the volume wants have just signed that they do. */
   'drop-copy': shape.record({
@@ -135,10 +150,10 @@ export const catalogCommand = shape.union({
   'remove-snapshot': shape.record({ ...by, name: text }),
   /** What is over is cleared away, more of it at once than other commands do beside what they are for. */
   tidy: shape.record(by),
-  /** A block of a map that is being written: the next one. Without `map` the first, which makes one. */
-  stage: shape.record({ ...by, map: shape.optional(number), ...located }),
+  /** The next extents of a map that is being written. Without `map` the first, which make one. */
+  stage: shape.record({ ...by, map: shape.optional(number), ...attested }),
   /**
-   * What a file holds from now on: the blocks that were staged, and these extents after them. Nobody ever sees a part of it. `ifVersion` is the one
+   * What a file holds from now on: the extents that were staged, and these after them. Nobody ever sees a part of it. `ifVersion` is the one
    * that it must have now, 0 where it must not be there.
    */
   write: shape.record({
@@ -147,7 +162,7 @@ export const catalogCommand = shape.union({
     mode,
     sizeBytes: number,
     map: shape.optional(number),
-    ...located,
+    ...attested,
     ifVersion: shape.optional(number),
   }),
   /** Pieces of a file that is to change in part, which is told later. Without `map` the first, which begin a draft. */
@@ -198,9 +213,6 @@ export const HELD_COUNT_MAX = 800
 
 /** Locks of one answer. */
 export const LOCKS_COUNT_MAX = 256
-
-/** To one map: a hash. */
-const key = shape.bytes(32)
 
 export const catalogQuery = shape.union({
   volume: shape.record({}),

@@ -24,6 +24,8 @@ export interface Volume {
   readonly quotaBytes?: number
   /** Of the key that its objects are encrypted with, where they are: it tells keys apart, and nothing else of them. */
   readonly keyId?: Uint8Array
+  /** Signatures of stores and the key of keepers are asked for. Not of volumes of earlier versions, whose logs have neither and are read again at each start. */
+  readonly isAttested?: boolean
   readonly usedBytes: number
   readonly nextInode: number
   /** Fewer copies are wanted than before: those that are too many are to go. */
@@ -133,6 +135,7 @@ const volume = shape.record({
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
   usedBytes: number,
   nextInode: number,
+  isAttested: shape.optional(shape.boolean),
   hasSurplus: shape.optional(shape.boolean),
 })
 export const inodeShape = shape.record({

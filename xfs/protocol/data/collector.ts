@@ -7,7 +7,7 @@ import type { ReplyOf, Volumes } from './volumes.ts'
 
 /**
  * How long an object stays that no file has, as this node has seen it by its monotonic clock: what the wall clock says may be wrong by days, of all machines at once where
- * they slept together. Whoever writes a file puts its objects first and names them then: within `BLOCK_MS_MAX`, which is half of this.
+ * they slept together. Whoever writes a file puts its objects first and names them then: within `UNNAMED_MS_MAX`, which is half of this.
  */
 export const ORPHAN_MS = 6 * 3_600_000
 /** Objects that are waited for so; others are when these have gone. */

@@ -1,5 +1,5 @@
 import { asRoostError, RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
-import { BLOCK_EXTENTS_COUNT, type Entry, type Located } from '../catalog/index.ts'
+import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, type VolumeId } from '../objects.ts'
 import { placesFor, type StoreOffer } from '../placement.ts'
 import { AtOnce } from '../turns/index.ts'
@@ -19,10 +19,10 @@ const PUT_MS = 30_000
 const BUSY_MS = 200
 const BUSY_COUNT_MAX = 50
 /**
- * How long a block may take to be whole. Its objects are named to the catalog only then, and stores keep what nobody has named for `ORPHAN_MS`:
+ * How long objects may wait to be named to the catalog. Stores keep what nobody has named for `ORPHAN_MS`:
  * twice as long.
  */
-const BLOCK_MS_MAX = ORPHAN_MS / 2
+const UNNAMED_MS_MAX = ORPHAN_MS / 2
 /** How long the last copies are waited for, once as many are there as must be. What comes later is not known to the catalog. */
 const LATE_COPIES_MS = 2_000
 
@@ -46,11 +46,11 @@ export interface Way {
   readonly signal: AbortSignalLike
 }
 
-/** An object, and those that have it on their disks. */
+/** An object, and those that have it on their disks, with their signatures for that. */
 export interface Kept {
   readonly hash: string
   readonly bytes: number
-  readonly stores: ReadonlySet<PeerId>
+  readonly stores: ReadonlyMap<PeerId, Uint8Array>
 }
 
 /** One that is on its way to its stores: those that have it so far. */
@@ -89,16 +89,16 @@ export class FileWriter {
     const { stores } = this.#dependencies
     // The same for a whole block: it may name only so many stores.
     let offers = await stores.offers()
-    let block: Sent[] = []
+    let unnamed: Sent[] = []
     let map: number | undefined
     let sizeBytes = 0
     try {
       for await (const bytes of cut(body, () => this.#free.pop() ?? new Uint8Array(OBJECT_BYTES_MAX))) {
-        if (block.length === BLOCK_EXTENTS_COUNT) {
-          const staged = { ...(map !== undefined && { map }), ...locatedOf(await this.settle(block)) }
+        if (unnamed.length === ATTESTED_COUNT_MAX) {
+          const staged = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unnamed)) }
           map = (await volume.tell('staged', { type: 'stage', ...staged })).map
-          block = []
-          offers = await stores.offers()
+          unnamed = []
+          if (sizeBytes % BLOCK_BYTES === 0) offers = await stores.offers()
         }
         const sent = await this.begin(volume, bytes, { offers, signal: ending })
         sent.all.then(() => this.#takeBack(bytes)).catch(() => {})
@@ -107,10 +107,10 @@ export class FileWriter {
           ending.abort()
         })
         if (failure !== undefined) throw failure
-        block.push(sent)
+        unnamed.push(sent)
         sizeBytes += bytes.length
       }
-      const written = { ...(map !== undefined && { map }), ...locatedOf(await this.settle(block)) }
+      const written = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unnamed)) }
       const { entry } = await volume.tell('entry', {
         type: 'write',
         place: { path },
@@ -156,20 +156,24 @@ export class FileWriter {
     // Of an encrypted file nobody learns where it is empty.
     if (sealer.isPlain && isZeros(bytes)) {
       const done = Promise.resolve()
-      return { hash: '', bytes: bytes.length, sinceMs, stores: new Set(), enough: done, all: done }
+      return { hash: '', bytes: bytes.length, sinceMs, stores: new Map(), enough: done, all: done }
     }
     const object = sealer.seal(bytes)
     const hash = host.hash(object)
     const places = stores.goodFirst(placesFor(hash, offers))
-    const kept = new Set<PeerId>()
+    const kept = new Map<PeerId, Uint8Array>()
     const { promise: enough, resolve, reject } = Promise.withResolvers<void>()
     let failure: unknown
     let busyCount = 0
     const copy = async (): Promise<void> => {
       for (let place = places.shift(); place !== undefined && !signal.aborted; place = places.shift())
         try {
-          await objects.put(place, { volume: id, hash }, object, { capability, timeoutMs: PUT_MS, signal })
-          kept.add(place)
+          const { signature } = await objects.put(place, { volume: id, hash }, object, {
+            capability,
+            timeoutMs: PUT_MS,
+            signal,
+          })
+          kept.set(place, signature)
           if (kept.size >= quorumCount) resolve()
           return
         } catch (thrown) {
@@ -190,28 +194,31 @@ export class FileWriter {
     return { hash, bytes: bytes.length, sinceMs, stores: kept, enough, all }
   }
 
-  /** Resolves once enough stores have each object of a block. */
-  async settle<Some extends Sent>(block: readonly Some[]): Promise<readonly Some[]> {
-    await Promise.all(block.map(({ enough }) => enough))
+  /** Resolves once enough stores have each of them. */
+  async settle<Some extends Sent>(unnamed: readonly Some[]): Promise<readonly Some[]> {
+    await Promise.all(unnamed.map(({ enough }) => enough))
     const { surroundings, sleep } = this.#dependencies.host
-    await Promise.race([sleep(LATE_COPIES_MS), Promise.all(block.map(({ all }) => all))])
+    await Promise.race([sleep(LATE_COPIES_MS), Promise.all(unnamed.map(({ all }) => all))])
     const { nowMs } = surroundings
-    if (block[0] && nowMs - block[0].sinceMs > BLOCK_MS_MAX)
-      throw new RoostError('TIMEOUT', `256 MiB of a file may take ${BLOCK_MS_MAX / 3_600_000} hours, and took longer`)
-    return block
+    if (unnamed[0] && nowMs - unnamed[0].sinceMs > UNNAMED_MS_MAX)
+      throw new RoostError(
+        'TIMEOUT',
+        `${ATTESTED_COUNT_MAX} MiB of a file may take ${UNNAMED_MS_MAX / 3_600_000} hours, and took longer`,
+      )
+    return unnamed
   }
 }
 
 /** Where objects lie, as a catalog is told. */
-export function locatedOf(objects: readonly Kept[]): Located {
-  const stores = [...new Set(objects.flatMap((object) => [...object.stores]))]
+export function attestedOf(objects: readonly Kept[]): Attested {
+  const stores = [...new Set(objects.flatMap((object) => [...object.stores.keys()]))]
   const places = new Map(stores.map((store, place) => [store, place]))
   const extents = objects.map(({ hash, bytes, stores: kept }) => ({
     hash,
     bytes,
-    stores: [...kept].map((store) => places.get(store)!),
+    stores: [...kept.keys()].map((store) => places.get(store)!),
   }))
-  return { stores, extents }
+  return { stores, extents, signatures: objects.map((object) => [...object.stores.values()]) }
 }
 
 function tooFew(

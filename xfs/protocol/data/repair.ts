@@ -75,7 +75,7 @@ export class Repair {
       const slice = this.#slice(catalog, from, leaving)
       const worker = async (): Promise<void> => {
         for (let kept = slice.objects.pop(); kept !== undefined; kept = slice.objects.pop()) {
-          const madeCount = kept.missingCount > 0 ? await this.#mend(volume, kept) : 0
+          const madeCount = kept.missingCount > 0 ? await this.#mend(volume, catalog.keepersKey, kept) : 0
           // New copies take the place of those that are lost, and then of those that leave.
           const movedCount = Math.max(0, Math.min(madeCount, kept.lost.length) - (kept.lost.length - kept.leavingCount))
           leavingCount += kept.leavingCount - movedCount
@@ -133,7 +133,7 @@ export class Repair {
   }
 
   /** Makes the copies that are missing, says so of each to the catalog, and gives how many they are. */
-  async #mend(volume: Volume, { hash, place, there, lost, missingCount }: Kept): Promise<number> {
+  async #mend(volume: Volume, key: Uint8Array, { hash, place, there, lost, missingCount }: Kept): Promise<number> {
     const { host, objects, stores } = this.#dependencies
     const offers = (await stores.offers()).filter(({ id }) => this.#isThere(id) && !there.includes(id))
     const targets = stores.goodFirst(placesFor(hash, offers))
@@ -154,7 +154,7 @@ export class Repair {
           ...said,
           ...place,
           copy,
-          ...(gone !== undefined && { lost: gone }),
+          ...(gone !== undefined && { lost: gone, key }),
         })
         madeCount++
       }

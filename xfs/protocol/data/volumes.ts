@@ -105,6 +105,7 @@ export class Volumes {
       atMs: Math.floor(surroundings.wallMs),
       id: `${name}-${digits(surroundings.rng)}`,
       word,
+      isAttested: true,
       secret: Uint8Array.from({ length: SECRET_BYTES }, () => surroundings.rng.below(256)),
       ...copies,
       ...(quotaBytes !== undefined && { quotaBytes }),

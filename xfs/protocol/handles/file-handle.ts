@@ -12,7 +12,7 @@ import {
 } from '../catalog/index.ts'
 import {
   Ending,
-  locatedOf,
+  attestedOf,
   type DataHost,
   type FileReader,
   type FileWriter,
@@ -251,7 +251,7 @@ export class FileHandle {
 
   async #fetch({ hash, stores, bytes }: Kept): Promise<Uint8Array> {
     if (hash === '') return new Uint8Array(bytes)
-    return this.#dependencies.reader.get(this.#volume, { hash, stores: [...stores] }, this.#ending)
+    return this.#dependencies.reader.get(this.#volume, { hash, stores: [...stores.keys()] }, this.#ending)
   }
 
   async #fill(number: number, piece: ChangedPiece): Promise<void> {
@@ -357,7 +357,7 @@ export class FileHandle {
   }
 
   #placed(numbers: readonly number[]) {
-    return { pieces: numbers, ...locatedOf(numbers.map((number) => this.#changed.get(number)!.kept!)) }
+    return { pieces: numbers, ...attestedOf(numbers.map((number) => this.#changed.get(number)!.kept!)) }
   }
 
   async #commit(): Promise<Entry> {

@@ -33,6 +33,7 @@ type Said<One> = One extends unknown ? Omit<One, 'by' | 'atMs'> & { readonly by?
 export interface KeptOptions {
   readonly quotaBytes?: number
   readonly quorumCount?: number
+  readonly isAttested?: boolean
   readonly health?: () => Health | undefined
 }
 
@@ -42,7 +43,7 @@ export class KeptCatalog {
   #index = 0
   #atMs = 0
 
-  constructor({ quotaBytes, quorumCount = 1, health = () => undefined }: KeptOptions = {}) {
+  constructor({ quorumCount = 1, health = () => undefined, ...policy }: KeptOptions = {}) {
     this.catalog = new Catalog({
       surroundings: { self: STORE, wallMs: 0, crypto: cryptoOf(STORE) },
       vo: VO,
@@ -58,7 +59,7 @@ export class KeptCatalog {
       secret: new Uint8Array(16),
       copiesCount: 2,
       quorumCount,
-      ...(quotaBytes !== undefined && { quotaBytes }),
+      ...policy,
     })
     this.tell({ type: 'vouch', by: OTHER, word: wordOf(OTHER) })
   }

@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest'
+import { weigh } from '../../../../overlay/replica/plain.ts'
+import { COMMAND_WEIGHT_MAX } from '../../../../overlay/replica/entry.ts'
+import { ATTESTED_COUNT_MAX, BLOCK_STORES_COUNT_MAX, COPIES_COUNT_MAX } from '../../../../xfs/protocol/catalog/index.ts'
+import { acknowledge } from '../../../../xfs/protocol/index.ts'
+import { cryptoOf, KeptCatalog, MIB, OTHER, OWNER, STORE } from './keeper.ts'
+
+const hash = 'a'.repeat(64)
+const copyAt = (store: string, of = hash) =>
+  acknowledge({ volume: 'home-000000000000', hash: of }, MIB, { self: store, crypto: cryptoOf(store) })
+const [first, second] = [copyAt(STORE).signature, copyAt(OTHER).signature]
+const file = { type: 'write', place: { path: '/f' }, mode: 0o644, sizeBytes: MIB } as const
+const extents = [{ hash, bytes: MIB, stores: [0, 1] }]
+const attested = (): KeptCatalog => new KeptCatalog({ quorumCount: 2, isAttested: true })
+
+test.each([
+  ['nobody has signed', [STORE, OTHER], []],
+  ['one store has', [STORE, OTHER], [first]],
+  ['one has twice', [STORE, STORE], [first, first]],
+  ['one has in the name of another', [STORE, OTHER], [first, first]],
+  ['one has for another object', [STORE, OTHER], [first, copyAt(OTHER, 'b'.repeat(64)).signature]],
+])('an object is not taken where %s', (_what, stores, signed) => {
+  const amend = { ...file, type: 'amend', keptBytes: 0, ifVersion: 0, pieces: [0] } as const
+  for (const command of [file, amend, { type: 'stage' }, { type: 'draft', pieces: [0] }] as const)
+    expect(() => attested().tell({ ...command, stores, extents, signatures: [signed] })).toThrow('have signed')
+})
+
+test('only those who keep the catalog say that a copy is lost', () => {
+  const kept = attested()
+  kept.tell({ ...file, stores: [STORE, OTHER], extents, signatures: [[first, second]] })
+  const { place } = kept.catalog.maps.extentsFrom('').next().value!
+  const replacing = { type: 'add-copy', ...place, copy: copyAt(OWNER), lost: STORE } as const
+  expect(() => kept.tell(replacing)).toThrow(expect.objectContaining({ code: 'EPERM' }))
+  kept.tell({ ...replacing, key: kept.catalog.keepersKey })
+  expect(kept.ask({ type: 'open', place: file.place })).toMatchObject({ stores: [OTHER, OWNER] })
+})
+
+test('extents that are staged some at a time make whole blocks, in their order', () => {
+  const kept = new KeptCatalog()
+  const all = Array.from({ length: 600 }, (_, at) => ({ hash: String(at).padStart(64, '0'), bytes: MIB, stores: [0] }))
+  let staged = {}
+  for (let from = 0; from < 500; from += 100)
+    staged = kept.tell({ ...staged, type: 'stage', stores: [STORE], extents: all.slice(from, from + 100) })
+  kept.tell({ ...staged, ...file, sizeBytes: 600 * MIB, stores: [STORE], extents: all.slice(500) })
+  const found = [...kept.catalog.maps.extentsFrom('')]
+  expect(found.map(({ place, extent }) => [256 * place.block + place.at, extent.hash])).toEqual(
+    all.map((extent, at) => [at, extent.hash]),
+  )
+})
+
+test('the most that a writer names at once fits into a command', () => {
+  const command = {
+    ...file,
+    place: { path: 'p'.repeat(4_096) },
+    stores: Array(BLOCK_STORES_COUNT_MAX).fill(STORE),
+    extents: Array(ATTESTED_COUNT_MAX).fill({ hash, bytes: MIB, stores: Array(COPIES_COUNT_MAX).fill(0) }),
+    signatures: Array(ATTESTED_COUNT_MAX).fill(Array(COPIES_COUNT_MAX).fill(new Uint8Array(64))),
+  }
+  expect(weigh(command)).toBeLessThan(COMMAND_WEIGHT_MAX - 1_024)
+})
