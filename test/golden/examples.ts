@@ -534,11 +534,12 @@ const catalogCommands: Examples<CatalogCommand> = {
   },
   'add-copy': { type: 'add-copy', ...said, map: 5, block: 0, at: 1, copy, lost: peer },
   'drop-copy': { type: 'drop-copy', ...said, map: 5, block: 0, at: 1, store: peer, kept: [copy] },
+  'set-group': { type: 'set-group', ...said, name: 'lab', given: [peer], gone: [other] },
   trimmed: { type: 'trimmed', ...said },
   'make-snapshot': { type: 'make-snapshot', ...said, name: 'monday' },
   'remove-snapshot': { type: 'remove-snapshot', ...said, name: 'monday' },
   tidy: { type: 'tidy', ...said },
-  stage: { type: 'stage', ...said, map: 5, ...located },
+  stage: { type: 'stage', signatures: [[signature, signature]], ...said, map: 5, ...located },
   write: { type: 'write', ...said, place: filePlace, mode: 0o644, sizeBytes: 7, map: 5, ...located, ifVersion: 4 },
   draft: { type: 'draft', ...said, map: 5, pieces: [3], ...located },
   amend: {
@@ -568,6 +569,8 @@ const catalogQueries: Examples<CatalogQuery> = {
   volume: { type: 'volume' },
   permit: { type: 'permit', by: peer, right: 'read' },
   signers: { type: 'signers' },
+  groups: { type: 'groups' },
+  group: { type: 'group', name: 'lab' },
   held: { type: 'held', from: '5/00000001!' },
   damaged: { type: 'damaged', hash: object.hash },
   health: { type: 'health' },
@@ -602,6 +605,8 @@ const capability = {
   signature,
 } as const
 const catalogReplies: Examples<CatalogReply> = {
+  groups: { type: 'groups', names: ['lab'] },
+  group: { type: 'group', members: [peer] },
   done: { type: 'done' },
   volume: {
     type: 'volume',

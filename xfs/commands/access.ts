@@ -37,7 +37,7 @@ export async function access(
   for (const file of files) for (const line of [`# file: ${file.path}`, ...file.entries]) output.line(line)
 }
 
-/** The lines of `getfacl`. Members are in no groups, so that there the middle digit is the mask's where members are named, and means nothing else. */
+/** The lines of `getfacl`. */
 export function accessText({
   mode,
   members = {},
@@ -48,19 +48,20 @@ export function accessText({
 }
 
 function listText({ mode, members }: { readonly mode: number; readonly members: Readonly<Record<string, number>> }) {
-  const named = Object.entries(members)
+  const { group = 0, ...named } = members
   const [owner, middle, other] = [mode >> 6, mode >> 3, mode].map(rightsText)
-  if (named.length === 0) return [`user::${owner}`, `group::${middle}`, `other::${other}`]
-  const lines = named.map(([member, rights]) => `user:${member}:${rightsText(rights)}`)
-  return [`user::${owner}`, ...lines, 'group::---', `mask::${middle}`, `other::${other}`]
+  if (Object.keys(members).length === 0) return [`user::${owner}`, `group::${middle}`, `other::${other}`]
+  const lines = Object.entries(named).map(([member, rights]) => `user:${member}:${rightsText(rights)}`)
+  return [`user::${owner}`, ...lines, `group::${rightsText(group)}`, `mask::${middle}`, `other::${other}`]
 }
 
 function rightsText(rights: number): string {
   return Array.from('rwx', (letter, at) => ((rights >> (2 - at)) & 1 ? letter : '-')).join('')
 }
 
-const TAGS = { u: 'member', m: 'mask', o: 'other' } as const
-const WORD = /^(-?)(d(?:efault)?:)?(u(?:ser)?|m(?:ask)?|o(?:ther)?):(?:(12D3Koo\w{45})?(?::([rwx-]{1,3}|[0-7]))?)$/
+const TAGS = { u: 'member', g: 'group', m: 'mask', o: 'other' } as const
+const WORD =
+  /^(-?)(d(?:efault)?:)?(u(?:ser)?|g(?:roup)?|m(?:ask)?|o(?:ther)?):(?:(12D3Koo\w{45})?(?::([rwx-]{1,3}|[0-7]))?)$/
 
 /** `user:ID:rw-`, `default:mask::rx`, `-u:ID`. */
 export function changeOf(word: string): Change {
@@ -71,7 +72,7 @@ export function changeOf(word: string): Change {
   if (of === undefined || !isWhole || (minus !== '' && member === undefined))
     throw new RoostError('USAGE', `${JSON.stringify(word)} is no entry of an access list`, {
       hint: /^-?(d\w*:)?g/.test(word)
-        ? 'members of a grid are in no groups: name them'
+        ? 'a file has one group, which `roost fs chgrp` gives it: write group::rw'
         : 'write user:ID:rw, mask::r, other::-, default: before what is for new files, and -user:ID to take one away',
     })
   return {

@@ -114,23 +114,6 @@ export async function changeMode(context: CommandContext, mode: string, paths: r
     await grid.change(volume, { type: 'set', path, mode: Number.parseInt(mode, 8) })
 }
 
-/** `roost fs chown`: files become another member's. */
-export async function changeOwner(context: CommandContext, owner: string, paths: readonly string[]): Promise<void> {
-  if (!/^12D3Koo\w{45}$/.test(owner))
-    throw new RoostError('USAGE', `${JSON.stringify(owner)} is no id of a member`, {
-      hint: 'it begins with 12D3Koo; `roost fs stat` shows it of who owns a file',
-    })
-  const grid = new GridFiles(context)
-  for (const { volume, path } of await expand(grid, paths)) await grid.change(volume, { type: 'set', path, owner })
-}
-
-/** `roost fs chgrp`: there for who is used to it. */
-export function changeGroup(): never {
-  throw new RoostError('USAGE', 'members of a grid are in no groups, and so files belong to none', {
-    hint: '`roost fs acl` says what single members may do with a file, `roost fs chmod` what all others may',
-  })
-}
-
 function demandSameVolume(one: GridPath, other: GridPath): void {
   if (one.volume !== other.volume)
     throw new RoostError('EXDEV', `${textOf(one)} and ${textOf(other)} are in two volumes`)

@@ -36,7 +36,7 @@ export async function list(
   else if (entries.length > 0) output.table(await Promise.all(entries.map((entry) => row(grid, place, entry))), COLUMNS)
 }
 
-const COLUMNS = ['mode', 'links', 'owner', 'size', 'modified', 'name']
+const COLUMNS = ['mode', 'links', 'owner', 'group', 'size', 'modified', 'name']
 
 async function row(grid: GridFiles, directory: GridPath, entry: Named): Promise<Record<string, string | number>> {
   const leadsTo =
@@ -45,6 +45,7 @@ async function row(grid: GridFiles, directory: GridPath, entry: Named): Promise<
     mode: modeText(entry),
     links: entry.linksCount,
     owner: shortId(entry.owner),
+    group: entry.group ?? '-',
     size: entry.sizeBytes,
     modified: timeText(entry.modifiedMs),
     name: leadsTo === undefined ? entry.name : `${entry.name} -> ${leadsTo}`,
@@ -62,6 +63,7 @@ export async function show(context: CommandContext, path: string): Promise<void>
   output.line(`size      ${entry.sizeBytes} (${sizeText(entry.sizeBytes)})`)
   output.line(`mode      ${(entry.mode & 0o7777).toString(8).padStart(4, '0')} ${modeText(entry)}`)
   output.line(`owner     ${entry.owner}`)
+  if (entry.group !== undefined) output.line(`group     ${entry.group}`)
   output.line(`links     ${entry.linksCount}`)
   output.line(`inode     ${entry.inode}, version ${entry.version}`)
   output.line(`modified  ${new Date(entry.modifiedMs).toISOString()}`)

@@ -72,5 +72,3 @@ export function lockRoutes({ locking, members }: { readonly locking: Locking; re
       return context.json({}, 200)
     })
 }
-
-export type LockApp = ReturnType<typeof lockRoutes>

@@ -22,11 +22,7 @@ import {
   volumesSchema,
   whereSchema,
 } from './schemas.ts'
-import type { LockApp } from './lock-routes.ts'
 import type { FilePlace, Parts } from './parts.ts'
-import type { SnapshotApp } from './snapshot-routes.ts'
-import type { TransferApp } from './transfers/index.ts'
-import type { UpkeepApp } from './upkeep-routes.ts'
 
 const routes = {
   volumes: createRoute({
@@ -208,23 +204,10 @@ export function fileRoutes({ files, parts, members }: Answering) {
 /** For the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
 export type FileApp = ReturnType<typeof fileRoutes>
 
-/** The same as the plugin contract has it, with the routes of objects, which are for nodes alone. */
-export function asRoutes(
-  files: FileApp,
-  {
-    upkeep,
-    snapshots,
-    transfers,
-    locks,
-  }: {
-    readonly upkeep: UpkeepApp
-    readonly snapshots: SnapshotApp
-    readonly transfers: TransferApp
-    readonly locks: LockApp
-  },
-  objects: Hono<RouteBindings>,
-): Routes {
-  const app = files.route('/', upkeep).route('/', snapshots).route('/', transfers).route('/', locks)
+/** Routes as the plugin contract has them, with the routes of objects, which are for nodes alone. */
+export function asRoutes(described: readonly OpenAPIHono<RouteBindings, any>[], objects: Hono<RouteBindings>): Routes {
+  const app = new OpenAPIHono<RouteBindings>()
+  for (const some of described) app.route('/', some)
   const all = app as unknown as Hono<RouteBindings>
   all.route('/', objects)
   return {

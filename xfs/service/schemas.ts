@@ -56,6 +56,7 @@ const entryFields = {
   type: z.enum(['file', 'directory', 'link']),
   mode,
   owner: peer,
+  group: text.optional(),
   linksCount: count,
   sizeBytes: count,
   modifiedMs: count,
@@ -72,7 +73,7 @@ export const entrySchema = z
     attributes: attributes.optional().openapi({ description: 'What people have set, where one thing was asked for.' }),
     members: members.optional().openapi({
       description:
-        'What single members may do, and no more than the middle digit of the mode; where one thing was asked for.',
+        'What single members may do, and under `group` its group, and no more than the middle digit of the mode; where one thing was asked for.',
     }),
     defaults: z
       .object({ mode, members })
@@ -158,6 +159,7 @@ export const changeSchema = z
       path,
       mode: mode.optional(),
       owner: peer.optional(),
+      group: text.max(32).optional().openapi({ description: 'Empty for none.' }),
       modifiedMs: count.optional(),
       sizeBytes: count.optional(),
     }),
@@ -166,7 +168,7 @@ export const changeSchema = z
       changes: z
         .array(
           z.object({
-            of: z.enum(['owner', 'member', 'mask', 'other']),
+            of: z.enum(['owner', 'member', 'group', 'mask', 'other']),
             member: peer.optional(),
             isDefault: z.boolean(),
             rights: rights.optional().openapi({

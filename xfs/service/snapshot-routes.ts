@@ -77,5 +77,3 @@ export function snapshotRoutes({ host, volumes, members }: SnapshotAnswering) {
       return context.json({}, 200)
     })
 }
-
-export type SnapshotApp = ReturnType<typeof snapshotRoutes>

@@ -21,6 +21,7 @@ import { objectHash, openStore } from '../store/index.ts'
 import { startTransfer } from '../transfer/index.ts'
 import { gridFiles } from './borrowed.ts'
 import { Files } from './files.ts'
+import { groupRoutes } from './group-routes.ts'
 import { offerOf } from './leaving.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
@@ -87,13 +88,14 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   return {
     services: { files: gridFiles({ ...ways, handles }) },
     routes: asRoutes(
-      fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),
-      {
-        locks: lockRoutes({ locking: new Locking({ host, volumes }), members }),
-        upkeep: upkeepRoutes({ upkeep, scrubbing, members }),
-        snapshots: snapshotRoutes({ host, volumes, members }),
-        transfers: transferRoutes({ transfers, members }),
-      },
+      [
+        fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),
+        lockRoutes({ locking: new Locking({ host, volumes }), members }),
+        upkeepRoutes({ upkeep, scrubbing, members }),
+        snapshotRoutes({ host, volumes, members }),
+        transferRoutes({ transfers, members }),
+        groupRoutes({ host, volumes, members }),
+      ],
       transfer.routes,
     ),
     async stop() {

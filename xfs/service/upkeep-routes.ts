@@ -101,5 +101,3 @@ export function upkeepRoutes({ upkeep, scrubbing, members }: UpkeepAnswering) {
       return context.json(await scrubbing.at(context.req.valid('param').store, id, after), 200)
     })
 }
-
-export type UpkeepApp = ReturnType<typeof upkeepRoutes>

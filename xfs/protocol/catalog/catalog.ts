@@ -8,7 +8,7 @@ import {
 } from '../../../overlay/index.ts'
 import { CAPABILITY_MS, signCapability } from '../capability.ts'
 import { isAcknowledged, volumeNameOf, type VolumeId } from '../objects.ts'
-import { ACCESS_COUNT_MAX, changedAccess, inherited, mayUse, type MemberRights } from './access.ts'
+import { ACCESS_COUNT_MAX, changedAccess, GROUP, inherited, type MemberRights } from './access.ts'
 import { demandAttested } from './attested.ts'
 import { ChangedMaps } from './changed-maps.ts'
 import { FileMaps } from './file-maps.ts'
@@ -17,6 +17,7 @@ import type { Health } from './health.ts'
 import { Lending } from './lending.ts'
 import { LOCK_END } from './lock-ranges.ts'
 import { Locks, type LockHolder } from './locks.ts'
+import { MemberGroups } from './member-groups.ts'
 import {
   catalogCommand,
   catalogQuery,
@@ -88,6 +89,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly #retention = new Retention(this.rows, this.tree)
   readonly #changedMaps = new ChangedMaps(this.rows, this.maps)
   readonly #locks = new Locks(this.rows.locks)
+  readonly #groups = new MemberGroups(this.rows.groups)
   readonly #peers = new Peers(this.rows.peers)
   readonly #vouching = new Vouching(this.rows.vouched)
   readonly #lending = new Lending(this.rows.vouched)
@@ -144,6 +146,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return this.#setAttributes(command, by)
       case 'set-access':
         return this.#setAccess(command, by)
+      case 'set-group':
+        return this.#setGroup(command, by)
       case 'stage':
         return this.#stage(command, by, { index, atMs })
       case 'write':
@@ -182,6 +186,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'done' }
       case 'snapshots':
         return { type: 'snapshots', ...this.snapshots.list(query.from) }
+      case 'groups':
+        return { type: 'groups', names: this.#groups.names }
+      case 'group':
+        return { type: 'group', members: this.#groups.membersOf(query.name).map((member) => this.peerOf(member)) }
       case 'health': {
         const health = this.#keeper.health(volume.id)
         return { type: 'health', ...(health && { health }) }
@@ -360,19 +368,24 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #set(
-    { place, atMs, mode, owner, modifiedMs, sizeBytes, attributes }: Of<'set'>,
+    { place, atMs, mode, owner, group, modifiedMs, sizeBytes, attributes }: Of<'set'>,
     by: number,
     { index, atMs: groupMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
     const { inode: number, path } = this.tree.findExisting(place, by)
-    if (mode !== undefined || owner !== undefined) this.tree.demandOwner(number, by, path)
+    if ((mode ?? owner ?? group) !== undefined) this.tree.demandOwner(number, by, path)
+    if (group && !this.#groups.membersOf(group).includes(by) && by !== this.#demandFounded().owner)
+      throw posixError('EPERM', path, `only who is in the group ${group} gives files to it`)
     // What a member gives away he cannot have counted as his any more; only who made the volume may.
     if (owner !== undefined && by !== this.#demandFounded().owner) throw posixError('EPERM', path)
     if (modifiedMs !== undefined || sizeBytes !== undefined || attributes) this.tree.demand('write', number, by, path)
     if (sizeBytes !== undefined) this.#truncate(number, sizeBytes, { path, by, atMs, groupMs, index })
+    const { group: groupBefore, ...inode } = this.tree.inode(number)
+    const groupAfter = group ?? groupBefore
     this.tree.setInode(number, {
-      ...this.tree.inode(number),
+      ...inode,
       changedMs: atMs,
+      ...(groupAfter && { group: groupAfter }),
       ...(mode !== undefined && { mode }),
       ...(owner !== undefined && { owner: this.#peers.numberOf(owner) }),
       ...(modifiedMs !== undefined && { modifiedMs }),
@@ -411,6 +424,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         throw posixError('EDQUOT', path, `its list can name ${ACCESS_COUNT_MAX} members`)
     this.tree.setInode(number, { ...inode, ...access, changedMs: atMs })
     return this.#told(number)
+  }
+
+  #setGroup({ name, given, gone }: Of<'set-group'>, by: number): CatalogReply {
+    this.#demandOwned(by)
+    this.#groups.change(name, {
+      given: given.map((member) => this.#peers.numberOf(member)),
+      gone: gone.flatMap((member) => this.#peers.find(member) ?? []),
+    })
+    return { type: 'done' }
   }
 
   #truncate(
@@ -699,14 +721,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     by: number,
   ): CatalogReply {
     if (tree.inode(directory).type !== 'directory') throw posixError('ENOTDIR', path)
-    const { owner } = this.#demandFounded()
     const { found, ...rest } = findBelow(
       tree,
       { directory, above: path.replace(/\/+$/, ''), where, after },
       {
         wallMs: this.#keeper.surroundings.wallMs,
         ownerOf: (inode) => this.#peers.peerOf(tree.inode(inode).owner),
-        isOpen: (inode) => (['read', 'enter'] as const).every((right) => mayUse(tree.inode(inode), by, right, owner)),
+        isOpen: (inode) => (['read', 'enter'] as const).every((right) => tree.may(right, inode, by)),
       },
     )
     return {
@@ -796,7 +817,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   #named(members: MemberRights): MemberRights {
     return Object.fromEntries(
-      Object.entries(members).map(([member, rights]) => [this.#peers.peerOf(Number(member)), rights]),
+      Object.entries(members).map(([member, rights]) => [
+        member === GROUP ? member : this.#peers.peerOf(Number(member)),
+        rights,
+      ]),
     )
   }
 

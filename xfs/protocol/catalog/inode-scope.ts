@@ -24,6 +24,7 @@ const FIELDS: Readonly<Record<string, (named: NamedInode) => Value>> = {
   type: ({ inode }) => inode.type,
   size: ({ inode }) => BigInt(inode.sizeBytes),
   owner: ({ owner }) => owner,
+  group: ({ inode }) => inode.group,
   mode: ({ inode }) => BigInt(inode.mode),
   links: ({ inode }) => BigInt(inode.linksCount),
   target: ({ inode }) => inode.target,

@@ -3,6 +3,7 @@ import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
 import { healthShape } from './health.ts'
+import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
 import {
@@ -72,6 +73,8 @@ const placed = { pieces: shape.list(number, BLOCK_EXTENTS_COUNT), ...attested }
 /** To one map, or to what only keepers may do: a hash. */
 const key = shape.bytes(32)
 
+const groupMembers = shape.list(shape.peerId, GROUP_MEMBERS_COUNT_MAX)
+
 export const catalogCommand = shape.union({
   found: shape.record({
     ...by,
@@ -111,6 +114,8 @@ export const catalogCommand = shape.union({
     place,
     mode: shape.optional(mode),
     owner: shape.optional(shape.peerId),
+    /** Empty for none. */
+    group: shape.optional(groupName),
     modifiedMs: shape.optional(number),
     sizeBytes: shape.optional(number),
     attributes: shape.optional(attributes),
@@ -124,6 +129,8 @@ export const catalogCommand = shape.union({
   }),
   /** Says what single members may do, and what is new in a directory begins with: all of these changes, or none. */
   'set-access': shape.record({ ...by, place, changes: shape.list(accessChange, 2 * ACCESS_COUNT_MAX) }),
+  /** Members come into a group, and others leave it. */
+  'set-group': shape.record({ ...by, name: groupName, given: groupMembers, gone: groupMembers }),
   /** Another store has an object of a file too, by its signed word; and one that was lost is counted on no more, by the keepers' `key`. */
   'add-copy': shape.record({
     ...by,
@@ -230,6 +237,8 @@ export const catalogQuery = shape.union({
   tend: shape.record({}),
   /** Those of the volume, the newest first, from where the answer before ended. */
   snapshots: shape.record({ from: text }),
+  groups: shape.record({}),
+  group: shape.record({ name: groupName }),
   /** Whether the volume of this id was removed. */
   fate: shape.record({ id: text }),
   /** `isLink`: of a symbolic link itself, and not of what it leads to. */
@@ -257,6 +266,7 @@ const entry = shape.record({
   type: shape.oneOf('file', 'directory', 'link'),
   mode,
   owner: shape.peerId,
+  group: shape.optional(groupName),
   linksCount: number,
   sizeBytes: number,
   modifiedMs: number,
@@ -292,6 +302,8 @@ export const catalogReply = shape.union({
   signers: shape.record({ id: text, signers: shape.list(shape.peerId, VOTERS_MAX) }),
   /** When, by the clock of who leads the catalog. */
   tended: shape.record({ atMs: number }),
+  groups: shape.record({ names: shape.list(groupName, GROUPS_COUNT_MAX) }),
+  group: shape.record({ members: groupMembers }),
   fate: shape.record({ isRemoved: shape.boolean }),
   health: shape.record({ health: shape.optional(healthShape) }),
   /** `next` is where more of them are. */

@@ -3,6 +3,7 @@ import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
 import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
+import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
 import { PastTrees } from './past-trees.ts'
 import { vouchedShape, type Vouched } from './vouching.ts'
 
@@ -37,6 +38,7 @@ export interface Inode {
   /** Permissions, and the set-user-id, set-group-id and sticky bits: twelve in all. */
   readonly mode: number
   readonly owner: number
+  readonly group?: string
   /** Names that it has; of a directory its own `.`, and the `..` of those in it too. */
   readonly linksCount: number
   readonly sizeBytes: number
@@ -142,6 +144,7 @@ export const inodeShape = shape.record({
   type: shape.oneOf('file', 'directory', 'link'),
   mode: number,
   owner: number,
+  group: shape.optional(groupName),
   linksCount: number,
   sizeBytes: number,
   modifiedMs: number,
@@ -191,13 +194,15 @@ export class Rows {
   readonly lifetimes = new Deadlines()
   /** By member. */
   readonly reservations = new SortedTable<Reservation>(shape.record({ bytes: number, untilMs: shape.real }))
+  /** Their members, by name. */
+  readonly groups = new SortedTable<readonly number[]>(shape.list(number, GROUP_MEMBERS_COUNT_MAX))
 
   /** In the order in which snapshots of the catalog have them: what is new comes last. */
   get #all(): readonly SortedTable<any>[] {
     const { volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed } = this
     const first = [volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed]
     const timed = [...this.pins.tables, ...this.lifetimes.tables, this.reservations]
-    return [...first, this.snapshots, this.kept, this.released, this.locks, ...timed]
+    return [...first, this.snapshots, this.kept, this.released, this.locks, ...timed, this.groups]
   }
 
   /** All that goes with the volume. */

@@ -60,14 +60,17 @@ export class Snapshots {
     if (name === undefined) return { tree: this.#listed(), place: { path: '/' } }
     const tables = { ...this.#rows.past.get(this.#demand(name))!, volume: this.#rows.volume }
     const below = `/${rest.join('/')}${wantsDirectory(path) ? '/' : ''}`
-    return { tree: new Tree(tables, `/${SNAPSHOTS_NAME}/${name}`), place: { path: below } }
+    return {
+      tree: new Tree({ ...tables, groups: this.#rows.groups }, `/${SNAPSHOTS_NAME}/${name}`),
+      place: { path: below },
+    }
   }
 
   /** A directory of their names, each with what the root was then. */
   #listed(): Tree {
     const { past, snapshots, volume } = this.#rows
     const tables = { inodes: new SortedTable<Inode>(inodeShape), entries: new SortedTable<number>(shape.integer()) }
-    const tree = new Tree({ ...tables, volume }, `/${SNAPSHOTS_NAME}`)
+    const tree = new Tree({ ...tables, volume, groups: this.#rows.groups }, `/${SNAPSHOTS_NAME}`)
     tree.setInode(ROOT, { ...this.#rows.inodes.get(String(ROOT))!, mode: 0o555, linksCount: 2 })
     let number = ROOT
     for (const [key, { name, atMs }] of snapshots.entriesFrom('')) {

@@ -24,11 +24,11 @@ export interface FoundSpot extends Spot {
 
 /** Directories and the names in them, as POSIX has them: every directory but the root is in exactly one, and none in itself. */
 export class Tree {
-  readonly #rows: TreeTables & Pick<Rows, 'volume'>
+  readonly #rows: TreeTables & Pick<Rows, 'volume' | 'groups'>
   readonly #above: string
 
   /** `above`: what stands before its paths, where it is one of a snapshot. */
-  constructor(rows: TreeTables & Pick<Rows, 'volume'>, above = '') {
+  constructor(rows: TreeTables & Pick<Rows, 'volume' | 'groups'>, above = '') {
     this.#rows = rows
     this.#above = above
   }
@@ -88,9 +88,17 @@ export class Tree {
     return { ...spot, inode: spot.inode }
   }
 
+  /** Who made the volume may do everything. */
+  may(right: Right, number: number, by: number): boolean {
+    if (by === this.#volumeOwner) return true
+    const inode = this.inode(number)
+    const isInGroup = inode.group !== undefined && this.#rows.groups.get(inode.group)?.includes(by) === true
+    return mayUse(inode, { by, isInGroup }, right)
+  }
+
   /** `EACCES` where a member may not do that. */
   demand(right: Right, number: number, by: number, path: string): void {
-    if (!mayUse(this.inode(number), by, right, this.#volumeOwner)) throw posixError('EACCES', path)
+    if (!this.may(right, number, by)) throw posixError('EACCES', path)
   }
 
   /** `EPERM` for whoever is neither its owner nor the volume's. */

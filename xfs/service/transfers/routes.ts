@@ -63,8 +63,6 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
     })
 }
 
-export type TransferApp = ReturnType<typeof transferRoutes>
-
 function demandUser({ via }: Caller): void {
   if (via !== 'peer' && via !== 'job') return
   throw new RoostError('DENIED', 'a node copies to and from other places for its own user alone', {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { accessText, changeOf } from '../../../../xfs/commands/access.ts'
 import { mayUse, type AccessChange, type Right } from '../../../../xfs/protocol/catalog/access.ts'
-import { foundIn, KeptCatalog, OTHER, OWNER } from './keeper.ts'
+import { foundIn, KeptCatalog, OTHER, OWNER, STORE } from './keeper.ts'
 
 const place = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })
@@ -15,7 +15,7 @@ function setAccess(kept: KeptCatalog, path: string, ...words: string[]): string[
 }
 
 test.each([
-  // [mode, what stands in the list, who asks: 1 owns the file, 2 is named, 3 is somebody else]
+  // [mode, what stands in the list, who asks: 1 owns the file, 2 is named, 3 is somebody else, 4 is in its group]
   [0o640, 6, 2, 'write', false],
   [0o660, 6, 2, 'write', true],
   [0o660, 4, 2, 'write', false],
@@ -23,10 +23,12 @@ test.each([
   [0o607, 0, 3, 'read', true],
   [0o077, 7, 1, 'read', false],
   [0o070, undefined, 2, 'read', false],
-  [0o000, 0, 9, 'write', true],
+  [0o070, undefined, 4, 'read', true],
+  [0o707, undefined, 4, 'read', false],
+  [0o070, 7, 4, 'read', false],
 ] as const)('mode %o with %s for a member: %s may %s: %s', (mode, rights, by, right, expected) => {
   const inode = { mode, owner: 1, ...(rights !== undefined && { members: { 2: rights } }) }
-  expect(mayUse(inode as never, by, right as Right, 9)).toBe(expected)
+  expect(mayUse(inode as never, { by, isInGroup: by === 4 }, right as Right)).toBe(expected)
 })
 
 describe('an access list', () => {
@@ -39,7 +41,7 @@ describe('an access list', () => {
     expect(setAccess(kept, '/f', '-user:OTHER')).toEqual(['user::rw-', 'group::r--', 'other::---'])
     const changes = [{ of: 'mask', isDefault: false } as const, changeOf(`u:${OTHER}:x`) as AccessChange]
     expect(kept.tell({ type: 'set-access', ...place('/f'), changes })).toMatchObject({ entry: { mode: 0o610 } })
-    for (const word of ['g::r', 'user:ann:r', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
+    for (const word of ['g:lab:r', 'user:ann:r', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
   })
 
   test('is asked wherever somebody uses a file, and changed by its owner alone', () => {
@@ -68,5 +70,54 @@ describe('an access list', () => {
     kept.tell({ type: 'make-directory', ...place('/d/own'), mode: 0o700 })
     expect(() => kept.ask({ type: 'list', by: OTHER, ...place('/d/own'), after: '' })).toThrow(fails('EACCES'))
     expect(() => setAccess(kept, '/d/below/f', 'd:o::-')).toThrow(fails('ENOTDIR'))
+  })
+})
+
+describe('a group', () => {
+  function shared(): KeptCatalog {
+    const kept = new KeptCatalog()
+    kept.tell({ type: 'set-group', name: 'lab', given: [OTHER], gone: [] })
+    kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o770 })
+    kept.tell({ type: 'set', ...place('/d'), group: 'lab' })
+    kept.write('/d/f', 1)
+    return kept
+  }
+
+  test('has what is new in its directory, and lets in who is in it for as long as they are, in snapshots too', () => {
+    const kept = shared()
+    kept.write('/d/own', 1, { by: OTHER })
+    kept.tell({ type: 'make-snapshot', name: 'then' })
+    expect(foundIn(kept, 'group == "lab"', { by: OTHER, path: '/.snap/then' })).toEqual(['d', 'd/f', 'd/own'])
+    kept.tell({ type: 'set-group', name: 'lab', given: [], gone: [OTHER] })
+    for (const path of ['/d/f', '/.snap/then/d/f'])
+      expect(() => kept.ask({ type: 'open', by: OTHER, ...place(path) })).toThrow(fails('EACCES'))
+    expect(kept.ask({ type: 'groups' })).toMatchObject({ names: [] })
+  })
+
+  test('is changed by who made the volume, and given files by their owners who are in it', () => {
+    const kept = shared()
+    kept.write('/d/own', 1, { by: OTHER })
+    kept.tell({ type: 'set-group', name: 'board', given: [STORE], gone: [] })
+    const give = (path: string, group: string) => kept.tell({ type: 'set', by: OTHER, ...place(path), group })
+    expect(() => kept.tell({ type: 'set-group', by: OTHER, name: 'board', given: [OTHER], gone: [] })).toThrow(
+      fails('EPERM'),
+    )
+    expect(() => give('/d/own', 'board')).toThrow(fails('EPERM'))
+    expect(() => give('/d/f', '')).toThrow(fails('EPERM'))
+    expect(() => give('/d/own', 'none')).toThrow(fails('EINVAL'))
+    expect(give('/d/own', '')).not.toHaveProperty('entry.group')
+    kept.tell({ type: 'set', by: OTHER, ...place('/d/own'), mode: 0 })
+    expect(kept.write('/d/own', 2, { by: OWNER })).toHaveProperty('entry.sizeBytes', 2)
+  })
+
+  test('gains nothing by what a list gives to somebody else, nor when the list goes', () => {
+    const kept = shared()
+    const write = () => kept.write('/d/f', 2, { by: OTHER })
+    expect(setAccess(kept, '/d/f', `u:${STORE}:rw`)).toEqual(expect.arrayContaining(['group::r--', 'mask::rw-']))
+    expect(write).toThrow(fails('EACCES'))
+    kept.tell({ type: 'set-access', ...place('/d/f'), changes: [{ of: 'mask', isDefault: false }] })
+    expect(write).toThrow(fails('EACCES'))
+    setAccess(kept, '/d/f', 'g::rw')
+    expect(write()).toHaveProperty('entry.sizeBytes', 2)
   })
 })

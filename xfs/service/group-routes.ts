@@ -1,0 +1,60 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
+import { GROUP_MEMBERS_COUNT_MAX, UsedVolume, type Volumes } from '../protocol/index.ts'
+import { json, refuseInvalid, SIGNED, taken } from './describing.ts'
+import type { Members } from './members.ts'
+import { volumeParamsSchema } from './schemas.ts'
+
+const params = volumeParamsSchema.extend({ name: z.string().max(32) })
+const ids = z.array(z.string().max(64)).max(GROUP_MEMBERS_COUNT_MAX)
+
+const routes = {
+  list: createRoute({
+    method: 'get',
+    path: '/volumes/{volume}/groups',
+    summary: 'The groups to which files of a volume can belong',
+    request: { params: volumeParamsSchema },
+    responses: json(z.object({ groups: z.array(z.string()) }), 'Their names'),
+  }),
+  show: createRoute({
+    method: 'get',
+    path: '/volumes/{volume}/groups/{name}',
+    summary: 'Who is in a group',
+    request: { params },
+    responses: json(z.object({ members: ids }), 'Their ids'),
+  }),
+  change: createRoute({
+    method: 'patch',
+    path: '/volumes/{volume}/groups/{name}',
+    summary: 'Has members come into a group, and others leave it: the first makes it, the last ends it',
+    description: SIGNED,
+    request: { params, body: taken(z.object({ given: ids.default([]), gone: ids.default([]) })) },
+    responses: json(z.object({}), 'It holds from now on'),
+  }),
+}
+
+export interface GroupAnswering {
+  readonly host: Pick<Host, 'surroundings'>
+  readonly volumes: Volumes
+  readonly members: Members
+}
+
+/** The routes of groups, relative to `/xfs`. */
+export function groupRoutes({ host, volumes, members }: GroupAnswering) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+    .openapi(routes.list, async (context) => {
+      const { names } = await volumes.of(context.req.valid('param').volume).ask('groups', { type: 'groups' })
+      return context.json({ groups: [...names] }, 200)
+    })
+    .openapi(routes.show, async (context) => {
+      const { volume, name } = context.req.valid('param')
+      const group = await volumes.of(volume).ask('group', { type: 'group', name })
+      return context.json({ members: [...group.members] }, 200)
+    })
+    .openapi(routes.change, async (context) => {
+      const { volume, name } = context.req.valid('param')
+      const used = new UsedVolume(volumes.of(volume), members.memberOf(volume, context), host)
+      await used.tell('done', { type: 'set-group', name, ...context.req.valid('json') })
+      return context.json({}, 200)
+    })
+}
