@@ -50,6 +50,12 @@ export class FileFaults {
   strike(share: number, unlucky: PeerId): void {
     this.#isOver = false
     const { chance } = this.#simulation
+    // No run goes without these two.
+    if (share > 0 && this.counts.clockJumps === 0)
+      this.#simulation.act(chance.below(CYCLE_MS), () =>
+        this.#jump(this.#grid.ids[chance.below(this.#grid.ids.length)]!),
+      )
+    if (share > 0 && this.counts.changes === 0) this.#simulation.act(chance.below(CYCLE_MS), () => this.#split())
     for (let due = share * this.#grid.ids.length; due > chance.real(); due--)
       this.#simulation.act(chance.below(CYCLE_MS), () => this.#strikeOne(unlucky))
   }
@@ -131,7 +137,7 @@ export class FileFaults {
     this.#simulation.act(this.#simulation.chance.below(msMax), end)
   }
 
-  /** Into two parts, or so that one part is heard and hears nothing; and while that lasts somebody changes who keeps the catalog. */
+  /** Into two parts, or so that one part is heard and hears nothing; and while that lasts somebody changes who keeps the catalog, and where objects lie. */
   #split(): void {
     if (this.#isSplit) return
     const { chance, network, ids } = this.#simulation
@@ -140,11 +146,17 @@ export class FileFaults {
     network.partition([ids.filter(() => chance.below(2) === 0)], { oneWay: chance.below(3) === 0 })
     const lastsMs = 2_000 + chance.below(SPLIT_MS_MAX)
     this.#simulation.act(chance.below(lastsMs), () => this.#changeKeepers())
+    this.#simulation.act(chance.below(lastsMs), () => this.#rebalance())
     this.#simulation.act(lastsMs, () => {
       if (!this.#isSplit) return
       this.#isSplit = false
       network.heal()
     })
+  }
+
+  /** By the first machine's user, who has made the volume. */
+  #rebalance(): void {
+    this.#grid.daemons[0]?.volume.tell('done', { type: 'rebalance' }).catch(() => {})
   }
 
   #changeKeepers(): void {

@@ -535,6 +535,8 @@ const catalogCommands: Examples<CatalogCommand> = {
   'add-copy': { type: 'add-copy', ...said, map: 5, block: 0, at: 1, copy, lost: peer },
   'drop-copy': { type: 'drop-copy', ...said, map: 5, block: 0, at: 1, store: peer, kept: [copy] },
   'set-group': { type: 'set-group', ...said, name: 'lab', given: [peer], gone: [other] },
+  rebalance: { type: 'rebalance', ...said },
+  rebalanced: { type: 'rebalanced', ...said },
   trimmed: { type: 'trimmed', ...said },
   'make-snapshot': { type: 'make-snapshot', ...said, name: 'monday' },
   'remove-snapshot': { type: 'remove-snapshot', ...said, name: 'monday' },

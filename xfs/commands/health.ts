@@ -1,10 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { VolumeHealth, VolumeReport } from '../service/index.ts'
-import { sizeText } from './format.ts'
+import { durationText, shortId, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
+import { ProgressLine } from './progress-line.ts'
 
 const POLL_MS = 500
+
+/** Routes that have a new round begin. */
+type Occasion = 'tend' | 'rebalance'
 
 interface Looked {
   readonly volume: VolumeReport
@@ -18,15 +22,15 @@ export async function health(
   { now }: { readonly now?: true },
 ): Promise<void> {
   const { output } = context
-  const healths = await lookAt(context, volume, { isNew: now === true })
+  const healths = await lookAt(context, volume, now && 'tend')
   output.document({ volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
   for (const looked of healths) output.line(healthText(looked))
 }
 
-/** `roost fs repair`: makes copies that are missing now, and not when it is their turn. */
-export async function repair(context: CommandContext, volume: string | undefined): Promise<void> {
+/** `roost fs repair`: makes copies that are missing now, and not when it is their turn; `roost fs rebalance` those too that had better be elsewhere. */
+export async function repair(context: CommandContext, volume: string | undefined, occasion: Occasion): Promise<void> {
   const { output } = context
-  const healths = await lookAt(context, volume, { isNew: true })
+  const healths = await lookAt(context, volume, occasion)
   output.document({ volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
   for (const looked of healths) {
     const { repairedCount = 0, failedCount = 0 } = looked.health
@@ -39,26 +43,40 @@ export async function repair(context: CommandContext, volume: string | undefined
 async function lookAt(
   context: CommandContext,
   volume: string | undefined,
-  { isNew }: { readonly isNew: boolean },
+  occasion: Occasion | undefined,
 ): Promise<readonly Looked[]> {
   const grid = new GridFiles(context)
   const names = volume === undefined ? (await grid.ask<{ volumes: string[] }>('/volumes')).volumes : [volume]
   return Promise.all(
     names.map(async (name) => ({
       volume: await grid.ask<VolumeReport>(`/volumes/${name}`),
-      health: await (isNew ? newHealth(grid, name, context) : grid.ask<VolumeHealth>(`/volumes/${name}/health`)),
+      health: await (occasion ? newHealth(context, name, occasion) : grid.ask<VolumeHealth>(`/volumes/${name}/health`)),
     })),
   )
 }
 
 /** Of a look that began after now. */
-async function newHealth(grid: GridFiles, name: string, { signal }: CommandContext): Promise<VolumeHealth> {
-  const { atMs } = await grid.send<{ atMs: number }>(name, 'POST', `/volumes/${name}/tend`)
-  for (;;) {
-    const found = await grid.ask<VolumeHealth>(`/volumes/${name}/health`)
-    if (found.fromMs !== undefined && found.fromMs >= atMs) return found
-    await sleep(POLL_MS, undefined, { signal })
+async function newHealth(context: CommandContext, name: string, occasion: Occasion): Promise<VolumeHealth> {
+  const grid = new GridFiles(context)
+  const line = new ProgressLine(context.output)
+  const { atMs } = await grid.send<{ atMs: number }>(name, 'POST', `/volumes/${name}/${occasion}`)
+  try {
+    for (;;) {
+      const found = await grid.ask<VolumeHealth>(`/volumes/${name}/health`)
+      const { repairing, fromMs = 0 } = found
+      if (repairing) line.say(() => `${name}: ${repairingText(repairing)}`)
+      else if (fromMs >= atMs) return found
+      await sleep(POLL_MS, undefined, { signal: context.signal })
+    }
+  } finally {
+    line.end()
   }
+}
+
+function repairingText({ leftCount, leftBytes, leftMs, replaced }: NonNullable<VolumeHealth['repairing']>): string {
+  const time = leftMs === undefined ? '' : `, about ${durationText(leftMs)}`
+  const whose = replaced.length === 0 ? '' : `, for those of ${replaced.map(shortId).join(' ')}`
+  return `${leftCount} copies are still to be made (${sizeText(leftBytes)}${time})${whose}`
 }
 
 function healthText({ volume: { name, copiesCount }, health: found }: Looked): string {
@@ -69,7 +87,8 @@ function healthText({ volume: { name, copiesCount }, health: found }: Looked): s
     .flatMap((count, copies) => (count > 0 ? [`${count} have ${copies}`] : []))
   const copies = copiesCount === 1 ? '1 copy' : `${copiesCount} copies`
   const state = fewer.length === 0 ? `all have ${copies}` : `${fewer.join(', ')} of ${copies}`
-  const leaving = leavingCount === 0 ? '' : `; ${leavingCount} copies are still on nodes that are to be emptied`
+  const repairing = found.repairing ? `; ${repairingText(found.repairing)}` : ''
+  const leaving = leavingCount === 0 ? '' : `; ${leavingCount} copies are still on nodes that are to give them up`
   const ageS = Math.max(0, Math.round((Date.now() - atMs) / 1_000))
-  return `${name}: ${objectsCount} objects, ${sizeText(bytes)}; ${state}${leaving} (${ageS} s ago)`
+  return `${name}: ${objectsCount} objects, ${sizeText(bytes)}; ${state}${leaving} (${ageS} s ago)${repairing}`
 }

@@ -73,7 +73,13 @@ function registerVolumes(fs: Command, context: CommandContext): void {
   fs.command('repair')
     .description('make copies that are missing now, and say how it went')
     .argument('[volume]', 'this one alone')
-    .action(async (volume?: string) => (await import('./health.ts')).repair(context, volume && volumeName(volume)))
+    .action(async (volume?: string) =>
+      (await import('./health.ts')).repair(context, volume && volumeName(volume), 'tend'),
+    )
+  fs.command('rebalance')
+    .description('spread the copies of a volume anew, by the room and the zones that nodes have now')
+    .argument('<volume>')
+    .action(async (volume: string) => (await import('./health.ts')).repair(context, volumeName(volume), 'rebalance'))
   fs.command('scrub')
     .description('have all nodes read what they keep of a volume, to find what their disks have changed')
     .argument('<volume>')

@@ -110,7 +110,12 @@ export class Files {
         block === 0 || map === undefined ? first : await volume.ask('block', { type: 'block', ...map, block })
       for (const [at, { hash, bytes, stores: places }] of extents.entries()) {
         const from = block * BLOCK_BYTES + at * OBJECT_BYTES_MAX
-        pieces.push({ from, hash, bytes, stores: places.map((place) => stores[place]!) })
+        pieces.push({
+          from,
+          hash,
+          bytes,
+          stores: this.#dependencies.reader.nearestFirst(places.map((place) => stores[place]!)),
+        })
       }
     }
     return { pieces }

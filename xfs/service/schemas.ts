@@ -137,6 +137,9 @@ export const healthSchema = z
     repairedCount: count.openapi({ description: 'Copies that were missing and were made in that round.' }),
     failedCount: count,
     fromMs: count,
+    repairing: z
+      .object({ leftCount: count, leftBytes: count, leftMs: count.optional(), replaced: z.array(peer).readonly() })
+      .openapi({ description: 'While copies are being made: what is left, and stores whose place they take.' }),
     leavingCount: count.openapi({
       description: 'Copies at nodes that are to be emptied, and that have no other place yet.',
     }),

@@ -39,6 +39,14 @@ const routes = {
     request: { params: volumeParamsSchema },
     responses: json(tendedSchema, 'It is about to begin'),
   }),
+  rebalance: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/rebalance',
+    summary: 'Has the copies of a volume spread anew over the nodes that there are now',
+    description: SIGNED,
+    request: { params: volumeParamsSchema },
+    responses: json(tendedSchema, 'It is about to begin'),
+  }),
   replica: createRoute({
     method: 'post',
     path: '/volumes/{volume}/replicas',
@@ -85,6 +93,10 @@ export function upkeepRoutes({ upkeep, scrubbing, members }: UpkeepAnswering) {
       return context.json({}, 200)
     })
     .openapi(routes.tend, async (context) => context.json(await upkeep.tend(context.req.valid('param').volume), 200))
+    .openapi(routes.rebalance, async (context) => {
+      const { volume } = context.req.valid('param')
+      return context.json(await upkeep.rebalance(volume, members.memberOf(volume, context)), 200)
+    })
     .openapi(routes.replica, async (context) => {
       const { volume } = context.req.valid('param')
       return context.json(

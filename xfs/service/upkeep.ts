@@ -29,6 +29,11 @@ export class Upkeep {
     await this.#use(name, member).tell('done', { type: 'remove-volume', id })
   }
 
+  async rebalance(name: string, member: Member): Promise<{ atMs: number }> {
+    await this.#use(name, member).tell('done', { type: 'rebalance' })
+    return this.tend(name)
+  }
+
   async tend(name: string): Promise<{ atMs: number }> {
     const { atMs } = await this.#dependencies.volumes.of(name).ask('tended', { type: 'tend' })
     return { atMs }

@@ -27,3 +27,9 @@ test('the first are of different zones, and nobody is left out', () => {
     expect([new Set(zones).size, new Set(places).size]).toEqual([3, 7])
   }
 })
+
+test('one more copy goes to a zone that has none', () => {
+  const stores = offers(6, (at) => ({ zone: `zone-${at % 3}` }))
+  const first = hashes.slice(0, 100).map((hash) => placesFor(hash, stores, ['zone-0', 'zone-1'])[0])
+  expect(new Set(first)).toEqual(new Set(['store-2', 'store-5']))
+})

@@ -109,7 +109,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.maps.sweep(atMs)
     if (command.type === 'add-copy') return this.#addCopy(command)
     if (command.type === 'drop-copy') return this.#dropCopy(command)
-    if (command.type === 'trimmed') return this.#trimmed()
+    if (command.type === 'trimmed') return this.#tended('hasSurplus')
+    if (command.type === 'rebalanced') return this.#tended('isUneven')
     if (command.type === 'vouch') return this.#vouch(command, { peer, atMs })
     if (command.type === 'borrow') return this.#borrow(command, { peer, atMs })
     this.#vouching.demand(peer, command.by, atMs)
@@ -117,6 +118,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     switch (command.type) {
       case 'set-policy':
         return this.#setPolicy(command, by)
+      case 'rebalance':
+        this.rows.volume.set('', { ...this.#demandOwned(by), isUneven: true })
+        return { type: 'done' }
       case 'remove-volume':
         return this.#removeVolume(command, by)
       case 'make-snapshot': {
@@ -490,8 +494,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { type: 'done' }
   }
 
-  #trimmed(): CatalogReply {
-    const { hasSurplus: _hasSurplus, ...volume } = this.#demandFounded()
+  #tended(need: 'hasSurplus' | 'isUneven'): CatalogReply {
+    const { [need]: _need, ...volume } = this.#demandFounded()
     this.rows.volume.set('', volume)
     return { type: 'done' }
   }
@@ -828,6 +832,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     nextInode: _next,
     secret: _secret,
     hasSurplus: _hasSurplus,
+    isUneven: _isUneven,
     isAttested: _isAttested,
     owner,
     ...volume

@@ -1,7 +1,7 @@
 export { Catalog, PAGE_COUNT_MAX, type CatalogKeeper } from './catalog.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPlace } from './file-maps.ts'
-export { healthShape, type Health } from './health.ts'
+export { healthShape, REPLACED_COUNT_MAX, type Health } from './health.ts'
 export { LOCK_END, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 export { LOCK_MS } from './locks.ts'
 export {

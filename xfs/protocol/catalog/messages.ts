@@ -152,6 +152,9 @@ export const catalogCommand = shape.union({
   }),
   /** Nothing has more copies than it is to have. */
   trimmed: shape.record(by),
+  /** Copies are to be spread anew; and they have been. */
+  rebalance: shape.record(by),
+  rebalanced: shape.record(by),
   /** The tree as it is now stays to be read under this name, and all that is in it. */
   'make-snapshot': shape.record({ ...by, name: text }),
   'remove-snapshot': shape.record({ ...by, name: text }),

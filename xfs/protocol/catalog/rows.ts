@@ -31,6 +31,8 @@ export interface Volume {
   readonly nextInode: number
   /** Fewer copies are wanted than before: those that are too many are to go. */
   readonly hasSurplus?: boolean
+  /** Copies are to be spread anew over the stores that there are now. */
+  readonly isUneven?: boolean
 }
 
 export interface Inode {
@@ -138,6 +140,7 @@ const volume = shape.record({
   usedBytes: number,
   nextInode: number,
   isAttested: shape.optional(shape.boolean),
+  isUneven: shape.optional(shape.boolean),
   hasSurplus: shape.optional(shape.boolean),
 })
 export const inodeShape = shape.record({

@@ -100,7 +100,7 @@ export class FileReader {
     }
     let stored: Uint8Array
     try {
-      stored = await this.hedging.first(this.#nearestFirst(places), get, { signal, onFailure })
+      stored = await this.hedging.first(this.nearestFirst(places), get, { signal, onFailure })
     } catch (cause) {
       if (signal.aborted) throw cause
       throw new RoostError('STORES_UNREACHABLE', `none of ${places.length} stores gives a piece of this file`, {
@@ -111,7 +111,8 @@ export class FileReader {
     return (await volume.sealer()).open(stored)
   }
 
-  #nearestFirst(places: readonly PeerId[]): PeerId[] {
+  /** In the order in which they would be asked now. */
+  nearestFirst(places: readonly PeerId[]): PeerId[] {
     const { host, stores } = this.#dependencies
     const others = shuffle([...places], host.surroundings.rng).filter((store) => store !== host.self)
     const ownFirst = places.includes(host.self) ? [host.self, ...others] : others

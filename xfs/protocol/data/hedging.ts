@@ -1,5 +1,6 @@
 import { RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
+import { Distances } from './distances.ts'
 import { Ending } from './ending.ts'
 import { RecentTimes } from './recent-times.ts'
 
@@ -40,6 +41,7 @@ type Outcome<Result> =
 export class Hedging {
   readonly #host: Pick<DataHost, 'surroundings' | 'sleep'>
   readonly #isOff: boolean
+  readonly #distances: Distances
   readonly #times = new RecentTimes()
   /** When stores were late last, the last one last. */
   readonly #lateAtMs = new Map<PeerId, number>()
@@ -49,6 +51,7 @@ export class Hedging {
   constructor(host: Pick<DataHost, 'surroundings' | 'sleep'>, { isOff = false }: HedgingOptions = {}) {
     this.#host = host
     this.#isOff = isOff
+    this.#distances = new Distances(host.surroundings)
   }
 
   /** Requests that went to a second store because the first was late. */
@@ -56,11 +59,11 @@ export class Hedging {
     return this.#secondsCount
   }
 
-  /** The same ones, those last that were late lately. */
+  /** The same ones, near ones first, and those last that were late lately. */
   quickFirst(stores: readonly PeerId[]): PeerId[] {
     const sinceMs = this.#host.surroundings.nowMs - PROBATION_MS
     const lateAtMs = (store: PeerId): number => Math.max(sinceMs, this.#lateAtMs.get(store) ?? sinceMs)
-    return [...stores].sort((one, other) => lateAtMs(one) - lateAtMs(other))
+    return this.#distances.nearFirst(stores).sort((one, other) => lateAtMs(one) - lateAtMs(other))
   }
 
   /**
@@ -103,6 +106,10 @@ export class Hedging {
         if ('result' in outcome) {
           // Those that are given up would have taken so long at least: without them only quick answers would be known.
           for (const { sinceMs } of asked.values()) this.#times.add(surroundings.nowMs - sinceMs)
+          const askedMs = asked.get(outcome.store)!.sinceMs
+          // Of one that was asked later than who answered nothing is learned.
+          for (const [store, { sinceMs }] of asked)
+            if (sinceMs <= askedMs) this.#distances.add(store, surroundings.nowMs - sinceMs)
           return outcome.result
         }
         asked.delete(outcome.store)

@@ -1,21 +1,21 @@
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
-import { COPIES_COUNT_MAX, type Catalog, type ExtentPlace, type Health } from '../catalog/index.ts'
+import { COPIES_COUNT_MAX, REPLACED_COUNT_MAX, type Catalog, type Health } from '../catalog/index.ts'
 import type { VolumeId } from '../objects.ts'
-import { placesFor } from '../placement.ts'
+import { placesFor, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { leavingStores } from './leaving.ts'
 import { firstCopy, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
+import { Survey, type Standing } from './survey.ts'
 import type { Volume } from './volumes.ts'
 
-/** How long a store may be away before what it has is copied elsewhere: longer than a restart. */
-const LOST_MS = 15 * 60_000
-/** Extents that are looked at in one go, before others have their turn on this node. */
-const SLICE_COUNT = 1_000
-/** Copies of one volume that are made at once: more restore it sooner, and leave less for those who use it. */
+/** Copies of one volume that are made at once, and how fast: half of a gigabit line. More restore it sooner, and leave less for those who use it. */
 const AT_ONCE_COUNT = 4
+const BYTES_PER_MS_MAX = 62_500
 const COPY_MS = 30_000
-/** Damaged copies that are remembered; others are told again when they are found the next time. */
+/** What it takes to make any copy, in bytes that take as long. */
+const COPY_EFFORT_BYTES = 262_144
+/** Damaged copies of a volume that are remembered; others are told again when they are found the next time. */
 const DAMAGED_COUNT_MAX = 10_000
 
 export interface RepairDependencies {
@@ -24,28 +24,32 @@ export interface RepairDependencies {
   readonly stores: Stores
 }
 
-/** An object of a file, and who has it. */
-interface Kept {
-  readonly hash: string
-  readonly bytes: number
-  readonly place: ExtentPlace
-  /** Those that can be asked now. */
-  readonly there: readonly PeerId[]
-  /** Those that are away for good, as far as one can tell; at last those that are to be emptied. */
-  readonly lost: readonly PeerId[]
-  readonly leavingCount: number
-  /** How many copies are to be made. */
-  readonly missingCount: number
+interface Round {
+  readonly volume: Volume
+  readonly id: VolumeId
+  readonly keepersKey: Uint8Array
+  readonly survey: Survey
+  readonly balance: readonly StoreOffer[] | undefined
+  /** Unix time at its beginning. */
+  readonly fromMs: number
+}
+
+/** Copies that are to be made, and whose place they take. */
+interface Work {
+  count: number
+  bytes: number
+  readonly replaced: Set<PeerId>
 }
 
 /**
- * Goes through all objects of a volume, counts their copies, and makes those that are missing from one that is there: nothing is ever taken away. It is
+ * Goes through all objects of a volume, counts their copies, and makes those that are missing from one that is there: none is given up but for a new one. It is
  * for the node that leads the volume's catalog, so that one does it at a time; where two believe that for a moment they do some of it twice.
  */
 export class Repair {
   readonly #dependencies: RepairDependencies
   readonly #healths = new Map<VolumeId, Health>()
-  readonly #damaged = new Set<string>()
+  /** When it was told last, by `store hash`. */
+  readonly #damaged = new Map<VolumeId, Map<string, number>>()
   readonly #sinceMs: number
 
   constructor(dependencies: RepairDependencies) {
@@ -53,109 +57,122 @@ export class Repair {
     this.#sinceMs = dependencies.host.surroundings.nowMs
   }
 
-  /** A store has lost an object, which the next round will give back to it. */
+  /** A store has lost an object, which the next round will make up for. */
   damaged(volume: VolumeId, { store, hash }: { readonly store: PeerId; readonly hash: string }): void {
-    if (this.#damaged.size < DAMAGED_COUNT_MAX) this.#damaged.add(`${volume} ${store} ${hash}`)
+    const damaged = this.#damagedIn(volume)
+    if (damaged.size < DAMAGED_COUNT_MAX) damaged.set(`${store} ${hash}`, this.#dependencies.host.surroundings.nowMs)
   }
 
-  /** As the last round found it. */
+  /** As the last round found it, with how far that is where it still makes copies. */
   health(volume: VolumeId): Health | undefined {
     return this.#healths.get(volume)
   }
 
   /** False where copies were missing, be it that they have been made. */
   async round(volume: Volume, catalog: Catalog): Promise<boolean> {
-    const { stores, host } = this.#dependencies
-    const fromMs = Math.floor(host.surroundings.wallMs)
-    await stores.renew()
-    const leaving = await leavingStores(host)
-    const byCopies = Array.from({ length: COPIES_COUNT_MAX + 1 }, () => 0)
-    let [bytes, repairedCount, failedCount, leavingCount] = [0, 0, 0, 0]
-    for (let from: string | undefined = ''; from !== undefined && catalog.volume;) {
-      const slice = this.#slice(catalog, from, leaving)
-      const worker = async (): Promise<void> => {
-        for (let kept = slice.objects.pop(); kept !== undefined; kept = slice.objects.pop()) {
-          const madeCount = kept.missingCount > 0 ? await this.#mend(volume, catalog.keepersKey, kept) : 0
-          // New copies take the place of those that are lost, and then of those that leave.
-          const movedCount = Math.max(0, Math.min(madeCount, kept.lost.length) - (kept.lost.length - kept.leavingCount))
-          leavingCount += kept.leavingCount - movedCount
-          byCopies[Math.min(kept.there.length + madeCount - movedCount, COPIES_COUNT_MAX)]!++
-          bytes += kept.bytes
-          repairedCount += madeCount
-          failedCount += kept.missingCount - madeCount
-        }
-      }
-      await Promise.all(Array.from({ length: AT_ONCE_COUNT }, worker))
-      await host.sleep(0)
-      from = slice.next
-    }
-    const objectsCount = byCopies.reduce((sum, count) => sum + count, 0)
-    const atMs = Math.floor(host.surroundings.wallMs)
-    const counts = { objectsCount, bytes, byCopies, repairedCount, failedCount, leavingCount }
-    // It may have been removed meanwhile.
-    if (catalog.volume) this.#healths.set(catalog.volume.id, { fromMs, atMs, ...counts })
-    if (repairedCount + failedCount > 0)
+    const { host } = this.#dependencies
+    const startMs = host.surroundings.nowMs
+    const round = await this.#begin(volume, catalog)
+    if (!round) return true
+    const work: Work = { count: 0, bytes: 0, replaced: new Set() }
+    const found = await this.#pass(round, (standing) => note(work, standing))
+    const health = work.count === 0 ? found : await this.#mendAll(round, found, work)
+    this.#healths.set(round.id, health)
+    const { repairedCount, failedCount } = health
+    if (work.count > 0)
       host.log.info({ volume: volume.name, repairedCount, failedCount }, 'copies of files were missing')
-    return repairedCount + failedCount === 0
+    else
+      for (const [copy, toldMs] of this.#damagedIn(round.id))
+        if (toldMs < startMs) this.#damagedIn(round.id).delete(copy)
+    if (round.balance) await volume.tell('done', { type: 'rebalanced', ...this.#said })
+    return work.count === 0
   }
 
-  /** Some objects, from a key of the catalog on, and where the next begin. */
-  #slice(
-    catalog: Catalog,
-    from: string,
-    leaving: ReadonlySet<PeerId>,
-  ): { readonly objects: Kept[]; readonly next: string | undefined } {
-    const { id, copiesCount, quorumCount } = catalog.volume!
-    const objects: Kept[] = []
-    let last = from
-    for (const { key, place, extent } of catalog.maps.extentsFrom(from)) {
-      // Not in the middle of a block.
-      if (objects.length >= SLICE_COUNT && key !== last) return { objects, next: `${last}!` }
-      last = key
-      const stores = extent.stores.map((store) => catalog.peerOf(store))
-      const damaged = stores.filter((store) => this.#damaged.has(`${id} ${store} ${extent.hash}`))
-      const there = stores.filter((store) => this.#isThere(store) && !damaged.includes(store))
-      const away = stores.filter((store) => this.#isLost(store, there.length < quorumCount ? 0 : LOST_MS))
-      const emptied = there.filter((store) => leaving.has(store))
-      const lost = [...new Set([...damaged, ...away]), ...emptied]
-      const missingCount = Math.max(0, copiesCount - (stores.length - lost.length))
-      objects.push({
-        hash: extent.hash,
-        bytes: extent.bytes,
-        place,
-        there,
-        lost,
-        leavingCount: emptied.length,
-        missingCount,
-      })
+  /** Undefined where the volume has been removed. */
+  async #begin(volume: Volume, catalog: Catalog): Promise<Round | undefined> {
+    const { stores, host } = this.#dependencies
+    const fromMs = this.#said.atMs
+    await stores.renew()
+    const [emptied, offers] = await Promise.all([leavingStores(host), stores.offers()])
+    if (!catalog.volume) return undefined
+    const { id, isUneven } = catalog.volume
+    const balance = isUneven ? offers : undefined
+    const isDamaged = (store: PeerId, hash: string): boolean => this.#damagedIn(id).has(`${store} ${hash}`)
+    const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, emptied, balance, isDamaged })
+    return { volume, id, keepersKey: catalog.keepersKey, survey, balance, fromMs }
+  }
+
+  /** Counts copies, with those that `make` says that it has made of what lacks some. */
+  async #pass({ survey, fromMs }: Round, make: (standing: Standing) => number | Promise<number>): Promise<Health> {
+    const byCopies = Array.from({ length: COPIES_COUNT_MAX + 1 }, () => 0)
+    const counts = { objectsCount: 0, bytes: 0, repairedCount: 0, failedCount: 0, leavingCount: 0 }
+    const work = async (slice: Standing[]): Promise<void> => {
+      for (let one = slice.pop(); one !== undefined; one = slice.pop()) {
+        const madeCount = one.missingCount > 0 ? await make(one) : 0
+        // New copies take the place of those that are lost, and then of those that leave.
+        const movedCount = Math.min(one.leaving.length, Math.max(0, madeCount - one.lost.length))
+        byCopies[Math.min(one.there.length + madeCount - movedCount, COPIES_COUNT_MAX)]!++
+        counts.objectsCount++
+        counts.bytes += one.bytes
+        counts.repairedCount += madeCount
+        counts.failedCount += one.missingCount - madeCount
+        counts.leavingCount += one.leaving.length - movedCount
+      }
     }
-    return { objects, next: undefined }
+    for (const slice of survey.slices()) {
+      await Promise.all(Array.from({ length: AT_ONCE_COUNT }, () => work(slice)))
+      await this.#dependencies.host.sleep(0)
+    }
+    return { fromMs, atMs: this.#said.atMs, byCopies, ...counts }
+  }
+
+  /** Meanwhile the volume's health says what is left, and how long that takes at the pace so far. */
+  #mendAll(round: Round, found: Health, work: Work): Promise<Health> {
+    const { surroundings, sleep } = this.#dependencies.host
+    const startMs = surroundings.nowMs
+    let [repairedCount, copiedBytes] = [0, 0]
+    const publish = (): void => {
+      const [leftCount, leftBytes] = [Math.max(0, work.count), Math.max(0, work.bytes)]
+      const share = (leftBytes + leftCount * COPY_EFFORT_BYTES) / (copiedBytes + repairedCount * COPY_EFFORT_BYTES)
+      const left = repairedCount > 0 && { leftMs: Math.ceil(share * (surroundings.nowMs - startMs)) }
+      const repairing = { leftCount, leftBytes, ...left, replaced: [...work.replaced] }
+      this.#healths.set(round.id, { ...found, repairedCount, failedCount: 0, repairing })
+    }
+    publish()
+    return this.#pass(round, async (standing) => {
+      const madeCount = await this.#mend(round, standing)
+      repairedCount += madeCount
+      copiedBytes += madeCount * standing.bytes
+      work.count -= standing.missingCount
+      work.bytes -= standing.missingCount * standing.bytes
+      publish()
+      const aheadMs = startMs + copiedBytes / BYTES_PER_MS_MAX - surroundings.nowMs
+      if (aheadMs > 0) await sleep(aheadMs)
+      return madeCount
+    })
   }
 
   /** Makes the copies that are missing, says so of each to the catalog, and gives how many they are. */
-  async #mend(volume: Volume, key: Uint8Array, { hash, place, there, lost, missingCount }: Kept): Promise<number> {
+  async #mend(round: Round, standing: Standing): Promise<number> {
     const { host, objects, stores } = this.#dependencies
-    const offers = (await stores.offers()).filter(({ id }) => this.#isThere(id) && !there.includes(id))
-    const targets = stores.goodFirst(placesFor(hash, offers))
+    const { volume, id, keepersKey: key } = round
+    const { hash, place, there, missingCount } = standing
+    const name = { volume: id, hash }
+    const replaced = [...standing.lost, ...standing.leaving]
     let madeCount = 0
     try {
-      const [{ id }, capability] = await Promise.all([volume.known(), volume.capability('write', host.self)])
-      const name = { volume: id, hash }
-      const options = { capability, timeoutMs: COPY_MS }
+      const options = { capability: await volume.capability('write', host.self), timeoutMs: COPY_MS }
       let bytes: Uint8Array | undefined
-      for (const target of targets.slice(0, missingCount)) {
-        bytes ??= await firstCopy(objects, there, name, options)
-        const copy = await objects.put(target, name, bytes, options)
-        this.#damaged.delete(`${id} ${target} ${hash}`)
-        const gone = lost[madeCount]
-        const said = { by: host.self, atMs: Math.floor(host.surroundings.wallMs) }
-        await volume.tell('done', {
-          type: 'add-copy',
-          ...said,
-          ...place,
-          copy,
-          ...(gone !== undefined && { lost: gone, key }),
+      for (const target of (await this.#targetsFor(round, standing)).slice(0, missingCount)) {
+        bytes ??= await firstCopy(objects, stores.goodFirst(there), name, options)
+        const copy = await objects.put(target, name, bytes, options).catch((thrown: unknown) => {
+          stores.failed(target)
+          throw thrown
         })
+        this.#damagedIn(id).delete(`${target} ${hash}`)
+        // A store that is given back what it had lost takes its own place.
+        const [lost] = replaced.splice(Math.max(0, replaced.indexOf(target)), 1)
+        await volume.tell('done', { type: 'add-copy', ...this.#said, ...place, copy, ...(lost && { lost, key }) })
         madeCount++
       }
     } catch (thrown) {
@@ -164,17 +181,36 @@ export class Repair {
     return madeCount
   }
 
-  #isThere(store: PeerId): boolean {
-    const { self, nodes } = this.#dependencies.host
-    const state = nodes.get(store)?.state
-    return store === self || state === 'alive' || state === 'suspect'
+  async #targetsFor({ survey, balance }: Round, { hash, there, leaving }: Standing): Promise<PeerId[]> {
+    const { stores, host } = this.#dependencies
+    const offers = (balance ?? (await stores.offers())).filter(({ id }) => survey.isThere(id) && !there.includes(id))
+    const zones = there
+      .filter((store) => !leaving.includes(store))
+      .map((store) => host.nodes.get(store)?.attributes['Zone'])
+    return stores.goodFirst(
+      placesFor(
+        hash,
+        offers,
+        zones.filter((zone) => typeof zone === 'string'),
+      ),
+    )
   }
 
-  /** Away for so long, as far as this node has been there to see it. */
-  #isLost(store: PeerId, afterMs: number): boolean {
-    if (this.#isThere(store)) return false
-    const { nodes, surroundings } = this.#dependencies.host
-    const sinceMs = nodes.get(store)?.sinceMs ?? this.#sinceMs
-    return nodes.get(store)?.state === 'left' || surroundings.nowMs - sinceMs >= afterMs
+  #damagedIn(volume: VolumeId): Map<string, number> {
+    if (!this.#damaged.has(volume)) this.#damaged.set(volume, new Map())
+    return this.#damaged.get(volume)!
   }
+
+  get #said(): { readonly by: PeerId; readonly atMs: number } {
+    const { self, surroundings } = this.#dependencies.host
+    return { by: self, atMs: Math.floor(surroundings.wallMs) }
+  }
+}
+
+/** Adds what an object lacks to the work, and makes no copy. */
+function note(work: Work, { missingCount, bytes, lost, leaving }: Standing): 0 {
+  work.count += missingCount
+  work.bytes += missingCount * bytes
+  for (const store of [...lost, ...leaving]) if (work.replaced.size < REPLACED_COUNT_MAX) work.replaced.add(store)
+  return 0
 }

@@ -7,7 +7,7 @@ import type { DataHost } from './data-host.ts'
 export const ROOM_ATTRIBUTE = 'FreeStore'
 
 /** Stores that are known at once: more are not needed, since each file may lie on others. */
-const STORES_COUNT_MAX = 64
+export const STORES_COUNT_MAX = 64
 /** How old what is known of them may be. */
 const FRESH_MS = 10_000
 const FIND_MS = 2_000

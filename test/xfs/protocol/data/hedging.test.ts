@@ -90,3 +90,20 @@ test('who does not want it any more ends all that was asked for it, and no store
   expect([...bench.asked.values()].map(({ signal }) => signal.aborted)).toEqual([true, true])
   expect(bench.failed).toEqual([])
 })
+
+test('a store that was measured to be far comes last until that is long ago; those that are about as near keep their order', async () => {
+  const bench = new Bench()
+  for (let count = 0; count < 3; count++)
+    for (const [store, tookMs] of [
+      [far, 40],
+      [third, count === 0 ? 200 : 6],
+      [near, 2],
+    ] as const) {
+      void bench.first([store])
+      bench.nowMs += tookMs
+      await bench.answer(store)
+    }
+  expect(bench.hedging.quickFirst([far, third, near])).toEqual([third, near, far])
+  bench.nowMs += 600_000
+  expect(bench.hedging.quickFirst([far, third, near])).toEqual([far, third, near])
+})

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import type { Health } from '../../../../xfs/protocol/index.ts'
+import { BOUND_MS, Story } from './story.ts'
+
+async function rebalance(story: Story): Promise<void> {
+  await story.do(({ volume }) => volume.tell('done', { type: 'rebalance' }))
+  expect(await story.simulation.until(() => !story.grid.catalog!.volume!.isUneven, BOUND_MS)).toBe(true)
+}
+
+test('rebalancing gives machines that joined their share, leaves what is pinned, and moves nothing a second time', async () => {
+  const story = await Story.begin({}, 3)
+  await story.write('/f', 70)
+  await story.write('/pinned', 8)
+  await story.do(({ volume }) => volume.tell('entry', { type: 'pin', place: { path: '/pinned' }, forMs: BOUND_MS }))
+  const pinned = await story.storesOf('/pinned')
+  const joined = story.grid.ids.slice(3)
+  for (const id of joined) story.grid.restart(id)
+  await story.simulation.run(120_000)
+  const share = async (): Promise<number> =>
+    (await story.storesOf('/f')).flat().filter((id) => joined.includes(id)).length / 140
+  expect(await share()).toBe(0)
+  await rebalance(story)
+  expect(Math.abs((await share()) - 0.5)).toBeLessThan(0.1)
+  expect(story.grid.lacking).toBeUndefined()
+  expect(await story.storesOf('/pinned')).toEqual(pinned)
+  const balanced = await story.storesOf('/f')
+  await rebalance(story)
+  expect(await story.storesOf('/f')).toEqual(balanced)
+})
+
+test('health says whose copies are being made, how many are left, and about how long that takes', async () => {
+  const story = await Story.begin()
+  const { grid, simulation } = story
+  await story.write('/f', 150)
+  const gone = grid.daemons.find(({ groups }) => groups.list().length === 0)!.self
+  const lostCount = (await story.storesOf('/f')).filter((stores) => stores.includes(gone)).length
+  grid.crash(gone)
+  const healthWhen = (holds: (health: Health) => boolean): Promise<Health> =>
+    story.do(async ({ volume }) => {
+      for (;;) {
+        const { health } = await volume.ask('health', { type: 'health' })
+        if (health && holds(health)) return health
+      }
+    })
+  const { repairing, repairedCount } = await healthWhen((health) => health.repairedCount > lostCount / 3)
+  expect(repairing).toMatchObject({ replaced: [gone], leftCount: lostCount - repairedCount })
+  const toldMs = simulation.nowMs
+  expect(await healthWhen((health) => !health.repairing)).toMatchObject({ repairedCount: lostCount, failedCount: 0 })
+  expect(repairing!.leftMs! / (simulation.nowMs - toldMs)).toBeCloseTo(1, 0)
+})

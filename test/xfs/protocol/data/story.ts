@@ -1,0 +1,39 @@
+import { Abort, type PeerId } from '../../../../overlay/index.ts'
+import { Simulation } from '../../../../sim/engine/index.ts'
+import { FilesGrid, VOLUME, type FileDaemon } from '../../../../sim/files/index.ts'
+import { OBJECT_BYTES_MAX, type VolumePolicy } from '../../../../xfs/protocol/index.ts'
+
+export const BOUND_MS = 30 * 60_000
+
+/** Six simulated machines with a volume, and the user who made it. */
+export class Story {
+  readonly simulation = new Simulation({ seed: 1 })
+  readonly grid = new FilesGrid(this.simulation, 6)
+  #piecesCount = 0
+
+  /** `awayCount` of them, the last ones, are switched off. */
+  static async begin(policy: Partial<VolumePolicy> = {}, awayCount = 0): Promise<Story> {
+    const story = new Story()
+    for (const id of story.grid.ids.slice(6 - awayCount)) story.grid.crash(id)
+    await story.simulation.run(5_000)
+    await story.do(({ volumes, member }) => volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2, ...policy }))
+    return story
+  }
+
+  do<Result>(act: (daemon: FileDaemon) => Promise<Result>): Promise<Result> {
+    return this.simulation.converse(() => act(this.grid.daemons[0]!), BOUND_MS)
+  }
+
+  /** Of pieces that all differ. */
+  write(path: string, piecesCount = 1): Promise<unknown> {
+    const pieces = Array.from({ length: piecesCount }, () => new Uint8Array(OBJECT_BYTES_MAX).fill(++this.#piecesCount))
+    const options = { mode: 0o644, signal: new Abort() }
+    return this.do(({ writer, volume }) => writer.write(volume, path, ReadableStream.from(pieces), options))
+  }
+
+  /** For each piece. */
+  async storesOf(path: string): Promise<PeerId[][]> {
+    const { stores, extents } = await this.do(({ volume }) => volume.ask('file', { type: 'open', place: { path } }))
+    return extents.map((extent) => extent.stores.map((at) => stores[at]!).sort())
+  }
+}
