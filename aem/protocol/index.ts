@@ -141,7 +141,7 @@ export {
 } from './submission.ts'
 export { applyUnitEvent, parseUnitEvent, type UnitEvent, type UnitHappening, type UnitStatus } from './unit-log.ts'
 export { ENDED_BUT_KEPT, STATE_NAMES, type StateNames } from './state-names.ts'
-export type { FindInputs, InputBytes } from './input-places.ts'
+export type { JobInputs, InputBytes } from './input-places.ts'
 export { isPassing } from './hosting/index.ts'
 export { volumeInputsOf, volumePathOf, volumesOf, type VolumePath } from './volume-files.ts'
 export { Places } from './waiting.ts'

@@ -15,34 +15,42 @@ import { volumeInputsOf } from './volume-files.ts'
 /** What nodes have of the files with which a job begins, in bytes, as far as that is known. */
 export type InputBytes = ReadonlyMap<PeerId, number>
 
-/** Asks for that, by what the owner of the job has signed. */
-export type FindInputs = (statement: NonNullable<Plain>) => Promise<InputBytes>
+/** Those files, by what the owner of the job has signed. */
+export interface JobInputs {
+  find(statement: NonNullable<Plain>): Promise<InputBytes>
+  /** Has copies made at a node, where their volumes allow it. */
+  bring(statement: NonNullable<Plain>, node: PeerId): Promise<void>
+}
 
 /** What `rank` calls it. */
 const INPUT_ATTRIBUTE = 'InputBytes'
 /** Jobs of which it is remembered; beyond it the first one is asked for again. */
 const KNOWN_COUNT_MAX = 1_000
+/** Jobs whose input is being copied; others fetch theirs when they start, as all can. */
+const BRINGING_COUNT_MAX = 2
 
 const NOTHING: InputBytes = new Map()
 
 /**
- * Has jobs go where their input is. That is a hint: it is asked for once for a job, while nodes are looked for, and a job whose volume does not answer at
+ * Has jobs go where their input is, and input where its jobs wait. That is a hint: it is asked for once for a job, while nodes are looked for, and a job whose volume does not answer at
  * once is placed as any other.
  */
 export class InputPlaces {
   readonly #world: JobWorld
-  readonly #find: FindInputs | undefined
+  readonly #inputs: JobInputs | undefined
   readonly #known = new Map<JobId, Promise<InputBytes>>()
+  readonly #bringing = new Set<JobId>()
+  readonly #brought = new WeakSet<JobRecord>()
 
-  constructor(world: JobWorld, find: FindInputs | undefined) {
+  constructor(world: JobWorld, inputs: JobInputs | undefined) {
     this.#world = world
-    this.#find = find
+    this.#inputs = inputs
   }
 
   async of({ id, view, statement }: JobRecord): Promise<InputBytes> {
-    if (!this.#find || volumeInputsOf(view.description).length === 0) return NOTHING
+    if (!this.#inputs || volumeInputsOf(view.description).length === 0) return NOTHING
     const submitted = submittedIdOf(id)
-    const known = this.#known.get(submitted) ?? this.#find(statement).catch(() => NOTHING)
+    const known = this.#known.get(submitted) ?? this.#inputs.find(statement).catch(() => NOTHING)
     this.#known.set(submitted, known)
     if (this.#known.size > KNOWN_COUNT_MAX) this.#known.delete(this.#known.keys().next().value!)
     const late = this.#world.sleep(INPUT_PLACES_MS_MAX).then(
@@ -50,6 +58,18 @@ export class InputPlaces {
       () => NOTHING,
     )
     return Promise.race([known, late])
+  }
+
+  /** Once for a job; it never fails, and nobody waits for it. */
+  async bring(job: JobRecord, nodes: readonly PeerId[]): Promise<void> {
+    const submitted = submittedIdOf(job.id)
+    if (!this.#inputs || volumeInputsOf(job.view.description).length === 0 || this.#brought.has(job)) return
+    if (this.#bringing.has(submitted) || this.#bringing.size === BRINGING_COUNT_MAX) return
+    this.#brought.add(job)
+    this.#bringing.add(submitted)
+    for (const node of nodes) await this.#inputs.bring(job.statement, node).catch(() => {})
+    this.#bringing.delete(submitted)
+    this.#known.delete(submitted)
   }
 }
 

@@ -6,7 +6,7 @@ import { savedStateOf } from './checkpoints/index.ts'
 import { promisedBytes, requirementOf, type JobDescription } from './description.ts'
 import { isFinal, type JobHappening } from './events.ts'
 import { unitIdOf, type UnitId } from './ids.ts'
-import { InputPlaces, nearestFirst, ranksByInput, type FindInputs } from './input-places.ts'
+import { InputPlaces, nearestFirst, ranksByInput, type JobInputs } from './input-places.ts'
 import type { Decision, JobRecord } from './job-record.ts'
 import { isGoingOn, type JobView } from './job-view.ts'
 import { isGrowing, lackOf } from './lack.ts'
@@ -80,7 +80,7 @@ export class Placer {
     this.#leaseMs = leaseMs
     this.#queues = new QueuePlaces(world)
     this.#reserved = new ReservedNodes(world, ports)
-    this.#inputs = new InputPlaces(world, ports.findInputs)
+    this.#inputs = new InputPlaces(world, ports.inputs)
   }
 
   /** One attempt. Afterwards the job is placed or ended, or has more units, or the result says why it has to wait. */
@@ -282,6 +282,7 @@ export class Placer {
           [...this.#queues.get(job).keys()].filter((node) => !nodes.includes(node)),
         )
       await this.#queues.join(job, nodes, restMs)
+      void this.#inputs.bring(job, [...this.#queues.get(job).keys()])
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
     }
@@ -546,7 +547,7 @@ function matchingCountOf({ candidates, rejections }: FindAnswer): number {
 
 export interface PlacerPorts extends ReservedNodesPorts {
   readonly badNodes: Pick<BadNodes, 'avoided'>
-  readonly findInputs?: FindInputs | undefined
+  readonly inputs?: JobInputs | undefined
 }
 
 /** Why a node does not do what it is asked. */

@@ -1,7 +1,7 @@
 import type { Attributes, PeerId, Surroundings } from '../../overlay/index.ts'
 import type { FinalState, JobEvent } from './events.ts'
 import type { JobId } from './ids.ts'
-import type { FindInputs } from './input-places.ts'
+import type { JobInputs } from './input-places.ts'
 import type { JobView } from './job-view.ts'
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { MaintenanceWindow } from './maintenance.ts'
@@ -18,7 +18,7 @@ export interface JobPorts {
   /** Absent where this node has no volumes. */
   readonly publisher?: Publisher | undefined
   /** The same. */
-  readonly findInputs?: FindInputs | undefined
+  readonly inputs?: JobInputs | undefined
   /** The jobs of this very node, where they are on its own disk alone: it controls them from its start. */
   readonly jobs?: JobStore
   readonly units: UnitStore

@@ -34,7 +34,7 @@ import { Checkpoints } from './checkpoints.ts'
 import { Controllers } from './controllers.ts'
 import { ExecSessions } from './exec-sessions.ts'
 import { JobsElsewhere } from './elsewhere.ts'
-import { inputFinder } from './input-finder.ts'
+import { jobInputs } from './job-inputs.ts'
 import { Growth } from './event-stream.ts'
 import { forgetOldJobs } from './forget-old-jobs.ts'
 import { JobRecords } from './job-records.ts'
@@ -108,7 +108,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     launcher,
     saver: sandboxCopies,
     publisher: files && new PublishedOutputs(files, launcher),
-    findInputs: files && inputFinder(files, check),
+    inputs: files && jobInputs(files, check),
     ...(!loneJobs.isClosed && { jobs: loneJobs }),
     units: openUnitStore(database),
     governors: openGovernorStore(database),

@@ -20,6 +20,8 @@ export interface BorrowedVolume {
   publish(publication: Publishing): Promise<void>
   /** Nodes that have bytes of what is at this path, with how many, by a look at its beginning. */
   storesOf(path: string): Promise<ReadonlyMap<PeerId, number>>
+  /** Has a node keep what is at this path too, as far as the volume allows spare copies. */
+  bring(path: string, node: PeerId): Promise<void>
 }
 
 /** A file as it was when it was opened. */

@@ -373,7 +373,7 @@ export const ERROR_CODES = {
   },
   EROFS: {
     exit: EXIT.failed,
-    meaning: 'snapshots of a volume stay as they are',
+    meaning: 'snapshots, and files of sealed volumes, stay as they are',
     hint: '`roost fs cp` copies out of one',
   },
   ELOOP: {

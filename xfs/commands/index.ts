@@ -26,7 +26,7 @@ export const commands: CommandModule = {
 const PATH = 'VOLUME:/PATH'
 
 function registerVolumes(fs: Command, context: CommandContext): void {
-  fs.command('mk')
+  withTuning(fs.command('mk'))
     .description('make a volume')
     .argument('<volume>', '1 to 24 of a-z, 0-9 and "-"')
     .option('--copies <count>', 'stores that are to keep each file; 3 without it, or as many as there are', wholeNumber)
@@ -36,7 +36,7 @@ function registerVolumes(fs: Command, context: CommandContext): void {
     .action(async (name: string, options: NewVolumeOptions) =>
       (await import('./volumes.ts')).makeVolume(context, volumeName(name), options),
     )
-  fs.command('policy')
+  withTuning(fs.command('policy'))
     .description('show what a volume promises, or change it: copies are made, or go, after that')
     .argument('<volume>')
     .option('--copies <count>', 'stores that are to keep each file', wholeNumber)
@@ -97,6 +97,13 @@ function registerVolumes(fs: Command, context: CommandContext): void {
       .action(async (path: string, node: string) =>
         (await import('./replica.ts')).changeReplica(context, action, path, node),
       )
+}
+
+function withTuning(command: Command): Command {
+  return command
+    .option('--consistency <kind>', 'close-to-open; strict: each write is seen at once; sealed: files never change')
+    .option('--stripe <count>', 'stores over which one copy of a file is spread; 0 for all', wholeNumber)
+    .option('--spare <count>', 'more copies that a file may get at nodes where jobs wait for it', wholeNumber)
 }
 
 function registerSnapshots(fs: Command, context: CommandContext): void {

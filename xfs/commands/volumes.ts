@@ -11,6 +11,9 @@ export interface PolicyOptions {
   readonly copies?: number
   readonly quorum?: number
   readonly quota?: string
+  readonly consistency?: string
+  readonly stripe?: number
+  readonly spare?: number
 }
 
 const ADDRESSES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'sftp'])
@@ -78,17 +81,27 @@ async function answerTo(question: string, signal: AbortSignal): Promise<string> 
   }
 }
 
-function policyOf({ copies, quorum, quota }: PolicyOptions) {
-  if (Number.isNaN(copies) || Number.isNaN(quorum))
-    throw new RoostError('USAGE', '--copies and --quorum are whole numbers')
+function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyOptions) {
+  if ([copies, quorum, stripe, spare].some(Number.isNaN))
+    throw new RoostError('USAGE', '--copies, --quorum, --stripe and --spare are whole numbers')
   return {
     ...(copies !== undefined && { copiesCount: copies }),
     ...(quorum !== undefined && { quorumCount: quorum }),
     ...(quota !== undefined && { quotaBytes: bytesOf(quota, '--quota') }),
+    ...(consistency !== undefined && { consistency }),
+    ...(stripe !== undefined && { stripeCount: stripe }),
+    ...(spare !== undefined && { spareCount: spare }),
   }
 }
 
-function promiseOf({ copiesCount, quorumCount, quotaBytes, keyId }: VolumeReport): string {
-  const quota = quotaBytes === undefined ? '' : `; ${sizeText(quotaBytes)} at most`
-  return `${copiesCount} stores keep each file, ${quorumCount} before it counts${quota}${keyId === undefined ? '' : '; encrypted'}`
+function promiseOf({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {
+  const parts = [
+    `${copiesCount} stores keep each file, ${quorumCount} before it counts`,
+    tuning.spareCount && `up to ${tuning.spareCount} more where jobs wait`,
+    tuning.stripeCount && `each copy on ${tuning.stripeCount}`,
+    quotaBytes !== undefined && `${sizeText(quotaBytes)} at most`,
+    tuning.consistency,
+    keyId && 'encrypted',
+  ]
+  return parts.filter(Boolean).join('; ')
 }

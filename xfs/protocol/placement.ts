@@ -32,6 +32,17 @@ export function placesFor(hash: string, stores: readonly StoreOffer[], zones: re
     .map(({ id }) => id)
 }
 
+/** The same for a piece of a file that is to lie on so many stores only, which its path draws; the others stand in for those that fail. */
+export function stripedPlacesFor(
+  hash: string,
+  stores: readonly StoreOffer[],
+  { path, count }: { readonly path: string; readonly count: number },
+): PeerId[] {
+  const ofFile = placesFor(path, stores)
+  const stripe = stores.filter(({ id }) => ofFile.indexOf(id) < count)
+  return [...placesFor(hash, stripe), ...ofFile.slice(count)]
+}
+
 /** A number between 0 and 1 that follows from a text: FNV-1a, stirred as MurmurHash3 does at its end. Nobody's safety rests on it. */
 function drawn(text: string): number {
   let hash = 0x811c9dc5

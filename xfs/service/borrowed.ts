@@ -9,6 +9,7 @@ import type {
 import { asRoostError, type PeerId } from '../../overlay/index.ts'
 import {
   UsedVolume,
+  type Copies,
   type Entry,
   type FileHandles,
   type FileReader,
@@ -23,6 +24,7 @@ export interface BorrowingDependencies {
   readonly reader: FileReader
   readonly writer: FileWriter
   readonly handles: FileHandles
+  readonly copies: Copies
 }
 
 /** What other plugins get of files. */
@@ -104,6 +106,19 @@ class Borrowed implements BorrowedVolume {
     for (const { bytes, stores: places } of extents)
       for (const store of places.map((at) => stores[at]!)) held.set(store, (held.get(store) ?? 0) + bytes)
     return held
+  }
+
+  async bring(path: string, node: PeerId): Promise<void> {
+    const { copiesCount, spareCount = 0 } = await this.#volume.known()
+    if (spareCount === 0) return
+    for await (const { name, isDirectory } of this.below(path))
+      if (!isDirectory)
+        await this.#dependencies.copies.add(
+          this.#volume,
+          name ? `${path}/${name}` : path,
+          node,
+          copiesCount + spareCount,
+        )
   }
 
   /** Among the first. */

@@ -46,13 +46,13 @@ export class Files {
     this.#dependencies = dependencies
   }
 
-  async make({ name, copiesCount, quorumCount, quotaBytes, keyId }: NewVolume, member: Member): Promise<VolumeReport> {
+  async make({ name, copiesCount, quorumCount, keyId, ...rest }: NewVolume, member: Member): Promise<VolumeReport> {
     const storesCount = (await this.#dependencies.stores.offers()).length
     const copies = copiesCount ?? Math.max(1, Math.min(COPIES_COUNT, storesCount))
     const quorum = quorumCount ?? Math.floor(copies / 2) + 1
     if (quorum > copies) throw new RoostError('USAGE', `of ${copies} copies ${quorum} cannot be there`)
     const key = keyId === undefined ? {} : { keyId: Buffer.from(keyId, 'hex') }
-    const policy = { copiesCount: copies, quorumCount: quorum, quotaBytes, ...key }
+    const policy = { copiesCount: copies, quorumCount: quorum, ...rest, ...key }
     return reported(name, await this.#dependencies.volumes.make(name, member, policy))
   }
 

@@ -1,5 +1,12 @@
 import { z } from '@hono/zod-openapi'
-import { PATH_CHARS_MAX, RETENTION_MS_MAX, WHERE_CHARS_MAX } from '../protocol/index.ts'
+import {
+  CONSISTENCIES,
+  COPIES_COUNT_MAX,
+  PATH_CHARS_MAX,
+  RETENTION_MS_MAX,
+  STRIPE_COUNT_MAX,
+  WHERE_CHARS_MAX,
+} from '../protocol/index.ts'
 
 /** What the routes take and give. Times are Unix milliseconds. */
 
@@ -17,6 +24,18 @@ const keyId = text
   .regex(/^[0-9a-f]{32}$/)
   .openapi({ description: 'Of an encrypted volume: tells its key from others, and nothing else of it.' })
 
+export const tuningFields = {
+  consistency: z.enum(CONSISTENCIES).exactOptional(),
+  stripeCount: count
+    .max(STRIPE_COUNT_MAX)
+    .exactOptional()
+    .openapi({ description: 'Stores over which one copy of a file is spread; 0 for all.' }),
+  spareCount: count
+    .max(COPIES_COUNT_MAX)
+    .exactOptional()
+    .openapi({ description: 'More copies that a file may get where jobs wait for it.' }),
+}
+
 export const volumeSchema = z
   .object({
     name: text,
@@ -26,6 +45,7 @@ export const volumeSchema = z
     quorumCount: count.openapi({ description: 'Stores that have each object before a write counts.' }),
     quotaBytes: count.optional(),
     keyId: keyId.optional(),
+    ...tuningFields,
     usedBytes: count,
     inodesCount: count,
     reservations: z
@@ -47,6 +67,7 @@ export const newVolumeSchema = z.object({
   quorumCount: z.int().min(1).max(8).optional().openapi({ description: 'Without it more than half of them.' }),
   quotaBytes: count.optional(),
   keyId: keyId.optional(),
+  ...tuningFields,
 })
 
 export const volumesSchema = z.object({ volumes: z.array(text) })

@@ -86,7 +86,7 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   const transfers = await Transfers.open({ host: given, files }, join(given.dataDir, 'transfers'))
   const members = new Members(given.trust, given.surroundings)
   return {
-    services: { files: gridFiles({ ...ways, handles }) },
+    services: { files: gridFiles({ ...ways, handles, copies }) },
     routes: asRoutes(
       [
         fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),

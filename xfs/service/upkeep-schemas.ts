@@ -1,4 +1,5 @@
 import { z } from '@hono/zod-openapi'
+import { tuningFields } from './schemas.ts'
 
 /** What the routes take and give that look after volumes. */
 
@@ -8,6 +9,7 @@ const copies = z.int().min(1).max(8).optional()
 export const policySchema = z.object({
   copiesCount: copies,
   quorumCount: copies,
+  ...tuningFields,
   quotaBytes: count.optional().openapi({ description: '0 for none.' }),
 })
 

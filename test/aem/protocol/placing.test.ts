@@ -8,7 +8,7 @@ import {
   seededRng,
   type PeerId,
 } from '../../../overlay/index.ts'
-import type { FindInputs, JobEvent, JobReply, JobRequest } from '../../../aem/protocol/index.ts'
+import type { JobInputs, JobEvent, JobReply, JobRequest } from '../../../aem/protocol/index.ts'
 import { readDescription } from '../../../aem/protocol/description.ts'
 import { JobRecord } from '../../../aem/protocol/job-record.ts'
 import { Placer, whereOf } from '../../../aem/protocol/placing.ts'
@@ -29,7 +29,7 @@ const distrustful: Answer = (request) => {
 function scene(
   count: number,
   nodes: Readonly<Record<PeerId, Answer>>,
-  { description = {}, findInputs }: { readonly description?: object; readonly findInputs?: FindInputs } = {},
+  { description = {}, findInputs }: { readonly description?: object; readonly findInputs?: JobInputs['find'] } = {},
 ) {
   const asked: string[] = []
   const log: JobEvent[] = []
@@ -63,7 +63,7 @@ function scene(
     },
     {
       badNodes: { avoided: new Map() },
-      findInputs,
+      inputs: findInputs && { find: findInputs, bring: async () => {} },
       reservationOf: () => Promise.reject(new Error('none is asked for')),
       nodes: {
         get: () => ({ state: 'alive' }),

@@ -1,11 +1,13 @@
 import { join } from 'node:path'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { submitDescription } from '../../../aem/commands/submission.ts'
 import { makeVolume } from '../../../xfs/commands/volumes.ts'
 import { get, put } from '../../../xfs/commands/copy.ts'
+import { where } from '../../../xfs/commands/list.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
+import { until } from '../../support/machine.ts'
 
 /** Jobs and files are two plugins that do not know each other: here they meet, on real daemons. */
 
@@ -46,4 +48,18 @@ test('units read files of a volume on whichever node, and what they make appears
   const again = await submit()
   expect(again.state).toBe('failed')
   expect(again.reason).toContain('home:/results/0: /results/0: it is there already')
+})
+
+test('input is copied to the node at which its job waits, where the volume allows a spare copy', async () => {
+  await grid.command(1, (context) => makeVolume(context, 'spare', { copies: 1, spare: 1 }))
+  await grid.command(1, (context) => put(context, [join(home, 'words.txt')], 'spare:/', {}))
+  const stores = async (): Promise<string[]> =>
+    (await grid.command(1, (context) => where(context, 'spare:/words.txt'))).pieces[0].stores
+  const [first] = await stores()
+  const other = (await grid.daemons()).find(({ id }) => id !== first)!
+  const stage = { from: { words: 'spare:/words.txt' } }
+  const raw = { run: 'sleep 600', where: `Name == "${other.name}"`, cores: availableParallelism(), stage }
+  for (const name of ['runs', 'waits'])
+    await grid.command(1, (context) => submitDescription(context, { raw: { ...raw, name }, inputs: [] }))
+  await until('the other node has a copy', async () => (await stores()).includes(other.id))
 })

@@ -269,16 +269,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { type: 'tidied', isAll: hasEnded && this.maps.sweep(moment.groupMs, TIDIED_COUNT_MAX) }
   }
 
-  #setPolicy({ type: _type, by: _by, atMs: _atMs, quotaBytes, ...copies }: Of<'set-policy'>, by: number): CatalogReply {
+  #setPolicy({ type: _type, by: _by, atMs: _atMs, quotaBytes, ...policy }: Of<'set-policy'>, by: number): CatalogReply {
     const { quotaBytes: quotaBefore, ...before } = this.#demandOwned(by)
-    const volume = { ...before, ...copies }
+    const volume = { ...before, ...policy }
+    const hasSurplus = volume.copiesCount < before.copiesCount || (volume.spareCount ?? 0) < (before.spareCount ?? 0)
     demandQuorum(volume)
     if (quotaBytes) this.#retention.quota.demandKept(quotaBytes, { atMs: this.#atMs, path: volumeNameOf(volume.id) })
     const quota = quotaBytes ?? quotaBefore
     this.rows.volume.set('', {
       ...volume,
       ...(quota && { quotaBytes: quota }),
-      ...(volume.copiesCount < before.copiesCount && { hasSurplus: true }),
+      ...(hasSurplus && { hasSurplus }),
     })
     return { type: 'done' }
   }
@@ -660,6 +661,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { pins, quota } = this.#retention
     if (inode !== undefined) pins.demandNone(inode, this.#atMs, path)
     const hadBytes = inode === undefined ? 0 : this.tree.inode(inode).sizeBytes
+    if (hadBytes > 0 && this.#demandFounded().consistency === 'sealed')
+      throw new RoostError('EROFS', `${path}: files of a sealed volume stay as they were written`, {
+        hint: 'write it under another name, or remove it first',
+      })
     quota.demand(sizeBytes - hadBytes, { by, atMs: this.#atMs, path })
   }
 

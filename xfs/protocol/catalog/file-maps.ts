@@ -1,6 +1,7 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
-import { BLOCK_EXTENTS_COUNT, blockKey, COPIES_COUNT_MAX, type Extent, type Rows, type Upload } from './rows.ts'
+import { COPIES_COUNT_MAX } from './policy.ts'
+import { BLOCK_EXTENTS_COUNT, blockKey, type Extent, type Rows, type Upload } from './rows.ts'
 import { holderOf } from './snapshots.ts'
 
 /** Uploads under way; and how long one may stand still, of the group's time, before its objects are given up. */

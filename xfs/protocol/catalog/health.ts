@@ -1,5 +1,5 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
-import { COPIES_COUNT_MAX } from './rows.ts'
+import { COPIES_COUNT_MAX } from './policy.ts'
 
 /** Stores that are named as those whose copies are being replaced. */
 export const REPLACED_COUNT_MAX = 8

@@ -22,7 +22,8 @@ export {
   type Place,
 } from './messages.ts'
 export { NAME_BYTES_MAX, safeName } from './path.ts'
+export { CONSISTENCIES, COPIES_COUNT_MAX, STRIPE_COUNT_MAX, type Tuning } from './policy.ts'
 export { posixError, type PosixCode } from './posix.ts'
-export { BLOCK_BYTES, BLOCK_EXTENTS_COUNT, COPIES_COUNT_MAX, SECRET_BYTES, type Extent } from './rows.ts'
+export { BLOCK_BYTES, BLOCK_EXTENTS_COUNT, SECRET_BYTES, type Extent } from './rows.ts'
 export { USE_ACTION, type Word } from './vouching.ts'
 export { GROUP_MEMBERS_COUNT_MAX } from './member-groups.ts'

@@ -5,13 +5,13 @@ import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './a
 import { healthShape } from './health.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
+import { COPIES_COUNT_MAX, tuning } from './policy.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
 import {
   ATTRIBUTE_NAME_CHARS_MAX,
   attributes,
   ATTRIBUTES_COUNT_MAX,
   BLOCK_EXTENTS_COUNT,
-  COPIES_COUNT_MAX,
   extents,
   hash,
   KEY_ID_BYTES,
@@ -86,11 +86,13 @@ export const catalogCommand = shape.union({
     quotaBytes: shape.optional(number),
     /** Of one whose objects are encrypted, which stays so. */
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
+    ...tuning,
     isAttested: shape.optional(shape.boolean),
   }),
   /** Other promises from now on: copies are made, or go, after that. A quota of 0 is none. */
   'set-policy': shape.record({
     ...by,
+    ...tuning,
     copiesCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
     quorumCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
     quotaBytes: shape.optional(number),
@@ -293,6 +295,7 @@ export const catalogReply = shape.union({
     owner: shape.peerId,
     copiesCount: number,
     quorumCount: number,
+    ...tuning,
     quotaBytes: shape.optional(number),
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
     usedBytes: number,

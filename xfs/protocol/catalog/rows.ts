@@ -5,6 +5,7 @@ import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
 import { PastTrees } from './past-trees.ts'
+import { COPIES_COUNT_MAX, tuning, type Tuning } from './policy.ts'
 import { vouchedShape, type Vouched } from './vouching.ts'
 
 /**
@@ -13,7 +14,7 @@ import { vouchedShape, type Vouched } from './vouching.ts'
  */
 
 /** A volume, as it was made. */
-export interface Volume {
+export interface Volume extends Tuning {
   readonly id: string
   /** Known to its keepers alone: from it follow the keys to maps. */
   readonly secret: Uint8Array
@@ -76,8 +77,6 @@ export interface Extent {
 export const BLOCK_EXTENTS_COUNT = 256
 /** What a block covers of a file. */
 export const BLOCK_BYTES = BLOCK_EXTENTS_COUNT * OBJECT_BYTES_MAX
-/** Stores of one extent. */
-export const COPIES_COUNT_MAX = 8
 
 /** A map that is being written, before it is that of a file. */
 export interface Upload {
@@ -135,6 +134,7 @@ const volume = shape.record({
   owner: number,
   copiesCount: number,
   quorumCount: number,
+  ...tuning,
   quotaBytes: shape.optional(number),
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
   usedBytes: number,

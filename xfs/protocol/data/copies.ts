@@ -33,12 +33,12 @@ export class Copies {
     this.#dependencies = dependencies
   }
 
-  /** Has a store keep a file too; gives how many pieces it did not have. */
-  async add(volume: UsedVolume, path: string, store: PeerId): Promise<number> {
+  /** Has a store keep a file too, but for pieces that have so many copies; gives how many pieces it did not have. */
+  async add(volume: UsedVolume, path: string, store: PeerId, copiesCountMax = Infinity): Promise<number> {
     const { objects, stores } = this.#dependencies
     let addedCount = 0
     for await (const { place, hash, stores: those } of piecesOf(volume, path)) {
-      if (those.includes(store)) continue
+      if (those.includes(store) || those.length >= copiesCountMax) continue
       const [{ id }, capability] = await Promise.all([volume.known(), volume.capability('write')])
       const options = { capability, timeoutMs: COPY_MS }
       const bytes = await firstCopy(objects, stores.goodFirst(those), { volume: id, hash }, options)

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, type VolumeId } from '../objects.ts'
-import { placesFor, type StoreOffer } from '../placement.ts'
+import { placesFor, stripedPlacesFor, type StoreOffer } from '../placement.ts'
 import { AtOnce } from '../turns/index.ts'
 import { ORPHAN_MS } from './collector.ts'
 import { cut } from './cut.ts'
@@ -42,6 +42,8 @@ export interface WriteOptions {
 
 /** Where objects may go, and until when. */
 export interface Way {
+  /** Of their file. */
+  readonly path: string
   readonly offers: readonly StoreOffer[]
   readonly signal: AbortSignalLike
 }
@@ -100,7 +102,7 @@ export class FileWriter {
           unnamed = []
           if (sizeBytes % BLOCK_BYTES === 0) offers = await stores.offers()
         }
-        const sent = await this.begin(volume, bytes, { offers, signal: ending })
+        const sent = await this.begin(volume, bytes, { path, offers, signal: ending })
         sent.all.then(() => this.#takeBack(bytes)).catch(() => {})
         sent.enough.catch((thrown: unknown) => {
           failure ??= thrown
@@ -145,10 +147,10 @@ export class FileWriter {
   }
 
   /** Gives an object to its stores, the next ones in turn where some fail. What is nothing but zeros needs none. */
-  async #send(volume: UsedVolume, bytes: Uint8Array, { offers, signal }: Way): Promise<Sent> {
+  async #send(volume: UsedVolume, bytes: Uint8Array, { path, offers, signal }: Way): Promise<Sent> {
     const { objects, stores, host } = this.#dependencies
     const sinceMs = host.surroundings.nowMs
-    const [{ id, copiesCount, quorumCount }, capability, sealer] = await Promise.all([
+    const [{ id, copiesCount, quorumCount, stripeCount }, capability, sealer] = await Promise.all([
       volume.known(),
       volume.capability('write'),
       volume.sealer(),
@@ -160,7 +162,11 @@ export class FileWriter {
     }
     const object = sealer.seal(bytes)
     const hash = host.hash(object)
-    const places = stores.goodFirst(placesFor(hash, offers))
+    const places = stores.goodFirst(
+      stripeCount
+        ? stripedPlacesFor(hash, offers, { path, count: stripeCount * copiesCount })
+        : placesFor(hash, offers),
+    )
     const kept = new Map<PeerId, Uint8Array>()
     const { promise: enough, resolve, reject } = Promise.withResolvers<void>()
     let failure: unknown

@@ -8,6 +8,7 @@ import {
   type CatalogKeeper,
   type CatalogQuery,
   type CatalogReply,
+  type Tuning,
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
@@ -33,7 +34,7 @@ const KNOWN_COUNT_MAX = 1_000
 export type ReplyOf<Type extends CatalogReply['type']> = Extract<CatalogReply, { readonly type: Type }>
 export type VolumeInfo = ReplyOf<'volume'>
 
-export interface VolumePolicy {
+export interface VolumePolicy extends Tuning {
   readonly copiesCount: number
   readonly quorumCount: number
   readonly quotaBytes?: number | undefined
@@ -98,7 +99,7 @@ export class Volumes {
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `nobody has signed for the volume ${name}`)
     await this.#create(name)
     const volume = this.of(name)
-    const { quotaBytes, keyId, ...copies } = policy
+    const { quotaBytes, keyId, ...rest } = policy
     await volume.tell('entry', {
       type: 'found',
       by,
@@ -107,7 +108,7 @@ export class Volumes {
       word,
       isAttested: true,
       secret: Uint8Array.from({ length: SECRET_BYTES }, () => surroundings.rng.below(256)),
-      ...copies,
+      ...rest,
       ...(quotaBytes !== undefined && { quotaBytes }),
       ...(keyId && { keyId }),
     })

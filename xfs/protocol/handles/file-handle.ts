@@ -54,6 +54,8 @@ export interface HandleOptions {
   readonly isStrict?: boolean
   /** What is written goes to the file that has this path by then, and not to the one that was opened. */
   readonly isOfPath?: boolean
+  /** Each write is synced, and each read sees the file as it is. */
+  readonly isWriteThrough?: boolean
   /** Ends the handle. */
   readonly signal: AbortSignalLike
 }
@@ -69,6 +71,9 @@ export class FileHandle {
   readonly #volume: UsedVolume
   readonly #isStrict: boolean
   readonly #isOfPath: boolean
+  readonly #isWriteThrough: boolean
+  /** By which it was opened. */
+  readonly #path: string
   readonly #ending: Ending
   readonly #turn = new InTurn()
   readonly #mode: number | undefined
@@ -106,6 +111,8 @@ export class FileHandle {
     this.#volume = volume
     this.#isStrict = options.isStrict ?? false
     this.#isOfPath = options.isOfPath ?? false
+    this.#isWriteThrough = options.isWriteThrough ?? false
+    this.#path = path
     this.#ending = new Ending(options.signal)
     this.#mode = options.mode
     this.#number = dependencies.host.surroundings.rng.below(2 ** 32)
@@ -142,7 +149,7 @@ export class FileHandle {
         if (piece.isWhole) piece.sending = this.#send(piece.bytes!)
         await this.#makeRoom()
       }
-      if (this.#changed.size >= CHANGED_COUNT_MAX) await this.#commit()
+      if (this.#isWriteThrough || this.#changed.size >= CHANGED_COUNT_MAX) await this.#commit()
     })
   }
 
@@ -156,6 +163,7 @@ export class FileHandle {
       if (this.#changed.has(last)) (await this.#change(last)).cut(lastBytes)
       this.#keptBytes = Math.min(this.#keptBytes, sizeBytes)
       this.#reachBytes = sizeBytes
+      if (this.#isWriteThrough) await this.#commit()
     })
   }
 
@@ -209,7 +217,7 @@ export class FileHandle {
   #do<Result>(act: () => Promise<Result>): Promise<Result> {
     return this.#turn.run('', async () => {
       if (this.#ending.aborted) throw posixError('EINVAL', 'this handle', 'it is closed')
-      if (this.#isOld) await this.#lookAgain()
+      if (this.#isOld || (this.#isWriteThrough && this.#changed.size === 0)) await this.#lookAgain()
       return act()
     })
   }
@@ -337,7 +345,7 @@ export class FileHandle {
     // The same for all that are named together: a command may name only so many.
     this.#offers ??= stores.offers()
     const sending = this.#offers.then(async (offers) => {
-      const sent = await writer.begin(this.#volume, bytes, { offers, signal: this.#ending })
+      const sent = await writer.begin(this.#volume, bytes, { path: this.#path, offers, signal: this.#ending })
       sent.enough.catch(() => {})
       return sent
     })

@@ -31,7 +31,9 @@ export class FileHandles {
   async open(volume: UsedVolume, path: string, { ifVersion, ...options }: OpenOptions): Promise<FileHandle> {
     const file = await openOrNone(this.#dependencies.reader, volume, { path }, options.mode)
     if (ifVersion !== undefined && ifVersion !== (file?.entry.version ?? 0)) throw posixError('ESTALE', path)
-    return new FileHandle(this.#dependencies, volume, { path, file }, options)
+    // A part that is written to a path is one write, however it comes.
+    const isWriteThrough = !options.isOfPath && (await volume.known()).consistency === 'strict'
+    return new FileHandle(this.#dependencies, volume, { path, file }, { isWriteThrough, ...options })
   }
 
   /** Writes bytes at an offset, as they come: the file has all of them at once, or none. */

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest'
+import { Abort } from '../../../../overlay/index.ts'
+import { Story } from './story.ts'
+
+const options = { mode: 0o644, signal: new Abort() }
+
+test.each([
+  [1, 2],
+  [2, 4],
+  [0, 6],
+])('with stripes of %i, two copies of a file lie on %i stores', async (stripeCount, storesCount) => {
+  const story = await Story.begin({ stripeCount })
+  await story.write('/f', 20)
+  expect(new Set((await story.storesOf('/f')).flat()).size).toBe(storesCount)
+})
+
+test.each([
+  ['strict', 99],
+  ['close-to-open', 1],
+] as const)('of a volume that is %s an open handle reads %i after another has written', async (consistency, read) => {
+  const story = await Story.begin({ consistency })
+  await story.write('/f')
+  const seen = await story.do(async ({ handles, volume }) => {
+    const [writing, reading] = [await handles.open(volume, '/f', options), await handles.open(volume, '/f', options)]
+    await writing.write(0, Uint8Array.of(99))
+    return reading.read(0, 1)
+  })
+  expect([...seen]).toEqual([read])
+})
+
+test('a file of a sealed volume is neither written over, added to nor cut, until it is removed', async () => {
+  const story = await Story.begin({ consistency: 'sealed' })
+  const [place, refused] = [{ path: '/f' }, { code: 'EROFS' }]
+  await story.write('/f')
+  await expect(story.write('/f')).rejects.toMatchObject(refused)
+  const more = ReadableStream.from([Uint8Array.of(1)])
+  await expect(story.do(({ handles, volume }) => handles.append(volume, '/f', more, options))).rejects.toMatchObject(
+    refused,
+  )
+  await expect(
+    story.do(({ volume }) => volume.tell('entry', { type: 'set', place, sizeBytes: 0 })),
+  ).rejects.toMatchObject(refused)
+  await story.do(({ volume }) => volume.tell('done', { type: 'remove', place, isDirectory: false }))
+  await story.write('/f')
+})
