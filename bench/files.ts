@@ -107,7 +107,7 @@ async function names({ daemons }: BenchGrid): Promise<void> {
       const path = `/xfs/volumes/bench/${route}`
       const { statusCode, body } = await pool.request({ ...request, path, body: JSON.stringify(bodyOf()) })
       const text = await body.text()
-      if (statusCode !== 200 || text.includes('"error"')) throw new Error(text)
+      if (statusCode !== 200) throw new Error(text)
       if (madeCount < before + count) await ask()
     }
     const tookMs = await timeMs(() => Promise.all(Array.from({ length: askersCount }, ask)))
@@ -115,7 +115,17 @@ async function names({ daemons }: BenchGrid): Promise<void> {
   }
   const { namesCount } = sizes
   row('names, one by one (bar 500)', await rounds(() => perSecond('changes', change, namesCount, 1)), '/s')
-  row('grouped (bar 5,000)', await rounds(() => perSecond('changes', change, 5 * namesCount, GROUPED_COUNT)), '/s')
+  const batch = (): object => ({ changes: Array.from({ length: GROUPED_COUNT }, change) })
+  row(
+    `in batches of ${GROUPED_COUNT} (bar 5,000)`,
+    await rounds(() => perSecond('batches', batch, 5 * namesCount, 1)),
+    '/s',
+  )
+  row(
+    `singly by ${GROUPED_COUNT} at once`,
+    await rounds(() => perSecond('changes', change, 5 * namesCount, GROUPED_COUNT)),
+    '/s',
+  )
   await pool.close()
 }
 

@@ -537,6 +537,7 @@ const catalogCommands: Examples<CatalogCommand> = {
   'set-group': { type: 'set-group', ...said, name: 'lab', given: [peer], gone: [other] },
   rebalance: { type: 'rebalance', ...said },
   rebalanced: { type: 'rebalanced', ...said },
+  batch: { type: 'batch', ...said, changes: [{ type: 'remove', place: filePlace, isDirectory: false }] },
   trimmed: { type: 'trimmed', ...said },
   'make-snapshot': { type: 'make-snapshot', ...said, name: 'monday' },
   'remove-snapshot': { type: 'remove-snapshot', ...said, name: 'monday' },

@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { several } from '../protocol/index.ts'
+import type { NameChange } from '../service/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
@@ -31,18 +31,10 @@ export async function remove(
   { recursive, force }: { readonly recursive?: true; readonly force?: true },
 ): Promise<void> {
   const grid = new GridFiles(context)
-  const removeOne = async ({ volume, path }: GridPath, isDirectory: boolean): Promise<void> =>
-    void (await grid.change(volume, { type: 'remove', path, isDirectory }))
-  const removeTree = async (root: GridPath): Promise<void> => {
-    const directories: GridPath[] = []
-    const walk = async function* (directory: GridPath): AsyncGenerator<() => Promise<void>, void, void> {
-      directories.push(directory)
-      for await (const { name, type } of grid.list(directory))
-        if (type === 'directory') yield* walk(within(directory, name))
-        else yield () => removeOne(within(directory, name), false)
-    }
-    await several(walk(root))
-    for (const directory of directories.toReversed()) await removeOne(directory, true)
+  const removals = async function* (place: GridPath, isDirectory: boolean): AsyncGenerator<NameChange, void, void> {
+    if (isDirectory)
+      for await (const { name, type } of grid.list(place)) yield* removals(within(place, name), type === 'directory')
+    yield { type: 'remove', path: place.path, isDirectory }
   }
   const places = await expand(grid, paths)
   const root = places.find((place) => nameOf(place) === '')
@@ -51,7 +43,7 @@ export async function remove(
   for (const place of places)
     try {
       const isDirectory = (await grid.look(place, { isLink: true })).type === 'directory'
-      await (isDirectory && recursive ? removeTree(place) : removeOne(place, false))
+      await grid.changeAll(place.volume, removals(place, isDirectory && recursive === true))
     } catch (thrown) {
       if (!force || asRoostError(thrown).code !== 'ENOENT') throw thrown
     }

@@ -1,12 +1,15 @@
 import { encode, rfc8949EncodeOptions } from 'cborg'
 import { asRoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import type { FileChange, FileEntries, FoundFiles, FileEntry, FilePieces } from '../service/index.ts'
+import type { FileChange, FileEntries, FoundFiles, FileEntry, FilePieces, NameChange } from '../service/index.ts'
+import { BATCH_COUNT_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../sealing/index.ts'
 import type { GridPath } from './grid-path.ts'
 
 /** How long a signature is used again: well below the five minutes that nodes take it for. */
 const SIGNED_MS = 180_000
+/** A batch is sent once its JSON is so long: with one more of the longest paths it fits into a commit. */
+const BATCH_BYTES = 32_768
 
 type Headers = Readonly<Record<string, string>>
 
@@ -61,6 +64,21 @@ export class GridFiles {
   async change(volume: string, change: FileChange): Promise<FileEntry | undefined> {
     const path = `/volumes/${volume}/changes`
     return (await this.send<{ entry?: FileEntry }>(volume, 'POST', path, change)).entry
+  }
+
+  /** In their order, many in a commit; it ends with the first that fails. */
+  async changeAll(volume: string, changes: AsyncIterable<NameChange>): Promise<void> {
+    const batch: NameChange[] = []
+    const send = (): Promise<unknown> =>
+      this.send(volume, 'POST', `/volumes/${volume}/batches`, { changes: batch.splice(0) })
+    let bytes = 0
+    for await (const change of changes) {
+      bytes += Buffer.byteLength(JSON.stringify(change))
+      if (batch.push(change) < BATCH_COUNT_MAX && bytes < BATCH_BYTES) continue
+      await send()
+      bytes = 0
+    }
+    if (batch.length > 0) await send()
   }
 
   /** Its bytes, or those of a `Range`. */

@@ -21,6 +21,7 @@ import type {
   FileEntry,
   FilePieces,
   FoundFiles,
+  NameChange,
   NewVolume,
   StoreList,
   VolumeHealth,
@@ -124,12 +125,12 @@ export class Files {
   /** Gives what it was done to as it is then; what is gone, nothing. */
   async change(name: string, change: FileChange, member: Member): Promise<FileEntry | undefined> {
     const volume = this.#use(name, member)
-    if (change.type === 'remove') {
-      const { path, isDirectory } = change
-      await volume.tell('done', { type: 'remove', place: { path }, isDirectory })
-      return undefined
-    }
+    if (change.type === 'remove') return void (await volume.tell('done', commandOf(change)))
     return told((await volume.tell('entry', commandOf(change))).entry)
+  }
+
+  async batch(name: string, changes: readonly NameChange[], member: Member): Promise<void> {
+    await this.#use(name, member).tell('done', { type: 'batch', changes: changes.map(commandOf) } as Command)
   }
 
   open(name: string, path: string, member: Member): Promise<OpenFile> {
@@ -154,8 +155,10 @@ export class Files {
   }
 }
 
+type Command = Parameters<UsedVolume['tell']>[1]
+
 /** Paths as places. What JSON does not say is absent, which its type does not know. */
-function commandOf(change: Exclude<FileChange, { type: 'remove' }>): Parameters<UsedVolume['tell']>[1] {
+function commandOf(change: FileChange): Command {
   if (change.type === 'set-attributes') {
     const given = Object.entries(change.given ?? {}).map(([name, value]) => [name, Buffer.from(value)] as const)
     return {
@@ -168,7 +171,7 @@ function commandOf(change: Exclude<FileChange, { type: 'remove' }>): Parameters<
   if ('from' in change) return { type: change.type, from: { path: change.from }, to: { path: change.to } }
   const { path, ...rest } = change
   const mode = rest.type === 'make-directory' && { mode: 0o755 }
-  return { ...mode, ...rest, place: { path } } as Parameters<UsedVolume['tell']>[1]
+  return { ...mode, ...rest, place: { path } } as Command
 }
 
 /** As the routes have it. */

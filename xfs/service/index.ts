@@ -6,6 +6,7 @@ export type {
   FileEntry,
   FilePieces,
   FoundFiles,
+  NameChange,
   StoreList,
   VolumeHealth,
   VolumeReport,

@@ -7,6 +7,7 @@ import { appendPart, getFile, putFile, putPart } from './file-bytes.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
 import {
+  batchSchema,
   changeSchema,
   entriesSchema,
   entrySchema,
@@ -90,6 +91,14 @@ const routes = {
     description: SIGNED,
     request: { params: volumeParamsSchema, query: lookQuerySchema.pick({ path: true }) },
     responses: json(whereSchema, 'By piece'),
+  }),
+  batch: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/batches',
+    summary: 'Many changes of names in one commit, in their order; where one fails those before it are done',
+    description: SIGNED,
+    request: { params: volumeParamsSchema, body: taken(batchSchema) },
+    responses: json(z.object({}), 'All are on the disks of most who keep the catalog'),
   }),
   change: createRoute({
     method: 'post',
@@ -193,6 +202,11 @@ export function fileRoutes({ files, parts, members }: Answering) {
         await files.where(volume, context.req.valid('query').path, members.memberOf(volume, context)),
         200,
       )
+    })
+    .openapi(routes.batch, async (context) => {
+      const { volume } = context.req.valid('param')
+      await files.batch(volume, context.req.valid('json').changes, members.memberOf(volume, context))
+      return context.json({}, 200)
     })
     .openapi(routes.change, async (context) => {
       const { volume } = context.req.valid('param')

@@ -1,5 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import {
+  BATCH_COUNT_MAX,
   CONSISTENCIES,
   COPIES_COUNT_MAX,
   PATH_CHARS_MAX,
@@ -171,14 +172,20 @@ export const healthSchema = z
 const change = <Type extends string, Fields extends z.core.$ZodLooseShape>(type: Type, fields: Fields) =>
   z.object({ type: z.literal(type), ...fields })
 
+const namings = [
+  change('make-directory', { path, mode: mode.optional() }),
+  change('make-link', { path, target: text.min(1).max(4_096) }),
+  change('link', { from: path, to: path }),
+  change('rename', { from: path, to: path }),
+  change('remove', { path, isDirectory: z.boolean() }),
+] as const
+
+export const batchSchema = z.object({ changes: z.array(z.discriminatedUnion('type', namings)).max(BATCH_COUNT_MAX) })
+
 export const changeSchema = z
   .discriminatedUnion('type', [
-    change('make-directory', { path, mode: mode.optional() }),
-    change('make-link', { path, target: text.min(1).max(4_096) }),
-    change('link', { from: path, to: path }),
-    change('rename', { from: path, to: path }),
+    ...namings,
     change('copy', { from: path, to: path }),
-    change('remove', { path, isDirectory: z.boolean() }),
     change('set', {
       path,
       mode: mode.optional(),
@@ -220,6 +227,7 @@ export type FileEntry = z.infer<typeof entrySchema>
 export type FileEntries = z.infer<typeof entriesSchema>
 export type FoundFiles = z.infer<typeof foundSchema>
 export type FileChange = z.infer<typeof changeSchema>
+export type NameChange = z.infer<typeof batchSchema>['changes'][number]
 export type FilePieces = z.infer<typeof whereSchema>
 export type VolumeHealth = z.infer<typeof healthSchema>
 export type StoreList = z.infer<typeof storesSchema>

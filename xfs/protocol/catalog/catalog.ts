@@ -132,6 +132,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.#demandOwned(by)
         this.snapshots.remove(command.name)
         return { type: 'done' }
+      case 'batch':
+        for (const change of command.changes)
+          this.apply({ ...change, by: command.by, atMs: command.atMs }, { index, atMs, peer })
+        return { type: 'done' }
       case 'make-directory':
         return this.#make(command, by, { type: 'directory', mode: command.mode, linksCount: 2 })
       case 'make-link':

@@ -7,6 +7,7 @@ export { LOCK_MS } from './locks.ts'
 export {
   ATTESTED_COUNT_MAX,
   type Attested,
+  BATCH_COUNT_MAX,
   BLOCK_STORES_COUNT_MAX,
   catalogCommand,
   catalogQuery,

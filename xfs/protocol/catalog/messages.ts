@@ -75,6 +75,18 @@ const key = shape.bytes(32)
 
 const groupMembers = shape.list(shape.peerId, GROUP_MEMBERS_COUNT_MAX)
 
+/** What changes names alone, with these fields besides. */
+const naming = <Said extends Record<string, shape.Shape<any>>>(said: Said) => ({
+  'make-directory': shape.record({ ...said, place, mode }),
+  'make-link': shape.record({ ...said, place, target: text }),
+  /** Another name for a file. */
+  link: shape.record({ ...said, from: place, to: place }),
+  rename: shape.record({ ...said, from: place, to: place }),
+  remove: shape.record({ ...said, place, isDirectory: shape.boolean }),
+})
+/** Changes of one batch: others wait a millisecond or two for them. */
+export const BATCH_COUNT_MAX = 100
+
 export const catalogCommand = shape.union({
   found: shape.record({
     ...by,
@@ -103,14 +115,11 @@ export const catalogCommand = shape.union({
   vouch: shape.record({ ...by, word: wordShape }),
   /** The same, since `by` has lent the volume to whoever has this. */
   borrow: shape.record({ ...by, loan: loanShape }),
-  'make-directory': shape.record({ ...by, place, mode }),
-  'make-link': shape.record({ ...by, place, target: text }),
-  /** Another name for a file. */
-  link: shape.record({ ...by, from: place, to: place }),
-  rename: shape.record({ ...by, from: place, to: place }),
+  ...naming(by),
+  /** One after another, for the price of one commit. It fails with the first that does: those before it are done. */
+  batch: shape.record({ ...by, changes: shape.list(shape.union(naming({})), BATCH_COUNT_MAX) }),
   /** A file with the same bytes, none of which move. */
   copy: shape.record({ ...by, from: place, to: place }),
-  remove: shape.record({ ...by, place, isDirectory: shape.boolean }),
   set: shape.record({
     ...by,
     place,

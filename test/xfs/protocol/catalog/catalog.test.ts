@@ -3,7 +3,7 @@ import type { Given } from '../../../../overlay/index.ts'
 import { BLOCK_EXTENTS_COUNT, PAGE_COUNT_MAX, type CatalogReply, type Word } from '../../../../xfs/protocol/index.ts'
 import { RETIRED_MS, UPLOAD_MS } from '../../../../xfs/protocol/catalog/file-maps.ts'
 import { VOUCHED_MS } from '../../../../xfs/protocol/catalog/vouching.ts'
-import { KeptCatalog, MIB, OTHER, OWNER, STORE, wordOf } from './keeper.ts'
+import { foundIn, KeptCatalog, MIB, OTHER, OWNER, STORE, wordOf } from './keeper.ts'
 
 const at = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })
@@ -224,4 +224,14 @@ test('a replica that begins with a snapshot goes on as the others', () => {
   expect(other.ask({ type: 'list', ...at('/'), after: '' })).toMatchObject({ entries: [{ name: 'a' }] })
   expect(other.ask({ type: 'open', ...at('/a/f') })).toEqual(kept.ask({ type: 'open', ...at('/a/f') }))
   expect(other.write('/new', 1)).toMatchObject({ entry: { inode: 4, owner: OWNER } })
+})
+
+test('a batch is done in its order, as far as the first change that fails, and by the rights of who asks', () => {
+  const kept = new KeptCatalog()
+  const changes = ['/a', '/a/b', '/none/c', '/d'].map(
+    (path) => ({ type: 'make-directory', place: { path }, mode: 0o755 }) as const,
+  )
+  expect(() => kept.tell({ type: 'batch', by: OTHER, changes })).toThrow('/a: permission denied')
+  expect(() => kept.tell({ type: 'batch', changes })).toThrow('/none/c: no such file')
+  expect(foundIn(kept, 'true')).toEqual(['a', 'a/b'])
 })
