@@ -76,16 +76,14 @@ export class Repair {
     if (!round) return true
     const work: Work = { count: 0, bytes: 0, replaced: new Set() }
     const found = await this.#pass(round, (standing) => note(work, standing))
-    const health = work.count === 0 ? found : await this.#mendAll(round, found, work)
+    const isWhole = work.count === 0
+    const health = isWhole ? found : await this.#mendAll(round, found, work)
     this.#healths.set(round.id, health)
     const { repairedCount, failedCount } = health
-    if (work.count > 0)
-      host.log.info({ volume: volume.name, repairedCount, failedCount }, 'copies of files were missing')
-    else
-      for (const [copy, toldMs] of this.#damagedIn(round.id))
-        if (toldMs < startMs) this.#damagedIn(round.id).delete(copy)
+    if (isWhole) this.#forgetDamaged(round.id, startMs)
+    else host.log.info({ volume: volume.name, repairedCount, failedCount }, 'copies of files were missing')
     if (round.balance) await volume.tell('done', { type: 'rebalanced', ...this.#said })
-    return work.count === 0
+    return isWhole
   }
 
   /** Undefined where the volume has been removed. */
@@ -194,6 +192,12 @@ export class Repair {
         zones.filter((zone) => typeof zone === 'string'),
       ),
     )
+  }
+
+  /** What was told before a round that found all well has been made up for. */
+  #forgetDamaged(volume: VolumeId, beforeMs: number): void {
+    const damaged = this.#damagedIn(volume)
+    for (const [copy, toldMs] of damaged) if (toldMs < beforeMs) damaged.delete(copy)
   }
 
   #damagedIn(volume: VolumeId): Map<string, number> {
