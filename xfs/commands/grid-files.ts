@@ -4,7 +4,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileChange, FileEntries, FoundFiles, FileEntry, FilePieces, NameChange } from '../service/index.ts'
 import { BATCH_COUNT_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../sealing/index.ts'
-import type { GridPath } from './grid-path.ts'
+import type { GridPath, PhysicalName } from './grid-path.ts'
 
 /** How long a signature is used again: well below the five minutes that nodes take it for. */
 const SIGNED_MS = 180_000
@@ -84,6 +84,10 @@ export class GridFiles {
   /** Its bytes, or those of a `Range`. */
   read(place: GridPath, headers: Headers = {}): Promise<Response> {
     return this.#fetch(place.volume, urlOf(place), { headers })
+  }
+
+  readCopy({ store, volume, hash }: PhysicalName): Promise<Response> {
+    return this.#fetch(volume, `/volumes/${volume}/objects/${store}/${hash}`, {})
   }
 
   async write(

@@ -40,3 +40,18 @@ export function nameOf({ path }: GridPath): string {
 export function textOf({ volume, path }: GridPath): string {
   return `${volume}:${path}`
 }
+
+/** One copy of one piece of a file: `pfn:/NODE/VOLUME/OBJECT`. */
+export interface PhysicalName {
+  readonly store: string
+  readonly volume: string
+  readonly hash: string
+}
+
+export function parsePhysicalName(text: string): PhysicalName | undefined {
+  return /^pfn:\/(?<store>\w+)\/(?<volume>[a-z0-9-]+)\/(?<hash>\w+)$/.exec(text)?.groups as PhysicalName | undefined
+}
+
+export function physicalTextOf({ store, volume, hash }: PhysicalName): string {
+  return `pfn:/${store}/${volume}/${hash}`
+}

@@ -155,7 +155,15 @@ function registerReading(fs: Command, context: CommandContext): void {
   fs.command('where')
     .description('show which nodes have the bytes of a file')
     .argument('<path>', PATH)
-    .action(async (path: string) => (await import('./list.ts')).where(context, path))
+    .option('--pfn', 'the physical name of each copy of each piece, which `roost fs cat` takes')
+    .action(async (path: string, options: { pfn?: true }) => (await import('./list.ts')).where(context, path, options))
+  fs.command('url')
+    .description('print addresses at which whoever has them reads files by HTTP, for a time')
+    .argument('<paths...>', PATH)
+    .option('--for <duration>', 'up to a day', '1h')
+    .action(async (paths: string[], options: { for: string }) =>
+      (await import('./url.ts')).url(context, paths, options),
+    )
   fs.command('cat')
     .description('print files')
     .argument('<paths...>', PATH)

@@ -3,7 +3,7 @@ import type { FileEntry, StoreList, VolumeReport } from '../service/index.ts'
 import { expand, expandOne } from './expand.ts'
 import { durationText, modeText, shortId, sizeText, timeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
-import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
+import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
 
 type Named = FileEntry & { readonly name: string }
 
@@ -125,10 +125,18 @@ export async function room(context: CommandContext): Promise<void> {
 }
 
 /** `roost fs where`: which nodes have the bytes of a file. */
-export async function where(context: CommandContext, path: string): Promise<void> {
-  const { pieces } = await new GridFiles(context).where(gridPath(path))
-  context.output.document({ pieces })
+export async function where(
+  context: CommandContext,
+  path: string,
+  { pfn }: { readonly pfn?: true } = {},
+): Promise<void> {
+  const place = gridPath(path)
+  const { pieces } = await new GridFiles(context).where(place)
+  const names =
+    pfn && pieces.flatMap(({ hash, stores }) => stores.map((store) => physicalTextOf({ ...place, store, hash })))
+  context.output.document({ pieces, names })
   if (pieces.length === 0) context.output.progress('the file is empty, and nowhere')
+  else if (names) for (const name of names) context.output.line(name)
   else
     context.output.table(
       pieces.map(({ from, bytes, hash, stores }) => ({

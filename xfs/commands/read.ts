@@ -4,7 +4,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { expand, expandOne } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
-import { textOf, type GridPath } from './grid-path.ts'
+import { parsePhysicalName, textOf, type GridPath } from './grid-path.ts'
 
 export interface EndOptions {
   readonly lines: number
@@ -17,10 +17,14 @@ const TAIL_BYTES = 65_536
 const FOLLOW_MS = 1_000
 const NEWLINE = 0x0a
 
-/** `roost fs cat`: files one after another, as they are. */
+/** `roost fs cat`: files one after another, as they are; or single copies of pieces. */
 export async function cat(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
-  for (const path of await expand(grid, paths)) await write(context, (await grid.read(path)).body)
+  for (const text of paths) {
+    const copy = parsePhysicalName(text)
+    if (copy) await write(context, (await grid.readCopy(copy)).body)
+    else for (const path of await expand(grid, [text])) await write(context, (await grid.read(path)).body)
+  }
 }
 
 /** `roost fs head`: the first lines, or bytes. */
@@ -123,7 +127,7 @@ async function write(
 ): Promise<void> {
   let offset = from
   for await (const piece of Readable.from(bytes ?? [])) {
-    output.record({ offset, base64: Buffer.from(piece as Uint8Array).toString('base64') })
+    if (output.json) output.record({ offset, base64: Buffer.from(piece as Uint8Array).toString('base64') })
     offset += (piece as Uint8Array).length
     if (output.json || process.stdout.write(piece as Uint8Array)) continue
     await new Promise((resolve) => process.stdout.once('drain', resolve))

@@ -16,7 +16,7 @@ export interface PolicyOptions {
   readonly spare?: number
 }
 
-const ADDRESSES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'sftp'])
+const ADDRESSES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'pfn', 'sftp'])
 
 export interface NewVolumeOptions extends PolicyOptions {
   readonly encrypted?: true

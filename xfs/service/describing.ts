@@ -16,6 +16,8 @@ export const json = <Schema extends z.ZodType>(schema: Schema, description: stri
   ...failure,
 })
 
+export const bytes = { 'application/octet-stream': { schema: z.string().openapi({ format: 'binary' }) } }
+
 export const taken = <Schema extends z.ZodType>(schema: Schema) => ({
   required: true,
   content: { 'application/json': { schema } },

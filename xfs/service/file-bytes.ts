@@ -1,7 +1,7 @@
 import type { Context } from 'hono'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
 import { free, RoostError } from '../../overlay/index.ts'
-import type { Member, PartOptions } from '../protocol/index.ts'
+import type { Member, OpenFile, PartOptions } from '../protocol/index.ts'
 import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
 import type { FilePlace, Parts } from './parts.ts'
@@ -12,12 +12,7 @@ type RouteContext = Context<RouteBindings>
 const tagOf = (version: number): string => `"${version}"`
 
 /** Answers with a file, or the part of it that is asked for. */
-export async function getFile(
-  files: Files,
-  { volume, path, member }: { readonly volume: string; readonly path: string; readonly member: Member },
-  context: RouteContext,
-): Promise<Response> {
-  const { entry, read } = await files.open(volume, path, member)
+export function sendFile({ entry, read }: OpenFile, context: RouteContext): Response {
   const etag = tagOf(entry.version)
   const told = {
     etag,

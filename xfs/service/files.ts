@@ -137,6 +137,15 @@ export class Files {
     return this.#dependencies.reader.open(this.#use(name, member), path)
   }
 
+  /** One piece, from one store. */
+  piece(
+    name: string,
+    { store, hash }: { readonly store: string; readonly hash: string },
+    { member, signal }: { readonly member: Member; readonly signal: AbortSignal },
+  ): Promise<Uint8Array> {
+    return this.#dependencies.reader.get(this.#use(name, member), { hash, stores: [store] }, signal)
+  }
+
   async write(
     name: string,
     path: string,

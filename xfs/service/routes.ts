@@ -2,8 +2,8 @@ import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Context, Hono } from 'hono'
 import type { RouteBindings, Routes } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { failure, json, refuseInvalid, SIGNED, taken } from './describing.ts'
-import { appendPart, getFile, putFile, putPart } from './file-bytes.ts'
+import { bytes, failure, json, refuseInvalid, SIGNED, taken } from './describing.ts'
+import { appendPart, putFile, putPart, sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
 import {
@@ -116,7 +116,6 @@ const fileParams = z.object({
   volume: z.string(),
   path: z.string().openapi({ description: 'From the root of the volume, with its slashes as they are.' }),
 })
-const bytes = { 'application/octet-stream': { schema: z.string().openapi({ format: 'binary' }) } }
 
 export interface Answering {
   readonly files: Files
@@ -127,7 +126,10 @@ export interface Answering {
 /** The routes of files, relative to `/xfs`. Failures are thrown: the daemon's surface answers them. */
 export function fileRoutes({ files, parts, members }: Answering) {
   const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
-  app.get('/files/:volume/*', (context) => getFile(files, placeOf(context), context))
+  app.get('/files/:volume/*', async (context) => {
+    const { volume, path, member } = placeOf(context)
+    return sendFile(await files.open(volume, path, member), context)
+  })
   app.put('/files/:volume/*', (context) =>
     context.req.header('content-range') === undefined
       ? putFile(files, placeOf(context), context)

@@ -26,11 +26,13 @@ import { offerOf } from './leaving.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
 import { Members } from './members.ts'
+import { nameRoutes } from './name-routes.ts'
 import { Parts } from './parts.ts'
 import { asRoutes, fileRoutes } from './routes.ts'
 import { Scrubbing } from './scrubbing.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
+import { TransportNames } from './transport-names.ts'
 import { Upkeep } from './upkeep.ts'
 import { upkeepRoutes } from './upkeep-routes.ts'
 
@@ -62,6 +64,7 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   const parts = { host, objects: transfer.objects, stores }
   const ways = { host, volumes, reader: new FileReader(parts), writer: new FileWriter(parts) }
   const files = new Files({ ...ways, stores })
+  const transportNames = new TransportNames({ host: given, files })
   const handles = new FileHandles({ ...ways, stores })
   const repair = new Repair(parts)
   const copies = new Copies(parts)
@@ -94,12 +97,14 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
         upkeepRoutes({ upkeep, scrubbing, members }),
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
+        nameRoutes({ files, transportNames, members }),
         groupRoutes({ host, volumes, members }),
       ],
       transfer.routes,
     ),
     async stop() {
       await transfers.stop()
+      await transportNames.close()
       caretaker.stop()
       stopping.abort()
       stopOffering()

@@ -19,6 +19,9 @@ import { makeDirectories, move, remove, touch } from '../../../xfs/commands/chan
 import { copy, get, put } from '../../../xfs/commands/copy.ts'
 import { health } from '../../../xfs/commands/health.ts'
 import { show, where } from '../../../xfs/commands/list.ts'
+import { changeGroup, group } from '../../../xfs/commands/owners.ts'
+import { cat } from '../../../xfs/commands/read.ts'
+import { url as urlOf } from '../../../xfs/commands/url.ts'
 import { changeReplica } from '../../../xfs/commands/replica.ts'
 import { expire, pin, reserve, unpin, unreserve } from '../../../xfs/commands/retention.ts'
 import { listSnapshots, makeSnapshot, removeSnapshot } from '../../../xfs/commands/snapshots.ts'
@@ -110,6 +113,41 @@ test('an access list is set and shown in the words of setfacl and getfacl', asyn
   const { files } = await at(1, (context) => access(context, 'home:/moved', [`user:${owner}:rx`, 'd:o::-'], {}))
   expect(files[0].entries).toEqual(expect.arrayContaining([`user:${owner}:r-x`, 'mask::r-x', 'default:other::---']))
   expect(await at(2, (context) => access(context, 'home:/moved', [], {}))).toEqual({ files })
+})
+
+test('a group is made at one node, and given files at another', async () => {
+  const { owner } = await at(1, (context) => show(context, 'home:/moved'))
+  await at(1, (context) => group(context, 'home', ['lab', owner]))
+  await at(2, (context) => changeGroup(context, 'lab', ['home:/mov*']))
+  expect(await at(1, (context) => show(context, 'home:/moved'))).toMatchObject({ group: 'lab' })
+  expect(await at(2, (context) => group(context, 'home', ['lab']))).toEqual({ members: [owner] })
+  await at(1, (context) => group(context, 'home', ['lab', `-${owner}`]))
+  expect(await at(2, (context) => group(context, 'home', []))).toEqual({ groups: [] })
+})
+
+test('a physical name reads the copy of one node and no other', async () => {
+  const { names } = await at(1, (context) => where(context, 'home:/moved/large', { pfn: true }))
+  const [, living, killed] = (await grid.daemons()).map(({ id }) => names.findLast((name: string) => name.includes(id)))
+  expect(await at(1, (context) => cat(context, [living]))).toMatchObject({
+    base64: large.subarray(-7).toString('base64'),
+  })
+  await expect(at(1, (context) => cat(context, [killed]))).rejects.toMatchObject({ code: 'STORES_UNREACHABLE' })
+})
+
+test('a transport name is read by anybody, until its time is over or the file is another one', async () => {
+  await at(1, (context) => copy(context, ['home:/moved/large'], 'home:/given', {}))
+  const give = async (time: string): Promise<string> =>
+    (await at(2, (context) => urlOf(context, ['home:/given'], { for: time }))).urls[0]
+  const statusOf = async (url: string, method = 'HEAD'): Promise<number> => (await fetch(url, { method })).status
+  const [brief, lasting] = [await give('1s'), await give('1h')]
+  const part = await fetch(lasting, { headers: { range: 'bytes=5-' } })
+  expect(large.subarray(5).equals(await part.bytes())).toBe(true)
+  expect(await statusOf(lasting, 'PUT')).toBe(404)
+  expect(await statusOf(lasting.replace('/given', 'x/given'))).toBe(410)
+  await until('its time is over', async () => (await statusOf(brief)) === 410)
+  expect(await statusOf(lasting)).toBe(200)
+  await at(1, (context) => copy(context, ['home:/moved/below/zeros'], 'home:/given', {}))
+  expect(await statusOf(lasting)).toBe(410)
 })
 
 test('programs read parts of files, and write over only what they have seen', async () => {

@@ -1,0 +1,58 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { RouteBindings } from '../../overlay/contract/index.ts'
+import { bytes, failure, json, refuseInvalid, SIGNED, taken } from './describing.ts'
+import type { Files } from './files.ts'
+import type { Members } from './members.ts'
+import { lookQuerySchema, volumeParamsSchema } from './schemas.ts'
+import { TRANSPORT_MS_MAX, type TransportNames } from './transport-names.ts'
+
+const routes = {
+  physical: createRoute({
+    method: 'get',
+    path: '/volumes/{volume}/objects/{store}/{hash}',
+    summary: 'A piece of a file by its physical name: as this very node has it',
+    description: SIGNED,
+    request: { params: volumeParamsSchema.extend({ store: z.string().max(64), hash: z.hash('sha256') }) },
+    responses: { 200: { description: 'Its bytes', content: bytes }, ...failure },
+  }),
+  transport: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/urls',
+    summary: 'A transport name: whoever has it reads this file, as it is now, for a time',
+    description: SIGNED,
+    request: {
+      params: volumeParamsSchema,
+      body: taken(
+        lookQuerySchema.pick({ path: true }).extend({ forMs: z.int().min(1).max(TRANSPORT_MS_MAX, 'a day at most') }),
+      ),
+    },
+    responses: json(z.object({ url: z.string() }), 'For `GET`, with a `Range` or without'),
+  }),
+}
+
+export interface NameAnswering {
+  readonly files: Files
+  readonly transportNames: TransportNames
+  readonly members: Members
+}
+
+/** The routes of the names that a file has beside its path, relative to `/xfs`. */
+export function nameRoutes({ files, transportNames, members }: NameAnswering) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+    .openapi(routes.physical, async (context) => {
+      const { volume, ...copy } = context.req.valid('param')
+      const piece = await files.piece(volume, copy, {
+        member: members.memberOf(volume, context),
+        signal: context.req.raw.signal,
+      })
+      return context.body(piece as Uint8Array<ArrayBuffer>, 200, { 'content-type': 'application/octet-stream' })
+    })
+    .openapi(routes.transport, async (context) => {
+      const { volume } = context.req.valid('param')
+      const { path, forMs } = context.req.valid('json')
+      return context.json(
+        { url: await transportNames.give({ volume, path, member: members.memberOf(volume, context) }, forMs) },
+        200,
+      )
+    })
+}

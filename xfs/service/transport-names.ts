@@ -1,0 +1,102 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { posix } from 'node:path'
+import { getRequestListener } from '@hono/node-server'
+import { Hono } from 'hono'
+import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
+import { asRoostError, EXIT, RoostError } from '../../overlay/index.ts'
+import { posixError } from '../protocol/index.ts'
+import { sendFile } from './file-bytes.ts'
+import type { Files } from './files.ts'
+import type { FilePlace } from './parts.ts'
+
+/** As long as a member's word for a node holds. */
+export const TRANSPORT_MS_MAX = 24 * 3_600_000
+const NAMES_COUNT_MAX = 10_000
+const TOKEN_BYTES = 24
+/** Each reader holds some MiB; more are closed as they come, and so is one that takes nothing for so long. */
+const CONNECTIONS_COUNT_MAX = 32
+const IDLE_MS = 60_000
+
+export interface TransportDependencies {
+  readonly host: Pick<Host, 'surroundings' | 'config'>
+  readonly files: Pick<Files, 'open'>
+}
+
+/**
+ * Transport file names (DataGrid's TFN, the TURL of OGF GFD.129): addresses at which whoever has them reads one file as it is now, by plain HTTP and for
+ * a time, without being a member. They cannot be guessed, and end with the daemon. Nothing listens before the first is given.
+ */
+export class TransportNames {
+  readonly #dependencies: TransportDependencies
+  readonly #address: URL
+  readonly #given = new Map<string, FilePlace & { readonly version: number; readonly untilMs: number }>()
+  #listening: Promise<Server> | undefined
+
+  constructor(dependencies: TransportDependencies) {
+    this.#dependencies = dependencies
+    const { http = '127.0.0.1:0' } = dependencies.host.config
+    const address = typeof http === 'string' && /:\d+$/.test(http) && URL.parse(`http://${http}`)
+    if (!address)
+      throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.http is HOST:PORT, such as lab-7.example.org:7680')
+    this.#address = address
+  }
+
+  /** Fails as reading the file does; `BUSY` where too many are about. */
+  async give(place: FilePlace, forMs: number): Promise<string> {
+    const { files, host } = this.#dependencies
+    const { entry } = await files.open(place.volume, place.path, place.member)
+    await (this.#listening ??= this.#listen())
+    const { nowMs } = host.surroundings
+    for (const [token, { untilMs }] of this.#given) if (untilMs <= nowMs) this.#given.delete(token)
+    if (this.#given.size >= NAMES_COUNT_MAX)
+      throw new RoostError('BUSY', `${NAMES_COUNT_MAX} addresses of files still hold at this node`)
+    const token = randomBytes(TOKEN_BYTES).toString('base64url')
+    this.#given.set(token, { ...place, version: entry.version, untilMs: nowMs + forMs })
+    return `${this.#address.origin}/${token}/${encodeURIComponent(posix.basename(place.path))}`
+  }
+
+  async close(): Promise<void> {
+    const server = await this.#listening?.catch(() => undefined)
+    server?.close().closeAllConnections()
+  }
+
+  async #listen(): Promise<Server> {
+    const app = new Hono<RouteBindings>()
+      .get('/:token/:name', async (context) => sendFile(await this.#open(context.req.param('token')), context))
+      .onError((thrown, context) => {
+        const { code, exitCode } = asRoostError(thrown)
+        const mayPass = exitCode === EXIT.unreachable || exitCode === EXIT.timeout
+        const words = mayPass
+          ? 'the file cannot be read now: try again'
+          : 'this address holds no more: ask for a new one'
+        return context.text(`${words} (${code})\n`, mayPass ? 503 : 410)
+      })
+    const listener = getRequestListener((request) => app.fetch(request))
+    const server = createServer((request, response) => void listener(request, response)).setTimeout(IDLE_MS)
+    server.maxConnections = CONNECTIONS_COUNT_MAX
+    const { host, hostname, port } = this.#address
+    await once(server.listen(Number(port || 80), hostname.replace(/^\[|\]$/g, '')), 'listening').catch(
+      (cause: unknown) => {
+        this.#listening = undefined
+        throw new RoostError('ADDRESS_UNAVAILABLE', `cannot listen for readers of files on ${host}`, {
+          cause,
+          hint: 'plugins.xfs.http names this machine, and a free port',
+        })
+      },
+    )
+    this.#address.port = String((server.address() as AddressInfo).port)
+    return server
+  }
+
+  async #open(token: string) {
+    const { files, host } = this.#dependencies
+    const given = this.#given.get(token)
+    if (!given || given.untilMs <= host.surroundings.nowMs) throw posixError('ENOENT', token)
+    const file = await files.open(given.volume, given.path, given.member)
+    if (file.entry.version !== given.version) throw posixError('ESTALE', given.path)
+    return file
+  }
+}
