@@ -56,20 +56,6 @@ export async function removeDirectories(context: CommandContext, paths: readonly
     await grid.change(volume, { type: 'remove', path, isDirectory: true })
 }
 
-/** `roost fs mv`: into a directory that is there, or to another name. */
-export async function move(context: CommandContext, sources: readonly string[], target: string): Promise<void> {
-  const grid = new GridFiles(context)
-  const to = gridPath(target)
-  const isDirectory = (await grid.find(to))?.type === 'directory'
-  const things = await expand(grid, sources)
-  if (things.length > 1 && !isDirectory) throw new RoostError('ENOTDIR', `${textOf(to)} is no directory`)
-  for (const from of things) {
-    demandSameVolume(from, to)
-    const { path } = isDirectory ? within(to, nameOf(from)) : to
-    await grid.change(to.volume, { type: 'rename', from: from.path, to: path })
-  }
-}
-
 /** `roost fs ln`: another name for a file; with `-s` a symbolic link, which may lead anywhere. */
 export async function link(
   context: CommandContext,

@@ -62,11 +62,30 @@ export interface TransferOptions extends CopyOptions {
 }
 
 /** `roost fs cp`: within a volume no bytes move; all else the daemon copies, also from and to places outside the grid. */
-export async function copy(
+export function copy(
   context: CommandContext,
   sources: readonly string[],
   target: string,
   options: TransferOptions,
+): Promise<void> {
+  return carry(context, sources, target, { ...options, isMove: false })
+}
+
+/** `roost fs mv`: within a volume at once; else as `cp`, and each file goes where it was once its copy is whole. */
+export function move(
+  context: CommandContext,
+  sources: readonly string[],
+  target: string,
+  options: TransferOptions = {},
+): Promise<void> {
+  return carry(context, sources, target, { ...options, isMove: true })
+}
+
+async function carry(
+  context: CommandContext,
+  sources: readonly string[],
+  target: string,
+  { isMove, ...options }: TransferOptions & { readonly isMove: boolean },
 ): Promise<void> {
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
@@ -79,10 +98,14 @@ export async function copy(
   const started: TransferReport[] = []
   for (const from of things)
     if ('volume' in from && 'volume' in to && from.volume === to.volume)
-      await copyWithin({ grid, tally, options }, from, await placing(grid, to, things.length)(nameOf(from)))
+      await (isMove ? moveWithin : copyWithin)(
+        { grid, tally, options },
+        from,
+        await placing(grid, to, things.length)(nameOf(from)),
+      )
     else {
       const into = things.length > 1 ? asDirectory(to) : to
-      const transfer = await startTransfer(grid, { from, to: into, isRecursive: options.recursive === true })
+      const transfer = await startTransfer(grid, { from, to: into, isRecursive: options.recursive === true, isMove })
       started.push(transfer)
       if (!options.async) tally.add(await waitForTransfer(context, grid, transfer))
     }
@@ -197,6 +220,11 @@ async function fetchFile({ grid, tally }: Copying, source: GridPath, entry: File
     const { code, words } = diskFault(thrown)
     throw new RoostError(code ?? 'DIRECTORY_UNWRITABLE', `${target} could not be written: ${words}`, { cause: thrown })
   }
+}
+
+async function moveWithin({ grid, tally }: Copying, source: GridPath, target: GridPath): Promise<void> {
+  await grid.change(target.volume, { type: 'rename', from: source.path, to: target.path })
+  tally.file()
 }
 
 /** From one path of a volume to another. */

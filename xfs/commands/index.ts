@@ -239,9 +239,12 @@ function registerChanging(fs: Command, context: CommandContext): void {
     .argument('<paths...>', PATH)
     .action(async (paths: string[]) => (await import('./change.ts')).removeDirectories(context, paths))
   fs.command('mv')
-    .description('move files and directories within a volume')
-    .argument('<paths...>', 'VOLUME:/PATH, and where they go')
-    .action(async (paths: string[]) => (await import('./change.ts')).move(context, ...lastApart(paths)))
+    .description('move files and directories: within a volume at once, else as cp copies them')
+    .argument('<paths...>', 'as those of cp, and where they go')
+    .option('--async', 'give the ids of transfers, and do not wait for them')
+    .action(async (paths: string[], options: TransferOptions) =>
+      (await import('./copy.ts')).move(context, ...lastApart(paths), options),
+    )
   fs.command('ln')
     .description('give a file another name')
     .argument('<target>', 'a file; with -s any text that leads somewhere')

@@ -27,7 +27,12 @@ export async function attempt(record: Readonly<TransferRecord>, means: Attempt):
   try {
     if (!record.isPlaced) await means.place(await placeIn(to, record))
     const aside = posix.join(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
-    const options = { isRecursive: record.isRecursive, aside, progress, signal }
+    const { isRecursive, isMove = false, beginningsCount } = record
+    const isThere = async (site: Site, place: TransferPlace) =>
+      (await site.look(pathOf(place), { isLink: true })) !== undefined
+    // The daemon ended between the last removal and its note of that.
+    if (isMove && beginningsCount > 1 && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
+    const options = { isRecursive, isMove, aside, progress, signal }
     try {
       await copy(spot(from, record.from), spot(to, record.to), options)
     } catch (thrown) {

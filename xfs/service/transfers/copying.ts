@@ -21,6 +21,8 @@ export interface Progress {
 
 export interface CopyOptions {
   readonly isRecursive: boolean
+  /** Each file is removed once its copy is whole, and directories at the end. */
+  readonly isMove: boolean
   /** In the place that is written. */
   readonly aside: string
   readonly progress: Progress
@@ -29,10 +31,12 @@ export interface CopyOptions {
 
 /** Copies a file; or a directory with all that is in it, each file of which is there whole or not at all. */
 export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<void> {
-  const { signal, progress, aside, isRecursive } = options
-  const thing = await from.site.look(from.path)
+  const { signal, progress, aside, isRecursive, isMove } = options
+  // Who moves a link does not mean to empty what it leads to.
+  const thing = await from.site.look(from.path, { isLink: isMove })
   if (!thing) throw new RoostError('ENOENT', `${from.told} is not there`)
-  if (thing.type === 'directory' && !isRecursive) throw new RoostError('EISDIR', `${from.told} is a directory`)
+  if (thing.type === 'directory' && !isRecursive && !isMove)
+    throw new RoostError('EISDIR', `${from.told} is a directory`)
 
   const copyFile = async (source: string, target: string, { type, mode }: Thing): Promise<void> => {
     if (type === 'link') await to.site.makeLink(target, await from.site.readLink(source))
@@ -41,8 +45,10 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
       if (thing.type === 'file') progress.size(sizeBytes)
       await to.site.write(target, counted(bytes, options), { mode: mode & 0o777, sizeBytes, aside, signal })
     }
+    if (isMove) await from.site.remove(source, type)
     progress.file()
   }
+  const emptied: string[] = []
   const walk = async function* (
     source: string,
     target: string,
@@ -57,8 +63,10 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
     await to.site.makeDirectory(target, (found.mode & 0o777) | 0o700)
     for await (const { name, ...child } of from.site.list(source))
       yield* walk(posix.join(source, safeName(name)), posix.join(target, name), child)
+    if (isMove) emptied.push(source)
   }
   await several(walk(from.path, to.path, thing), to.site.atOnceCount)
+  for (const directory of emptied) await from.site.remove(directory, 'directory')
 }
 
 async function* counted(

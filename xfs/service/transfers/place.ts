@@ -75,3 +75,12 @@ function decoded(place: { readonly url: string }, path: string): string {
   }
   throw new RoostError('USAGE', `${toldOf(place)} is not percent-encoded as UTF-8`, { hint: 'write % as %25' })
 }
+
+/** Nothing is moved by a path that is not its own name; nor between two addresses, which may lead to the same file. */
+export function demandMovable(from: TransferPlace, to: TransferPlace): void {
+  if ('url' in from && 'url' in to) throw new RoostError('USAGE', 'one end of a move is in a volume')
+  if (/(^|\/)(\.\.?|~)?$/.test(pathOf(from)))
+    throw new RoostError('EINVAL', `${toldOf(from)} cannot be moved`, {
+      hint: 'end the path with its name, and no slash',
+    })
+}

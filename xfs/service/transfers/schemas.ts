@@ -19,6 +19,7 @@ export const newTransferSchema = z.object({
   from: placeSchema,
   to: placeSchema.openapi({ description: 'Where a directory is there, into it.' }),
   isRecursive: z.boolean().optional().openapi({ description: 'Directories too, with all that is in them.' }),
+  isMove: z.boolean().optional().openapi({ description: 'Each file is removed where it was, once its copy is whole.' }),
 })
 
 export const transferSchema = z
@@ -27,6 +28,7 @@ export const transferSchema = z
     from: placeSchema,
     to: placeSchema,
     isRecursive: z.boolean(),
+    isMove: z.boolean().optional(),
     state: z.enum(['waiting', 'running', 'done', 'failed', 'cancelled']),
     createdMs: count,
     startedMs: count.optional(),

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { RoostError } from '../../../overlay/index.ts'
 import { History } from './history.ts'
-import { schemeOf } from './place.ts'
+import { demandMovable, schemeOf } from './place.ts'
 import type { NewTransfer, TransferRecord, TransferReport } from './schemas.ts'
 import { Transfer, type TransferDependencies } from './transfer.ts'
 
@@ -35,12 +35,13 @@ export class Transfers {
   }
 
   /** `BUSY` where too many wait. */
-  async start({ from, to, isRecursive = false }: NewTransfer, member: string): Promise<TransferReport> {
+  async start({ from, to, isRecursive = false, isMove }: NewTransfer, member: string): Promise<TransferReport> {
     for (const place of [from, to]) schemeOf(place)
     if ('volume' in from && 'volume' in to && from.volume === to.volume)
       throw new RoostError('USAGE', 'within a volume nothing has to be transferred', {
         hint: `POST /xfs/volumes/${to.volume}/changes copies at once`,
       })
+    if (isMove) demandMovable(from, to)
     const { history, host } = this.#dependencies
     if (this.#known.size >= KNOWN_COUNT_MAX) await this.#forgetOne()
     const record: TransferRecord = {
@@ -49,6 +50,7 @@ export class Transfers {
       from,
       to,
       isRecursive,
+      ...(isMove && { isMove }),
       isPlaced: false,
       state: 'waiting',
       createdMs: Math.floor(host.surroundings.wallMs),

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
-import { copy, get, put } from '../../../../xfs/commands/copy.ts'
+import { copy, get, move, put } from '../../../../xfs/commands/copy.ts'
 import { transfers } from '../../../../xfs/commands/transfers.ts'
 import { makeVolume } from '../../../../xfs/commands/volumes.ts'
 import { LiveGrid } from '../../../support/live-grid.ts'
@@ -50,6 +50,8 @@ const command = (run: (context: CommandContext) => Promise<void>, signal?: Abort
 const cp = (from: string, to: string, options = {}): Promise<any> =>
   command((context) => copy(context, [from], to, options))
 
+const mv = (from: string, to: string): Promise<any> => command((context) => move(context, [from], to))
+
 async function read(source: string): Promise<Buffer> {
   const file = join(home, 'fetched')
   await command((context) => get(context, [source], file, { force: true }))
@@ -72,6 +74,32 @@ test('directories go whole, also into those that are there', async () => {
   expect(readFileSync(join(home, 'tree/tree/below/small'), 'utf8')).toBe('small')
   await expect(cp('home:/tree', 'other:/')).rejects.toMatchObject({ code: 'EISDIR' })
   await expect(cp('home:/tree', `${web.url}/tree`, { recursive: true })).rejects.toMatchObject({ code: 'EISDIR' })
+})
+
+test('what is moved is at the new place and no longer at the old one', async () => {
+  await cp('home:/tree', 'home:/moving', { recursive: true })
+  const moveThere = async (from: string, to: string): Promise<void> => {
+    await mv(from, to)
+    await expect(mv(from, to)).rejects.toMatchObject({ code: 'ENOENT' })
+  }
+  for (const place of ['other:/moving', `file://${home}/moving`, ...(ssh ? [`${ssh.url}${home}/moving`] : [])]) {
+    await moveThere('home:/moving', place)
+    await moveThere(place, 'home:/moving')
+  }
+  await moveThere('home:/moving/below/small', `${web.url}/moving`)
+  await moveThere(`${web.url}/moving`, 'home:/moved')
+  expect(String(await read('home:/moved'))).toBe('small')
+})
+
+test('a move takes away neither what could not be copied nor what a link leads to', async () => {
+  await expect(mv('home:/moved', `${web.url}/closed`)).rejects.toMatchObject({ code: 'EACCES' })
+  expect(String(await read('home:/moved'))).toBe('small')
+  symlinkSync('tree', join(home, 'link'))
+  await expect(mv(`file://${home}/link/`, 'other:/link')).rejects.toMatchObject({ code: 'EINVAL' })
+  await expect(mv('home:/', 'other:/all')).rejects.toMatchObject({ code: 'EINVAL' })
+  await mv(`file://${home}/link`, 'other:/link')
+  expect(readdirSync(home)).not.toContain('link')
+  expect(readdirSync(join(home, 'tree/below'))).toEqual(['small'])
 })
 
 test('what a web server breaks off goes on where it was, or begins anew where that cannot be known', async () => {
@@ -168,6 +196,7 @@ class Web {
     }
     const file = this.#files.get(name)
     if (!file) return void response.writeHead(404).end()
+    if (request.method === 'DELETE') return void response.writeHead(this.#files.delete(name) ? 204 : 404).end()
     const { range } = request.headers
     this.ranges.push(range)
     const from = Number(/\d+/.exec(range ?? '')?.[0] ?? 0)

@@ -1,6 +1,19 @@
 import { createReadStream, createWriteStream, type Stats } from 'node:fs'
-import { chmod, lstat, mkdir, opendir, readlink, rename, rm, stat, symlink } from 'node:fs/promises'
-import { join } from 'node:path'
+import {
+  chmod,
+  lstat,
+  mkdir,
+  open,
+  opendir,
+  readlink,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  symlink,
+  unlink,
+} from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
@@ -12,8 +25,8 @@ export class DiskSite implements Site {
   /** They share the path aside. */
   readonly atOnceCount = 1
 
-  async look(path: string): Promise<Thing | undefined> {
-    const found = await stat(path).catch(unless('ENOENT', path))
+  async look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
+    const found = await (isLink ? lstat : stat)(path).catch(unless('ENOENT', path))
     return found && thingOf(path, found)
   }
 
@@ -36,6 +49,7 @@ export class DiskSite implements Site {
       await pipeline(bytes, createWriteStream(aside, { mode: 0o600, flush: true }), { signal })
       await chmod(aside, mode)
       await rename(aside, path)
+      await syncName(path)
     } catch (thrown) {
       throw thrown instanceof RoostError || signal.aborted ? thrown : errorOf(path, thrown)
     }
@@ -45,6 +59,7 @@ export class DiskSite implements Site {
     // Through a link one would write elsewhere.
     if ((await lstat(path).catch(unless('ENOENT', path)))?.isDirectory()) return
     await mkdir(path, { mode }).catch(failed(path))
+    await syncName(path).catch(failed(path))
   }
 
   readLink(path: string): Promise<string> {
@@ -56,11 +71,21 @@ export class DiskSite implements Site {
     await symlink(target, path).catch(failed(path))
   }
 
+  async remove(path: string, type: Thing['type']): Promise<void> {
+    await (type === 'directory' ? rmdir : unlink)(path).catch(failed(path))
+  }
+
   async discard(aside: string): Promise<void> {
     await rm(aside, { force: true }).catch(failed(aside))
   }
 
   close(): void {}
+}
+
+/** What was moved here is nowhere else a moment later. A directory that may be written to and not read cannot be synced. */
+async function syncName(path: string): Promise<void> {
+  await using directory = await open(dirname(path)).catch(unless('EACCES', path))
+  await directory?.sync()
 }
 
 function thingOf(path: string, found: Stats): Thing {

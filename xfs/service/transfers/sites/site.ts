@@ -26,8 +26,8 @@ export interface WriteOptions {
 export interface Site {
   /** Files that it takes side by side. */
   readonly atOnceCount: number
-  /** What a path leads to; undefined where nothing is. */
-  look(path: string): Promise<Thing | undefined>
+  /** What a path leads to; undefined where nothing is. `isLink`: a symbolic link itself is meant. */
+  look(path: string, options?: { readonly isLink: boolean }): Promise<Thing | undefined>
   /** What is in a directory; links are links. */
   list(path: string): AsyncIterable<Thing & { readonly name: string }>
   open(path: string, signal: AbortSignal): Promise<OpenedFile>
@@ -37,6 +37,8 @@ export interface Site {
   makeDirectory(path: string, mode: number): Promise<void>
   readLink(path: string): Promise<string>
   makeLink(path: string, target: string): Promise<void>
+  /** A directory only where it is empty. */
+  remove(path: string, type: Thing['type']): Promise<void>
   /** Removes what a write has left aside that did not come to its end. */
   discard(aside: string): Promise<void>
   close(): void

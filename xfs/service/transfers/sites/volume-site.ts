@@ -17,9 +17,9 @@ export class VolumeSite implements Site {
     this.#member = member
   }
 
-  async look(path: string): Promise<Thing | undefined> {
+  async look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
     try {
-      return await this.#files.look(this.#volume, path, { member: this.#member, isLink: false })
+      return await this.#files.look(this.#volume, path, { member: this.#member, isLink })
     } catch (thrown) {
       if (asRoostError(thrown).code === 'ENOENT') return undefined
       throw thrown
@@ -61,6 +61,10 @@ export class VolumeSite implements Site {
       if (there.target !== target)
         throw new RoostError('EEXIST', `${this.#volume}:${path} is there already, and no link to ${target}`)
     }
+  }
+
+  async remove(path: string, type: Thing['type']): Promise<void> {
+    await this.#files.change(this.#volume, { type: 'remove', path, isDirectory: type === 'directory' }, this.#member)
   }
 
   /** The pieces of a file that did not become one are the collector's. */

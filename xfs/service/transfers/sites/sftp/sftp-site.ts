@@ -16,9 +16,9 @@ export class SftpSite implements Site {
     this.#account = account
   }
 
-  look(path: string): Promise<Thing | undefined> {
+  look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
     return this.#on(path, async (sftp, there) => {
-      const found = await sftp.stat(there).catch(unlessAbsent)
+      const found = await (isLink ? sftp.lstat(there) : sftp.stat(there)).catch(unlessAbsent)
       return found && thingOf(path, found)
     })
   }
@@ -56,6 +56,10 @@ export class SftpSite implements Site {
     await this.#on(path, async (sftp, there) => {
       if ((await sftp.readLink(there).catch(() => undefined)) !== target) await sftp.makeLink(there, target)
     })
+  }
+
+  async remove(path: string, type: Thing['type']): Promise<void> {
+    await this.#on(path, (sftp, there) => (type === 'directory' ? sftp.removeDirectory(there) : sftp.remove(there)))
   }
 
   async discard(aside: string): Promise<void> {

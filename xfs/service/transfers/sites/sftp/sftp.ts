@@ -147,6 +147,10 @@ export class Sftp {
     await this.#ask(PACKET.remove, [text(path)])
   }
 
+  async removeDirectory(path: string): Promise<void> {
+    await this.#ask(PACKET.rmdir, [text(path)])
+  }
+
   async makeDirectory(path: string, mode: number): Promise<void> {
     await this.#ask(PACKET.mkdir, [text(path), permissions(mode)])
   }

@@ -15,7 +15,7 @@ const FIRST_WAIT_MS = 500
 
 type Answer = Awaited<ReturnType<typeof request>>
 
-/** Files of web servers: `GET` reads one, `PUT` writes one (RFC 9110). Paths are URLs, and there are no directories. */
+/** Files of web servers: `GET` reads one, `PUT` writes one, `DELETE` removes one (RFC 9110). Paths are URLs, and there are no directories. */
 export class WebSite implements Site {
   readonly atOnceCount = 1
   readonly #agent = new Agent({ connect: waryConnector(SILENCE_MS) })
@@ -44,10 +44,11 @@ export class WebSite implements Site {
     const body = Readable.from(bytes)
     // A server may answer before it has all, and then nobody listens to the rest.
     body.on('error', () => {})
-    const asked = this.#ask(url, { method: 'PUT', body, headers, signal })
-    const answer = await asked.catch(failed(url, signal))
-    if (answer.statusCode < 200 || answer.statusCode > 299) throw refused(url, answer)
-    await answer.body.dump()
+    await demandDone(url, await this.#ask(url, { method: 'PUT', body, headers, signal }).catch(failed(url, signal)))
+  }
+
+  async remove(url: string): Promise<void> {
+    await demandDone(url, await this.#ask(url, { method: 'DELETE' }).catch(failed(url)))
   }
 
   async makeDirectory(url: string): Promise<void> {
@@ -126,6 +127,11 @@ export class WebSite implements Site {
   }
 }
 
+async function demandDone(url: string, answer: Answer): Promise<void> {
+  if (answer.statusCode < 200 || answer.statusCode > 299) throw refused(url, answer)
+  await answer.body.dump()
+}
+
 function demandRest(url: string, { statusCode, headers }: Answer, from: number): void {
   const [, start] = /^bytes (\d+)-/.exec(String(headers['content-range'])) ?? []
   if (statusCode >= 500) throw new Error(`the server answered ${statusCode}`)
@@ -157,9 +163,9 @@ function refused(url: string, { statusCode, headers, body }: Answer): RoostError
   return new RoostError('TRANSFER_FAILED', words, { hint: '`curl -v` shows what the server has to say' })
 }
 
-function failed(url: string, signal: AbortSignal): (thrown: unknown) => never {
+function failed(url: string, signal?: AbortSignal): (thrown: unknown) => never {
   return (thrown) => {
-    if (thrown instanceof RoostError || signal.aborted) throw thrown
+    if (thrown instanceof RoostError || signal?.aborted) throw thrown
     const { message, code } = thrown as NodeJS.ErrnoException
     throw unreachable(url, message || String(code), thrown)
   }
