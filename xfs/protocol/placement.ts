@@ -11,14 +11,24 @@ export interface StoreOffer {
 /**
  * Stores for an object, best first: all of them, so that whoever cannot take it is followed by the next. Each object has an order of its own, in
  * which a store comes early as often as it has room (rendezvous hashing: Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit
- * Rates", 1998; with weights: Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005). The first are of as many
- * zones as there are: of two stores in one zone the second waits until each of the other zones has had its turn. `zones` have had one each time that
- * they are named: those of copies that are there already.
+ * Rates", 1998; with weights: Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005). The first are of
+ * other zones than each other, and than the `zones` of copies that are there already.
  */
 export function placesFor(hash: string, stores: readonly StoreOffer[], zones: readonly string[] = []): PeerId[] {
   const ranked = stores
     .map((store) => ({ store, score: -store.freeBytes / Math.log(drawn(`${hash} ${store.id}`)) }))
     .sort((one, other) => other.score - one.score || (one.store.id < other.store.id ? -1 : 1))
+  return zoneByZone(
+    ranked.map(({ store }) => store),
+    zones,
+  )
+}
+
+/** Nodes in their order, but of two in one zone the second waits until each of the other zones has had its turn. `zones` have had one each time that they are named. */
+export function zoneByZone(
+  nodes: readonly { readonly id: PeerId; readonly zone?: string }[],
+  zones: readonly string[],
+): PeerId[] {
   const turns = new Map<string, number>()
   const turnOf = (zone: string): number => {
     const turn = turns.get(zone) ?? 0
@@ -26,8 +36,8 @@ export function placesFor(hash: string, stores: readonly StoreOffer[], zones: re
     return turn
   }
   zones.forEach(turnOf)
-  return ranked
-    .map(({ store }) => ({ id: store.id, turn: turnOf(store.zone ?? store.id) }))
+  return nodes
+    .map(({ id, zone = id }) => ({ id, turn: turnOf(zone) }))
     .sort((one, other) => one.turn - other.turn)
     .map(({ id }) => id)
 }

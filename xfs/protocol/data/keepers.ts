@@ -1,5 +1,7 @@
-import { sample, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { shuffle, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { zoneByZone } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
+import { zoneOf } from './stores.ts'
 
 /** Nodes that keep a catalog: any one of them may die. */
 const KEEPERS_COUNT = 3
@@ -9,16 +11,16 @@ const POLL_MS = 25
 
 type Surroundings = Pick<DataHost, 'self' | 'nodes' | 'groups' | 'surroundings'>
 
-/** Who is to keep a new catalog with this node: two others, or nobody, since of two either would stop both. */
+/** Who is to keep a new catalog with this node: two others, of other zones where there are some; or nobody, since of two either would stop both. */
 export function chooseKeepers(host: Surroundings, except: ReadonlySet<PeerId> = new Set([host.self])): PeerId[] {
   const spares = host.nodes.list().filter(({ id, state }) => state === 'alive' && !except.has(id))
   const wantedCount = KEEPERS_COUNT - except.size
   if (except.size === 1 && spares.length < wantedCount) return []
-  return sample(
-    spares.map(({ id }) => id),
-    wantedCount,
-    host.surroundings.rng,
-  )
+  const drawn = shuffle(spares, host.surroundings.rng).map(({ id }) => ({ id, zone: zoneOf(host, id) }))
+  return zoneByZone(
+    drawn,
+    Array.from(except, (id) => zoneOf(host, id)),
+  ).slice(0, wantedCount)
 }
 
 /** Resolves once all count who were named, or after so long. */

@@ -5,7 +5,7 @@ import { placesFor, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { leavingStores } from './leaving.ts'
 import { firstCopy, type Objects } from './objects.ts'
-import type { Stores } from './stores.ts'
+import { zoneOf, type Stores } from './stores.ts'
 import { Survey, type Standing } from './survey.ts'
 import type { Volume } from './volumes.ts'
 
@@ -182,16 +182,8 @@ export class Repair {
   async #targetsFor({ survey, balance }: Round, { hash, there, leaving }: Standing): Promise<PeerId[]> {
     const { stores, host } = this.#dependencies
     const offers = (balance ?? (await stores.offers())).filter(({ id }) => survey.isThere(id) && !there.includes(id))
-    const zones = there
-      .filter((store) => !leaving.includes(store))
-      .map((store) => host.nodes.get(store)?.attributes['Zone'])
-    return stores.goodFirst(
-      placesFor(
-        hash,
-        offers,
-        zones.filter((zone) => typeof zone === 'string'),
-      ),
-    )
+    const zones = there.filter((store) => !leaving.includes(store)).map((store) => zoneOf(host, store))
+    return stores.goodFirst(placesFor(hash, offers, zones))
   }
 
   /** What was told before a round that found all well has been made up for. */

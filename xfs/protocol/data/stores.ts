@@ -72,3 +72,9 @@ export class Stores {
     })
   }
 }
+
+/** A node that names none is a zone of its own. */
+export function zoneOf({ nodes }: Pick<DataHost, 'nodes'>, id: PeerId): string {
+  const zone = nodes.get(id)?.attributes['Zone']
+  return typeof zone === 'string' ? zone : id
+}
