@@ -58,6 +58,8 @@ export class FileStore implements ObjectStore {
 
   get usage(): StoreUsage {
     const { space, index } = this.#dependencies
+    // For who asks next. Nothing is put at a store that has said that it is full, so it would never learn better.
+    this.#lookAtDisk().catch(() => {})
     return { usedBytes: space.usedBytes, freeBytes: space.freeBytes, objectsCount: index.objectsCount }
   }
 

@@ -1,5 +1,5 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import type { PeerId } from '../../overlay/index.ts'
+import { asRoostError, type PeerId } from '../../overlay/index.ts'
 import { AtOnce } from '../protocol/index.ts'
 import { Connection } from './connection.ts'
 import type { Frame } from './frame.ts'
@@ -35,17 +35,26 @@ export class Channels {
     this.#dependencies = dependencies
   }
 
-  /** Undefined where the peer's listener cannot be reached; nothing was sent then. */
+  /** Undefined where the peer's listener cannot be reached. */
   async ask(peer: PeerId, request: Frame, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const channel = this.#channelTo(peer)
-    return channel.turns.run(async () => {
-      const open = this.#takeIdle(channel) ?? (await this.#open(peer, channel, signal))
-      if (open === undefined) return undefined
+    const askOn = async (open: Channel['idle'][number]): Promise<Uint8Array> => {
       try {
         return await open.connection.ask(request, signal)
       } finally {
         if (open.connection.isOpen) channel.idle.push(open)
       }
+    }
+    return channel.turns.run(async () => {
+      const idle = this.#takeIdle(channel)
+      try {
+        if (idle) return await askOn(idle)
+      } catch (thrown) {
+        // That the peer has closed it meanwhile shows only now; and every request may come twice.
+        if (signal.aborted || asRoostError(thrown).code !== 'CONNECTION_LOST') throw thrown
+      }
+      const open = await this.#open(peer, channel, signal)
+      return open && askOn(open)
     })
   }
 

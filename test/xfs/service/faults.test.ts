@@ -1,0 +1,157 @@
+import { randomBytes } from 'node:crypto'
+import { globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { health } from '../../../xfs/commands/health.ts'
+import { room, where } from '../../../xfs/commands/list.ts'
+import { makeVolume, policy } from '../../../xfs/commands/volumes.ts'
+import type { FilePieces, VolumeHealth } from '../../../xfs/service/index.ts'
+import { LiveGrid } from '../../support/live-grid.ts'
+import { until } from '../../support/machine.ts'
+import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
+
+/** Five real daemons in three zones, with which things go wrong at the worst moment. The first is a zone of its own, and so has a copy of everything. */
+
+const ZONES = ['a', 'b', 'b', 'c', 'c']
+const USER = 2
+const MIB = 1_048_576
+const large = randomBytes(32 * MIB)
+const disk = SmallDisk.mount(400 * 1_024)
+let grid: LiveGrid
+let ids: string[]
+
+beforeAll(async () => {
+  grid = await LiveGrid.start(ZONES.length, () => {})
+  ids = (await grid.daemons()).map(({ id }) => id)
+  if (disk) {
+    await grid.kill(1)
+    rmSync(storeOf(1), { recursive: true })
+    symlinkSync(disk.path, storeOf(1))
+    await grid.restart(1)
+  }
+  for (const [at, Zone] of ZONES.entries()) {
+    const body = JSON.stringify({ set: { Zone } })
+    await grid.fetchOf(at + 1)('/labels', { method: 'PUT', headers: { 'content-type': 'application/json' }, body })
+  }
+  await until('all zones are known', async () =>
+    (await grid.nodes(USER)).every(({ attributes, state }) => attributes['Zone'] && state === 'alive'),
+  )
+  await allOffer()
+  await grid.command(USER, (context) => makeVolume(context, 'home', {}))
+}, 120_000)
+afterAll(async () => {
+  await grid.end()
+  disk?.unmount()
+})
+
+const storeOf = (number: number): string => join(grid.dir, `${number}/plugins/xfs/store`)
+const piecesOf = async (path: string): Promise<FilePieces['pieces']> =>
+  (await grid.command(USER, (context) => where(context, `home:/${path}`))).pieces
+const healthOf = async (options = {}): Promise<VolumeHealth> =>
+  (await grid.command(USER, (context) => health(context, 'home', options))).volumes[0]
+const allOffer = (): Promise<void> =>
+  until('all stores are known', async () => (await grid.command(USER, room)).stores.length === ZONES.length)
+const write = (path: string, body: unknown): Promise<Response> =>
+  grid.fetchOf(USER)(`/xfs/files/home/${path}`, { method: 'PUT', body, duplex: 'half' } as RequestInit)
+const read = async (path: string, at = USER): Promise<Uint8Array> =>
+  (await grid.fetchOf(at)(`/xfs/files/home/${path}`)).bytes()
+
+async function allHave(copiesCount: number): Promise<void> {
+  await until(
+    `everything has ${copiesCount} copies`,
+    async () => {
+      const { byCopies, objectsCount } = await healthOf({ now: true })
+      return byCopies![copiesCount] === objectsCount
+    },
+    90_000,
+  )
+}
+
+test('a flipped byte on a disk is found, served right from another store, and mended', async () => {
+  const bytes = randomBytes(MIB)
+  await write('flipped', bytes)
+  const [pack] = globSync(join(storeOf(1), 'packs/*/*'))
+  const packed = readFileSync(pack!)
+  packed[MIB / 2]! ^= 1
+  writeFileSync(pack!, packed)
+  await grid.command(1, (context) => where(context, 'home:/flipped'))
+  expect(bytes.equals(await read('flipped', 1))).toBe(true)
+  expect(globSync(join(storeOf(1), 'damaged/*'))).toHaveLength(1)
+  await allHave(3)
+  expect(globSync(join(storeOf(1), 'packs/*/*')).some((file) => readFileSync(file).includes(bytes))).toBe(true)
+})
+
+test('a disk that fills in the middle of a write has others take its part, and is offered again once it has room', async ({
+  skip,
+}) => {
+  skip(!disk, NO_MOUNT)
+  const bytes = randomBytes(24 * MIB)
+  await write(
+    'filling',
+    interrupted(bytes, () => disk!.fill()),
+  )
+  disk!.free()
+  const pieces = await piecesOf('filling')
+  expect(pieces[0]!.stores).toContain(ids[0])
+  expect(pieces.at(-1)!.stores).not.toContain(ids[0])
+  expect(bytes.equals(await read('filling'))).toBe(true)
+  await allHave(3)
+  await allOffer()
+})
+
+test('a store that is killed in the middle of a write loses nothing of it', async () => {
+  await write(
+    'large',
+    interrupted(large, () => grid.kill(4)),
+  )
+  expect((await piecesOf('large')).some(({ stores }) => stores.includes(ids[3]!))).toBe(true)
+  expect(large.equals(await read('large'))).toBe(true)
+  await grid.restart(4)
+  await allHave(3)
+})
+
+test('a store that was restarted answers the first request', async () => {
+  const [piece] = await piecesOf('flipped')
+  const store = piece!.stores.find((id) => ids.indexOf(id) >= 3)!
+  const ask = async (): Promise<Uint8Array> =>
+    (await grid.fetchOf(USER)(`/xfs/volumes/home/objects/${store}/${piece!.hash}`)).bytes()
+  await ask()
+  await grid.kill(ids.indexOf(store) + 1)
+  await grid.restart(ids.indexOf(store) + 1)
+  await allHave(3)
+  expect(await ask()).toHaveLength(MIB)
+})
+
+test('a read goes on when all of one zone are killed in the middle of it, and so do writes', async () => {
+  const parts: Uint8Array[] = []
+  for await (const part of (await grid.fetchOf(USER)('/xfs/files/home/large')).body!)
+    if (parts.push(part) === 1) await Promise.all([grid.kill(4), grid.kill(5)])
+  expect(large.equals(Buffer.concat(parts))).toBe(true)
+  await write('meanwhile', 'two zones are enough')
+  expect(String(Buffer.from(await read('meanwhile')))).toBe('two zones are enough')
+  await Promise.all([grid.restart(4), grid.restart(5)])
+})
+
+test('a repair goes on when a store is killed in the middle of it, and ends when that is back', async () => {
+  await grid.command(USER, (context) => policy(context, 'home', { copies: 5 }))
+  await until('copies are being made', async () => (await healthOf()).repairing?.leftMs !== undefined)
+  await grid.kill(3)
+  await allHave(4)
+  await grid.restart(3)
+  await allHave(5)
+  for (const [at, { hash }] of (await piecesOf('large')).entries()) {
+    const copy = await grid.fetchOf(USER)(`/xfs/volumes/home/objects/${ids[2]}/${hash}`)
+    expect(large.subarray(at * MIB, (at + 1) * MIB).equals(await copy.bytes())).toBe(true)
+  }
+}, 180_000)
+
+/** Something happens before the last MiBs: by then more have been taken than a writer holds, so that the first are on their stores. */
+function interrupted(bytes: Buffer, happen: () => unknown): ReadableStream<Uint8Array> {
+  const pieces = async function* (): AsyncGenerator<Uint8Array, void> {
+    for (let from = 0; from < bytes.length; from += MIB) {
+      if (from === bytes.length - 2 * MIB) await happen()
+      yield bytes.subarray(from, from + MIB)
+    }
+  }
+  return ReadableStream.from(pieces()) as ReadableStream<Uint8Array>
+}
