@@ -1,0 +1,151 @@
+import { hash, randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { asRoostError, seededRng, type Rng } from '../../overlay/index.ts'
+import { GridFiles } from '../../xfs/commands/grid-files.ts'
+import { health } from '../../xfs/commands/health.ts'
+import { makeVolume } from '../../xfs/commands/volumes.ts'
+import { LiveGrid } from './live-grid.ts'
+import { until } from './machine.ts'
+
+const DAEMONS_COUNT = 5
+const USERS_COUNT = 4
+const NAMES_COUNT = 40
+const REST_MS_MAX = 400
+const MENDED_MS_MAX = 180_000
+const volume = 'home'
+
+export interface KilledStoresOptions {
+  readonly killsCount: number
+  readonly lastingMs: number
+  readonly seed: number
+  say(line: string): void
+}
+
+export interface KilledStoresReport {
+  /** Operations by what they were, or what they failed with. */
+  readonly counts: Record<string, number>
+  /** Each read that gave what the file cannot have had. */
+  readonly faults: string[]
+}
+
+/** Users write, append, overwrite, remove and read at any daemon, while one after another is killed and started again. */
+export async function killedStores({
+  killsCount,
+  lastingMs,
+  seed,
+  say,
+}: KilledStoresOptions): Promise<KilledStoresReport> {
+  const rng = seededRng(seed)
+  const report: KilledStoresReport = { counts: {}, faults: [] }
+  const grid = await LiveGrid.start(DAEMONS_COUNT, say)
+  const users = Array.from(
+    { length: USERS_COUNT },
+    (_, at) => new User({ grid, report, rng: seededRng(seed + 1 + at) }, `/${at}-`),
+  )
+  const load = new AbortController()
+  try {
+    await grid.command(1, (context) => makeVolume(context, volume, { copies: 3, quorum: 2 }))
+    const working = Promise.all(users.map((user) => user.work(load.signal)))
+    const turnMs = lastingMs / killsCount
+    for (let count = 1; count <= killsCount; count++) {
+      const [turn, number] = [sleep(turnMs), 1 + rng.below(DAEMONS_COUNT)]
+      await sleep(rng.real() * 0.4 * turnMs)
+      await grid.kill(number)
+      await sleep(rng.real() * 0.5 * turnMs)
+      await Promise.all([grid.restart(number), turn])
+      say(`kill ${count}, of daemon ${number}: ${JSON.stringify(report.counts)}`)
+    }
+    load.abort()
+    await working
+    await until(
+      'everything has its copies',
+      async () => {
+        const [{ byCopies }] = (await grid.command(1, (context) => health(context, volume, { now: true }))).volumes
+        return byCopies.slice(0, 3).every((count: number) => count === 0)
+      },
+      MENDED_MS_MAX,
+    )
+    for (const user of users) await user.readAll()
+    return report
+  } finally {
+    load.abort()
+    await grid.end()
+  }
+}
+
+/** Undefined where there is no such file. */
+type Content = Buffer | undefined
+
+/** Has files that nobody else touches, and knows what each may hold: one thing, or two after a change that got no answer. Such a file is changed no more. */
+class User {
+  readonly #means: { readonly grid: LiveGrid; readonly report: KilledStoresReport; readonly rng: Rng }
+  readonly #paths: string[]
+  readonly #files = new Map<string, readonly Content[]>()
+
+  constructor(
+    means: { readonly grid: LiveGrid; readonly report: KilledStoresReport; readonly rng: Rng },
+    prefix: string,
+  ) {
+    this.#means = means
+    this.#paths = Array.from({ length: NAMES_COUNT }, (_, at) => prefix + at)
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { rng, report } = this.#means
+    while (!signal.aborted) {
+      const at = rng.below(NAMES_COUNT)
+      const path = this.#paths[at]!
+      const outcome = await (rng.below(3) === 0 ? this.#read(path) : this.#change(path)).catch(
+        (thrown: unknown) => asRoostError(thrown).code,
+      )
+      report.counts[outcome] = (report.counts[outcome] ?? 0) + 1
+      if (this.#files.get(path)?.length === 2) this.#paths[at] += '+'
+      await sleep(rng.below(REST_MS_MAX))
+    }
+  }
+
+  async readAll(): Promise<void> {
+    for (const path of this.#files.keys()) await this.#read(path)
+  }
+
+  async #change(path: string): Promise<string> {
+    const { rng } = this.#means
+    const [before] = this.#files.get(path) ?? []
+    const bytes = randomBytes(1 + rng.below(rng.below(4) === 0 ? 3_000_000 : 10_000))
+    const from = rng.below(before?.length ?? 1)
+    const kind = before ? (['PUT', 'POST', 'PATCH', 'remove'] as const)[rng.below(4)]! : 'PUT'
+    const parts = {
+      PUT: () => [bytes],
+      POST: () => [before!, bytes],
+      PATCH: () => [before!.subarray(0, from), bytes, before!.subarray(from + bytes.length)],
+    }
+    const after = kind === 'remove' ? undefined : Buffer.concat(parts[kind]())
+    const headers = kind === 'PATCH' ? { 'content-range': `bytes ${from}-${from + bytes.length - 1}/*` } : {}
+    this.#files.set(path, [before, after])
+    await this.#anywhere((files) =>
+      kind === 'remove'
+        ? files.change(volume, { type: 'remove', path, isDirectory: false })
+        : files.write({ volume, path }, bytes, { method: kind, mode: 0o644, headers }),
+    )
+    this.#files.set(path, [after])
+    return kind
+  }
+
+  async #read(path: string): Promise<string> {
+    await this.#anywhere(async (files) => {
+      const found = (await files.find({ volume, path })) && (await (await files.read({ volume, path })).bytes())
+      const expected = (this.#files.get(path) ?? [undefined]).map(sumOf)
+      if (!expected.includes(sumOf(found)))
+        this.#means.report.faults.push(`${path} has ${sumOf(found)}, and not ${expected.join(' or ')}`)
+    })
+    return 'read'
+  }
+
+  #anywhere(act: (files: GridFiles) => Promise<unknown>): Promise<void> {
+    return this.#means.grid.command(1 + this.#means.rng.below(DAEMONS_COUNT), (context) => act(new GridFiles(context)))
+  }
+}
+
+function sumOf(content: Uint8Array | undefined): string {
+  return content ? hash('sha256', content) : 'nothing'
+}
