@@ -1,4 +1,4 @@
-import type { ApplicationDirectory, AskOptions, GroupAsker } from '../../overlay/contract/index.ts'
+import type { ApplicationDirectory, AskOptions, ChangeOptions, GroupAsker } from '../../overlay/contract/index.ts'
 import { GroupClient, RoostError, type GroupEnv, type PeerId, type Replicas, type Shape } from '../../overlay/index.ts'
 import { applicationOf, type GroupId } from './group-id.ts'
 
@@ -37,8 +37,8 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
   read(query: Query, options: AskOptions): Promise<Reply> {
     return this.#with(options, (client, left) => client.read(query, left))
   }
-  change(action: 'add' | 'remove', peer: PeerId, options: AskOptions): Promise<void> {
-    return this.#with(options, (client, left) => client.change(action, peer, left))
+  change(action: 'add' | 'remove', peer: PeerId, options: ChangeOptions): Promise<void> {
+    return this.#with(options, (client, left) => client.change(action, peer, { ...options, ...left }))
   }
   handOver(to: PeerId, options: AskOptions): Promise<void> {
     return this.#with(options, (client, left) => client.handOver(to, left))

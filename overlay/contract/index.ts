@@ -15,6 +15,7 @@ export type {
   AnyService,
   ApplyContext,
   AskOptions,
+  ChangeOptions,
   Given,
   GroupAsker,
   Groups,

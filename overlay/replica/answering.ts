@@ -64,7 +64,7 @@ function propose(replica: Replica, content: EntryContent & { readonly type: 'com
 function replyToChange(replica: Replica, end: ChangeEnd): ReplicaReply {
   if (end === 'done') return DONE
   if (end === 'abandoned') return notLeader(replica)
-  const error = new RoostError('CONFLICT', 'the group is full, or this is its last voter')
+  const error = new RoostError('CONFLICT', 'the group is full, or would have too few voters')
   return { type: 'failed', error: recordOf(error) }
 }
 

@@ -44,6 +44,11 @@ export interface AskOptions {
   readonly signal?: AbortSignalLike
 }
 
+export interface ChangeOptions extends AskOptions {
+  /** Nobody is removed where fewer would be left: two who have both seen one too many may have chosen different ones. 1 without it. */
+  readonly votersCountMin?: number
+}
+
 /**
  * Talks to a group as to one server. It finds the members, follows the leader, and asks again after whatever fails; a command applies
  * once however often it is asked (dissertation 6.3), so a failover is a delay and nothing else.
@@ -101,10 +106,20 @@ export class GroupClient<Command, Reply, Query = Command> {
     return this.#read(reply)
   }
 
-  /** Adds or removes a member; done once it counts, or is out. `CONFLICT` where the group has no room, or would be empty. */
-  async change(action: 'add' | 'remove', peer: PeerId, { timeoutMs, signal }: AskOptions): Promise<void> {
+  /** Adds or removes a member; done once it counts, or is out. `CONFLICT` where the group has no room, or would be too small. */
+  async change(
+    action: 'add' | 'remove',
+    peer: PeerId,
+    { timeoutMs, signal, votersCountMin }: ChangeOptions,
+  ): Promise<void> {
     const untilMs = this.#env.nowMs + timeoutMs
-    this.#demandDone(await this.#ask((group) => ({ type: 'change', group, action, peer }), untilMs, signal))
+    this.#demandDone(
+      await this.#ask(
+        (group) => ({ type: 'change', group, action, peer, ...(votersCountMin && { votersCountMin }) }),
+        untilMs,
+        signal,
+      ),
+    )
   }
 
   /** Has another voter lead. */

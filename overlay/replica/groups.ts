@@ -1,5 +1,5 @@
 import type { PeerId } from '../env/index.ts'
-import type { AskOptions } from './client.ts'
+import type { AskOptions, ChangeOptions } from './client.ts'
 import type { GroupConfiguration } from './entry.ts'
 import type { AnyService } from './service.ts'
 
@@ -49,7 +49,7 @@ export interface GroupAsker<Command, Reply, Query> {
   /** From a state with all that was acknowledged before. */
   read(query: Query, options: AskOptions): Promise<Reply>
   /** Members make and unmake members, one at a time; others are `DENIED`. */
-  change(action: 'add' | 'remove', peer: PeerId, options: AskOptions): Promise<void>
+  change(action: 'add' | 'remove', peer: PeerId, options: ChangeOptions): Promise<void>
   handOver(to: PeerId, options: AskOptions): Promise<void>
 }
 

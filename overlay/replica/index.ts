@@ -2,6 +2,7 @@ export {
   GROUP_CLIENT_DEFAULTS,
   GroupClient,
   type AskOptions,
+  type ChangeOptions,
   type GroupClientDependencies,
   type GroupClientOptions,
   type GroupEnv,

@@ -312,5 +312,12 @@ export class Leadership {
 
 /** What a majority has reached. */
 function median(numbers: readonly number[]): number {
-  return numbers.toSorted((one, other) => other - one)[Math.floor(numbers.length / 2)] ?? 0
+  // Of so few, at each acknowledgement: to count is quicker than to sort.
+  let reached = 0
+  for (const number of numbers) {
+    let count = 0
+    for (const other of numbers) if (other >= number) count++
+    if (number > reached && 2 * count > numbers.length) reached = number
+  }
+  return reached
 }

@@ -6,9 +6,10 @@ import type { Progress } from './progress.ts'
 export interface MemberChange {
   readonly action: 'add' | 'remove'
   readonly peer: PeerId
+  readonly votersCountMin?: number
 }
 
-/** Committed; refused where the group has no room or would be empty; abandoned where this replica leads no longer. */
+/** Committed; refused where the group has no room or would be too small; abandoned where this replica leads no longer. */
 export type ChangeEnd = 'done' | 'refused' | 'abandoned'
 
 interface Waiting extends MemberChange {
@@ -97,7 +98,7 @@ export class MemberChanges {
   #asRequested(configuration: GroupConfiguration): GroupConfiguration | undefined {
     const { voters, learners } = configuration
     for (const change of [...this.#waiting]) {
-      const { action, peer } = change
+      const { action, peer, votersCountMin = 1 } = change
       const isMember = peersOf(configuration).includes(peer)
       if (action === 'add' && !isMember) {
         if (voters.length + learners.length < VOTERS_MAX && learners.length < LEARNERS_MAX)
@@ -105,7 +106,7 @@ export class MemberChanges {
         this.#refuse(change)
       } else if (action === 'remove' && isMember) {
         // The last voter would take the group with it.
-        if (voters.length > 1 || !isVoter(configuration, peer)) return without(configuration, peer)
+        if (voters.length > votersCountMin || !isVoter(configuration, peer)) return without(configuration, peer)
         this.#refuse(change)
       }
     }

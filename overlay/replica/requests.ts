@@ -20,7 +20,13 @@ export type ReplicaRequest =
     }
   | { readonly type: 'read'; readonly group: string; readonly query: Given }
   /** Done once the change is committed; a member is added as a learner and counts when it has caught up. */
-  | { readonly type: 'change'; readonly group: string; readonly action: 'add' | 'remove'; readonly peer: PeerId }
+  | {
+      readonly type: 'change'
+      readonly group: string
+      readonly action: 'add' | 'remove'
+      readonly peer: PeerId
+      readonly votersCountMin?: number
+    }
   | { readonly type: 'hand-over'; readonly group: string; readonly to: PeerId }
 
 export type ReplicaReply =
@@ -57,7 +63,12 @@ const readRequest = shape.union({
     command: given,
   }),
   read: shape.record({ group, query: given }),
-  change: shape.record({ group, action: shape.oneOf('add', 'remove'), peer: shape.peerId }),
+  change: shape.record({
+    group,
+    action: shape.oneOf('add', 'remove'),
+    peer: shape.peerId,
+    votersCountMin: shape.optional(shape.integer(1, VOTERS_MAX)),
+  }),
   'hand-over': shape.record({ group, to: shape.peerId }),
 })
 const readReply = shape.union({

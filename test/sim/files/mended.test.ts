@@ -56,6 +56,28 @@ test('a catalog that four nodes keep goes back to three, also when one of them i
   expect(await simulation.until(() => grid.lacking === undefined, BOUND_MS)).toBe(true)
 })
 
+test('two who each take away one of four keepers leave three', async () => {
+  const { simulation, grid } = await begin(2)
+  const group = () => grid.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')!
+  const others = (): string[] =>
+    group()
+      .configuration.voters.map(({ peer }) => peer)
+      .filter((peer) => peer !== group().leader)
+  const volume = grid.daemons.find(({ self }) => self === group().leader)!.volumes.of(VOLUME)
+  const fourth = grid.daemons.find(({ groups }) => groups.list().length === 0)!.self
+  await simulation.converse(() => volume.change('add', fourth), BOUND_MS)
+  await simulation.converse(
+    () =>
+      Promise.allSettled(
+        others()
+          .slice(0, 2)
+          .map((peer) => volume.change('remove', peer)),
+      ),
+    BOUND_MS,
+  )
+  expect(others()).toHaveLength(2)
+})
+
 test('what is written while all clocks go wrong is not taken for what nobody wants', async () => {
   const { simulation, grid, use } = await begin(5)
   const [writer] = grid.daemons

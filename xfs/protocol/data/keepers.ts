@@ -4,7 +4,7 @@ import type { DataHost } from './data-host.ts'
 import { zoneOf } from './stores.ts'
 
 /** Nodes that keep a catalog: any one of them may die. */
-const KEEPERS_COUNT = 3
+export const KEEPERS_COUNT = 3
 /** How long one may be away until another takes its place: longer than a restart and a night's update. */
 const REPLACE_MS = 10 * 60_000
 const POLL_MS = 25
@@ -50,8 +50,8 @@ export async function tendKeepers(
   if (group?.role !== 'leader') return
   const { fresh, leaving } = nextChange(host, group)
   if (fresh.length === 0 && leaving === undefined) return
-  if (leaving !== undefined) await change('remove', leaving)
   await Promise.all(fresh.map((peer) => change('add', peer)))
+  if (leaving !== undefined) await change('remove', leaving)
   host.log.info({ volume: name, fresh, leaving }, 'the catalog of a volume has other keepers')
 }
 
@@ -59,8 +59,8 @@ function nextChange(
   host: Surroundings,
   { configuration: { voters, learners } }: GroupState,
 ): { readonly fresh: readonly PeerId[]; readonly leaving?: PeerId | undefined } {
-  // Somebody is coming in already.
-  if (learners.length > 0) return { fresh: [] }
+  // Somebody is coming in already, unless he has died on the way.
+  if (learners.length > 0) return { fresh: [], leaving: learners.find((peer) => isGone(host, peer)) }
   const keepers = new Set(voters.map(({ peer }) => peer))
   const gone = [...keepers].find((peer) => isGone(host, peer))
   // Of four no more may be away than of three.

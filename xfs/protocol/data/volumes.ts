@@ -12,7 +12,7 @@ import {
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import { chooseKeepers, joined } from './keepers.ts'
+import { chooseKeepers, joined, KEEPERS_COUNT } from './keepers.ts'
 import { VolumeKeys } from './sealer.ts'
 import type { Member } from './used-volume.ts'
 
@@ -205,9 +205,9 @@ export class Volume {
     )
   }
 
-  /** Makes a node one of those who keep the catalog, or no longer. */
+  /** Makes a node one of those who keep the catalog, or no longer where enough are left. */
   change(action: 'add' | 'remove', peer: PeerId): Promise<void> {
-    return this.#catalog.change(action, peer, { timeoutMs: ASK_MS })
+    return this.#catalog.change(action, peer, { timeoutMs: ASK_MS, votersCountMin: KEEPERS_COUNT })
   }
 
   /** With which this node may use the volume's objects. */
