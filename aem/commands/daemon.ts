@@ -104,7 +104,7 @@ export interface UnitOutputOptions {
   readonly cursor?: { offset: number }
 }
 
-/** What a unit wrote, each byte once; with `follow` until it has ended. */
+/** What a unit wrote, each byte once, as far as it is kept; with `follow` until it has ended. */
 export async function* unitOutput(
   context: CommandContext,
   { id, index, attempt }: UnitName,
@@ -122,7 +122,16 @@ export async function* unitOutput(
       yield chunk
     }
   }
-  yield* resuming(open, { follow, signal })
+  for (;;)
+    try {
+      return yield* resuming(open, { follow, signal })
+    } catch (thrown) {
+      const { code, data } = asRoostError(thrown)
+      const goneBytes = Number(data?.['from']) - cursor.offset
+      if (code !== 'OUTPUT_ROTATED' || !(goneBytes > 0)) throw thrown
+      context.output.progress(`unit ${index}: ${goneBytes} bytes of ${stream} are no longer kept`)
+      cursor.offset += goneBytes
+    }
 }
 
 interface ResumeOptions {

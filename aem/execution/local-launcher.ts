@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync } from 'node:fs'
-import { appendFile, stat } from 'node:fs/promises'
+import { appendFile } from 'node:fs/promises'
 import { availableParallelism, totalmem, uptime } from 'node:os'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
@@ -28,6 +28,7 @@ import { reopen, type Cgroup } from './cgroup/index.ts'
 import { Meter, readProcesses, usedBy, type Reading } from './metering/index.ts'
 import type { Begun } from './nursery.ts'
 import { isRunning, signalGroup, type ProcessMark } from './process.ts'
+import { rotate } from './rotation.ts'
 import { UPTIME_FILE } from './shim.ts'
 import { brakeOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
 import { UnitDirectory } from './unit-directory.ts'
@@ -46,7 +47,7 @@ export interface LauncherOptions {
   /** Between TERM and KILL at the time limit. */
   readonly graceMs: number
   /**
-   * What a unit may write to stdout, and to stderr. Beyond it the unit gets SIGXFSZ, as if a file had outgrown its limit,
+   * What is kept of a unit's stdout, and of its stderr: then it is rotated. Where the disk cannot do that the unit gets SIGXFSZ, as if a file had outgrown its limit,
    * a line on its stderr that says so, and KILL after the grace. It is looked at every `CHECK_INTERVAL_MS`, so that a fast
    * writer gets somewhat further; while the daemon is down it is not held.
    */
@@ -376,7 +377,7 @@ export class LocalLauncher implements BackEnd {
       runningCount++
       const { shim } = unit.directory!
       if (!unit.isAnnounced && !(shim && isRunning(shim))) await this.#settle(unit)
-      else await this.#boundOutput(unit)
+      else unit.bounding ??= this.#boundOutput(unit).finally(() => (unit.bounding = undefined))
     }
     this.#look()
     if (runningCount === 0) {
@@ -409,10 +410,10 @@ export class LocalLauncher implements BackEnd {
       return
     }
     for (const name of ['stdout', 'stderr'] as const) {
-      const { size } = await stat(directory.stream(name)).catch(() => ({ size: 0 }))
-      if (size <= this.#options.outputBytesMax || unit.outputStoppedAtMs !== undefined) continue
+      if (unit.outputStoppedAtMs !== undefined || (await rotate(directory.stream(name), this.#options.outputBytesMax)))
+        continue
       unit.outputStoppedAtMs = nowMs
-      const line = `roost: ${name} is beyond ${this.#options.outputBytesMax} bytes; the unit is stopped\n`
+      const line = `roost: ${name} is beyond ${this.#options.outputBytesMax} bytes and cannot be rotated here; the unit is stopped\n`
       await appendFile(directory.stream('stderr'), line).catch(() => {})
       if (directory.group) signalGroup(directory.group, 'SIGXFSZ')
     }

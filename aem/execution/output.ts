@@ -1,6 +1,7 @@
 import { watch } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { diskError } from '../disk/index.ts'
+import { demandKept } from './rotation.ts'
 
 export interface ReadOutputOptions {
   /** The first byte wanted, from 0. One beyond the end waits for it, or ends at once. */
@@ -14,7 +15,7 @@ const CHUNK_BYTES = 64 * 1024
 /** A watch may miss a change on some file systems; then it is found after this time. */
 const LOOK_AGAIN_MS = 500
 
-/** The bytes of an output file, at most one chunk ahead of its reader. */
+/** The bytes of an output file, at most one chunk ahead of its reader; `OUTPUT_ROTATED` where rotation overtakes that. */
 export function readOutput(file: string, options: ReadOutputOptions): ReadableStream<Uint8Array> {
   // A generator that waits cannot be told to return: it is woken instead.
   const cancelled = new AbortController()
@@ -52,6 +53,7 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
       const next = changes.next()
       const { bytesRead, buffer } = await handle.read(new Uint8Array(CHUNK_BYTES), 0, CHUNK_BYTES, position)
       if (bytesRead > 0) {
+        if (buffer.subarray(0, bytesRead).includes(0)) await demandKept(file, position)
         position += bytesRead
         yield buffer.subarray(0, bytesRead)
       } else if (isLastLook) return

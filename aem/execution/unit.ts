@@ -22,6 +22,8 @@ export interface Unit {
   /** Whether we hear of the end of its shim. Others are looked at. */
   isAnnounced: boolean
   outputStoppedAtMs: number | undefined
+  /** While its output is looked at, or rotated. */
+  bounding?: Promise<void> | undefined
   socket: UnitSocket | undefined
   cgroup: Cgroup | undefined
   confinement: Confinement | undefined

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { asRoostError, RoostError, type Attributes, type Crypto, type PeerId } from '../../overlay/index.ts'
 import type { Caller, JobCaller } from '../../overlay/contract/index.ts'
-import { listOutputs, openOutput, readOutput, type BackEnd } from '../execution/index.ts'
+import { demandKept, listOutputs, openOutput, readOutput, type BackEnd } from '../execution/index.ts'
 import {
   elementReader,
   ownUnits,
@@ -377,6 +377,7 @@ export class Jobs {
     const { signal } = asking
     this.#demandReader(unitId, asking)
     const file = launcher.directoryOf(unitId).stream(query.stream)
+    await demandKept(file, query.from)
     return readOutput(file, {
       from: query.from,
       signal,

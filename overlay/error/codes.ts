@@ -252,6 +252,11 @@ export const ERROR_CODES = {
   // things
   NODE_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no node has this id', hint: '`roost nodes` lists them' },
   JOB_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no job has this id', hint: '`roost ps --all` lists them' },
+  OUTPUT_ROTATED: {
+    exit: EXIT.notFound,
+    meaning: 'a unit has written so much that the beginning is no longer kept',
+    hint: 'ask from the offset that is named; `roost logs` does',
+  },
   UNIT_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'the job has no such unit',

@@ -124,9 +124,21 @@ describe('limits', () => {
     expect(await run(startLauncher(), { ...orderFor(order.run) })).toEqual({ kind: 'exited', code: 0 })
   })
 
-  test('output beyond its bound stops the unit and says so', async () => {
+  test('output beyond its bound is rotated, and the unit writes on', async () => {
     const started = startLauncher()
-    const order = orderFor('yes')
+    const order = orderFor(
+      'yes | head -c 3000000; while [ "$(head -c 1 ../stdout)" = y ]; do sleep 0.05; done; echo end',
+    )
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(text(started, order.unitId, 'stdout').slice(2_999_998)).toBe('y\nend\n')
+  })
+
+  test.runIf(canMount())('on a disk that knows no holes it stops the unit, and says so', async () => {
+    const disk = temporaryDirectory()
+    execFileSync('mount', ['-t', 'ramfs', 'ramfs', disk])
+    onTestFinished(() => void execFileSync('umount', ['-l', disk]))
+    const started = startLauncher({ root: join(disk, 'units') })
+    const order = orderFor('yes | head -c 3000000; exec sleep 60')
     expect(await run(started, order)).toEqual({ kind: 'signalled', signal: 'XFSZ' })
     expect(text(started, order.unitId, 'stderr')).toContain('roost: stdout is beyond 1048576 bytes')
   })
