@@ -16,7 +16,7 @@ for (let seed = from; seed < from + count; seed++) {
     await play(files, { nodesCount: files.nodes.default, seed, passage: 'plain', given: {}, progress: () => undefined })
   } catch (thrown) {
     failed.push(seed)
-    console.error(thrown instanceof Error ? (count === 1 ? thrown : thrown.message) : thrown)
+    console.error(thrown instanceof Error ? (count === 1 ? thrown : `seed ${seed}: ${thrown.message}`) : thrown)
   }
   if ((seed - from + 1) % 100 === 0) console.error(`${seed - from + 1} seeds, ${failed.length} failed`)
 }

@@ -1,7 +1,7 @@
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import type { Fetch } from '../../overlay/contract/index.ts'
-import { errorFromRecord, RoostError } from '../../overlay/index.ts'
+import { disposerOf, errorFromRecord, RoostError } from '../../overlay/index.ts'
 
 export interface SocketFetchOptions {
   /** Ends the requests that are under way, which then fail with `CANCELLED`; not those that bring a signal of their own. */
@@ -79,7 +79,7 @@ async function sendBody(body: ReadableStream<Uint8Array>, outgoing: ClientReques
     const { done, value } = await reader.read()
     if (done) break
     if (outgoing.destroyed) return
-    if (outgoing.write(value)) continue
+    if (outgoing.write(value, disposerOf(value))) continue
     await Promise.race([gone, new Promise<void>((resolve) => outgoing.once('drain', resolve))])
   }
   outgoing.end()

@@ -1,6 +1,6 @@
 import { on } from 'node:events'
 import { ServerResponse, type IncomingMessage } from 'node:http'
-import { free, RoostError } from '../../overlay/index.ts'
+import { disposerOf, free, RoostError } from '../../overlay/index.ts'
 
 /** Bodies of gigabytes, in and out, that leave nothing to the garbage collector. */
 
@@ -24,8 +24,7 @@ export async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8
 
 /** Disposes of chunks that are `Disposable` once they are written. For sockets of the system alone: other streams say so while they still hold them. */
 export class DisposingResponse<Request extends IncomingMessage = IncomingMessage> extends ServerResponse<Request> {
-  override write(chunk: Partial<Disposable>, ...rest: any[]): boolean {
-    if (rest.length > 0 || chunk[Symbol.dispose] === undefined) return super.write(chunk, ...rest)
-    return super.write(chunk, (error) => void (error ?? chunk[Symbol.dispose]!()))
+  override write(chunk: object, ...rest: any[]): boolean {
+    return rest.length > 0 ? super.write(chunk, ...rest) : super.write(chunk, disposerOf(chunk))
   }
 }

@@ -1,3 +1,5 @@
+/// <reference lib="esnext.disposable" />
+
 /** Less is left to the collector, which is quicker for it. */
 const FREED_BYTES_MIN = 4_096
 
@@ -9,4 +11,16 @@ const FREED_BYTES_MIN = 4_096
  */
 export function free({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= FREED_BYTES_MIN && byteLength === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
+}
+
+/** The same chunks, for whoever sends them to free once they are sent. */
+export async function* disposable(
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array & Disposable, void, void> {
+  for await (const chunk of chunks) yield Object.assign(chunk, { [Symbol.dispose]: () => free(chunk) })
+}
+
+/** For the callback of a write: after an error the system may still hold the chunk. */
+export function disposerOf(chunk: object): (error?: unknown) => void {
+  return (error) => void (error ?? (chunk as Partial<Disposable>)[Symbol.dispose]?.())
 }

@@ -201,6 +201,7 @@ const objectWire: CallWire<Asked, Uint8Array> = {
         method: methodShape(request['method'], 'method'),
         name: nameShape(request['name'], 'name'),
         capability: request['capability'] as Plain,
+        ...(request['isUnchecked'] === true && { isUnchecked: true }),
       },
       body: bytes(body, 'body'),
     }

@@ -104,7 +104,7 @@ export class ObjectDisk {
     }
     return {
       put,
-      get: async (name) => examine(name),
+      get: async (name, { isUnchecked } = {}) => (isUnchecked && written.get(keyOf(name))?.bytes) || examine(name),
       has: async (name) => written.has(keyOf(name)),
       delete: async (name) => void written.delete(keyOf(name)),
       async deleteOlder(name, { beforeMs }) {

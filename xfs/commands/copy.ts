@@ -1,7 +1,7 @@
 import { createReadStream, readFileSync, writeFileSync, type Stats } from 'node:fs'
 import { chmod, lstat, mkdir, open, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { asRoostError, diskFault, free, RoostError } from '../../overlay/index.ts'
+import { asRoostError, diskFault, disposable, free, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
 import { safeName, several } from '../protocol/index.ts'
@@ -156,7 +156,7 @@ async function putFile({ grid, tally }: Copying, source: string, found: Stats, t
     tally.bytes(bytes.length)
   } else if (found.isFile()) {
     const bytes = tally.counting(createReadStream(source, { highWaterMark: READ_BYTES }), found.size)
-    await grid.write(target, bytes, { mode: found.mode })
+    await grid.write(target, disposable(bytes), { mode: found.mode })
   } else throw new RoostError('USAGE', `${source} is neither a file nor a directory`)
   tally.file()
 }

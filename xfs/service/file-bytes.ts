@@ -1,6 +1,6 @@
 import type { Context } from 'hono'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { free, RoostError } from '../../overlay/index.ts'
+import { disposable, RoostError } from '../../overlay/index.ts'
 import type { Member, OpenFile, PartOptions } from '../protocol/index.ts'
 import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
@@ -36,10 +36,6 @@ export function sendFile({ entry, read }: OpenFile, context: RouteContext): Resp
       ...(range && { 'content-range': `bytes ${from}-${until - 1}/${entry.sizeBytes}` }),
     },
   })
-}
-
-async function* disposable(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array & Disposable, void, void> {
-  for await (const piece of pieces) yield Object.assign(piece, { [Symbol.dispose]: () => free(piece) })
 }
 
 /** Takes a whole file, of any length. `If-Match` names the version that it must have now, `If-None-Match: *` says that it must not be there. */

@@ -4,7 +4,7 @@ import {
   checkObjectName,
   InTurn,
   STORED_BYTES_MAX,
-  type MakeRoom,
+  type GetOptions,
   type ObjectName,
   type ObjectStore,
   type StoreOptions,
@@ -81,11 +81,12 @@ export class FileStore implements ObjectStore {
     }
   }
 
-  async get(name: ObjectName, makeRoom?: MakeRoom): Promise<Uint8Array> {
+  async get(name: ObjectName, { makeRoom, isUnchecked }: GetOptions = {}): Promise<Uint8Array> {
     const { index, packs } = this.#dependencies
     try {
       const entry = await index.get(checkObjectName(name))
       const bytes = entry && (await packs.read(entry, makeRoom))
+      if (bytes && isUnchecked) return bytes
       // What is not right is looked at again when nobody writes, moves or deletes it.
       return soundOf(name, bytes) ?? (await this.#inTurn(name, () => this.#examine(name)))
     } catch (thrown) {

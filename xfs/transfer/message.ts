@@ -10,20 +10,21 @@ const requestShape = shape.record({
   hash: shape.text(64),
   /** CBOR in base64url, with no more characters than needed. */
   capability: shape.text(Math.ceil((CAPABILITY_BYTES_MAX * 4) / 3)),
+  isUnchecked: shape.optional(shape.boolean),
 })
 
 /** As it stands in a head or a URL. */
 export type WrittenRequest = shape.ShapeOf<typeof requestShape>
 
-export function writeRequest({ method, name, capability }: ObjectRequest): WrittenRequest {
+export function writeRequest({ name, capability, ...rest }: ObjectRequest): WrittenRequest {
   const { volume, hash } = checkObjectName(name)
-  return { method, volume, hash, capability: Buffer.from(encode(capability)).toString('base64url') }
+  return { ...rest, volume, hash, capability: Buffer.from(encode(capability)).toString('base64url') }
 }
 
 /** What is asked for; `MESSAGE_MALFORMED` or `USAGE` where that is nothing. */
 export function parseRequest(value: unknown): ObjectRequest {
-  const { method, volume, hash, capability } = requestShape(value, 'request')
-  return { method, name: checkObjectName({ volume, hash }), capability: read(capability) }
+  const { volume, hash, capability, ...rest } = requestShape(value, 'request')
+  return { ...rest, name: checkObjectName({ volume, hash }), capability: read(capability) }
 }
 
 /** What is no CBOR is nothing, and refused as such. */

@@ -74,9 +74,12 @@ test('a flipped byte on a disk is found, served right from another store, and me
   const packed = readFileSync(pack!)
   packed[MIB / 2]! ^= 1
   writeFileSync(pack!, packed)
+  const [piece] = await piecesOf('flipped')
+  const fromThere = grid.fetchOf(USER)(`/xfs/volumes/home/objects/${ids[0]}/${piece!.hash}`)
+  await expect(fromThere).rejects.toMatchObject({ code: 'STORES_UNREACHABLE' })
+  expect(globSync(join(storeOf(1), 'damaged/*'))).toHaveLength(1)
   await grid.command(1, (context) => where(context, 'home:/flipped'))
   expect(bytes.equals(await read('flipped', 1))).toBe(true)
-  expect(globSync(join(storeOf(1), 'damaged/*'))).toHaveLength(1)
   await allHave(3)
   expect(globSync(join(storeOf(1), 'packs/*/*')).some((file) => readFileSync(file).includes(bytes))).toBe(true)
 })

@@ -38,8 +38,11 @@ export class GridObjects implements Objects {
   async get(store: PeerId, name: ObjectName, { capability, ...options }: TransferOptions): Promise<Uint8Array> {
     const { host, own, ask } = this.#dependencies
     if (store === host.self) return own.get(store, capability, name)
-    const bytes = await ask(store, { method: 'get', name, capability }, NOTHING, options)
-    if (host.hash(bytes) === name.hash) return bytes
+    // To hash it there too would double what a read costs a store. It is asked to where that would tell it something.
+    for (const isUnchecked of [true, false]) {
+      const bytes = await ask(store, { method: 'get', name, capability, isUnchecked }, NOTHING, options)
+      if (host.hash(bytes) === name.hash) return bytes
+    }
     throw new RoostError('OBJECT_CORRUPT', `${store} gave other bytes than those of the object ${name.hash}`)
   }
 }

@@ -3,6 +3,13 @@ import type { ObjectName, VolumeId } from '../objects.ts'
 /** Gives memory for so many bytes; what it held may be there still. */
 export type MakeRoom = (bytesCount: number) => Uint8Array
 
+export interface GetOptions {
+  /** Whoever reads many gives room for them. */
+  readonly makeRoom?: MakeRoom | undefined
+  /** The bytes may be given as the disk has them: who asks checks them himself, and asks again without this where they are wrong. */
+  readonly isUnchecked?: boolean | undefined
+}
+
 /** What a node keeps of the files of the grid: write-once objects in a directory of its own. */
 export interface ObjectStore {
   /**
@@ -12,9 +19,9 @@ export interface ObjectStore {
   put(name: ObjectName, bytes: Uint8Array): Promise<void>
   /**
    * Checked against the name. `OBJECT_NOT_FOUND`; `OBJECT_CORRUPT` where the disk has changed it, and then it is set aside and `onDamaged` is told;
-   * `STORE_FAILED` where it cannot be read now. Whoever reads many gives room for it.
+   * `STORE_FAILED` where it cannot be read now.
    */
-  get(name: ObjectName, makeRoom?: MakeRoom): Promise<Uint8Array>
+  get(name: ObjectName, options?: GetOptions): Promise<Uint8Array>
   has(name: ObjectName): Promise<boolean>
   /** Of what is not there too. After a crash it may be there again. */
   delete(name: ObjectName): Promise<void>

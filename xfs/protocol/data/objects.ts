@@ -53,6 +53,8 @@ export interface ObjectRequest {
   readonly method: 'get' | 'put'
   readonly name: ObjectName
   readonly capability: Plain
+  /** As in `GetOptions`. */
+  readonly isUnchecked?: boolean
 }
 
 /** Asks another node: `body` is what is put. */

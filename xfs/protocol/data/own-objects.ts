@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import type { MakeRoom, ObjectStore } from './object-store.ts'
+import type { GetOptions, MakeRoom, ObjectStore } from './object-store.ts'
 import type { CheckCapability, ObjectRequest } from './objects.ts'
 
 export interface OwnObjectsDependencies {
@@ -25,20 +25,19 @@ export class OwnObjects {
     return acknowledge(name, bytes.length, { self: host.self, crypto: host.surroundings.crypto })
   }
 
-  /** `makeRoom`: as `ObjectStore.get` has it. */
-  async get(caller: PeerId, capability: unknown, name: ObjectName, makeRoom?: MakeRoom): Promise<Uint8Array> {
+  async get(caller: PeerId, capability: unknown, name: ObjectName, options?: GetOptions): Promise<Uint8Array> {
     const { store, check } = this.#dependencies
     await check(capability, caller, name, 'read')
-    return store.get(name, makeRoom)
+    return store.get(name, options)
   }
 
   /** What another node is answered with. */
   async answer(
     caller: PeerId,
-    { method, name, capability }: ObjectRequest,
+    { method, name, capability, isUnchecked }: ObjectRequest,
     { body, makeRoom }: { readonly body: Uint8Array; readonly makeRoom?: MakeRoom },
   ): Promise<Uint8Array> {
-    if (method === 'get') return this.get(caller, capability, name, makeRoom)
+    if (method === 'get') return this.get(caller, capability, name, { makeRoom, isUnchecked })
     return (await this.put(caller, capability, name, body)).signature
   }
 }
