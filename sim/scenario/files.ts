@@ -237,11 +237,7 @@ class FilesStory {
     for (const directory of directories)
       for (const name of NAMES) {
         const read = (): Promise<FileOperation> => user.do(directory, { type: 'read', name })
-        // Stores may first have to hear who keeps the catalog now that one is gone: then the second try finds them ready.
-        const { output } = await simulation.converse(
-          () => read().then((first) => (first.output === undefined ? read() : first)),
-          2 * OPERATION_MS,
-        )
+        const { output } = await simulation.converse(read, OPERATION_MS)
         simulation.demand('what was written can be read', output !== undefined, `${directory}/${name} cannot`)
       }
     for (const [path, content] of this.#snapshots) {

@@ -1,4 +1,4 @@
-import { RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
 import { Distances } from './distances.ts'
 import { Ending } from './ending.ts'
@@ -68,7 +68,7 @@ export class Hedging {
 
   /**
    * The first answer of any of them. What is still asked then is given up, which its signal says. `onFailure` hears of each that fails; where all do it rejects with
-   * the last failure.
+   * the last failure. One that did not answer in time is asked once more, after all others.
    */
   async first<Result>(
     stores: readonly PeerId[],
@@ -77,6 +77,7 @@ export class Hedging {
   ): Promise<Result> {
     const { surroundings, sleep } = this.#host
     const left = [...stores]
+    const failed = new Set<PeerId>()
     const ending = new Ending(signal)
     const asked = new Map<PeerId, Asked<Result>>()
     const askNext = (): void => {
@@ -116,6 +117,8 @@ export class Hedging {
         failure = outcome.thrown
         if (signal.aborted) throw new RoostError('CANCELLED', 'nobody waits for it any more', { cause: failure })
         onFailure(outcome.store, failure)
+        if (asRoostError(failure).code === 'CALL_TIMEOUT' && !failed.has(outcome.store)) left.push(outcome.store)
+        failed.add(outcome.store)
         if (asked.size === 0) askNext()
       }
       throw failure

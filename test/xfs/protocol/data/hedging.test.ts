@@ -107,3 +107,15 @@ test('a store that was measured to be far comes last until that is long ago; tho
   bench.nowMs += 600_000
   expect(bench.hedging.quickFirst([far, third, near])).toEqual([far, third, near])
 })
+
+test('a store that did not answer in time is asked a second time, and no third', async () => {
+  const asked: PeerId[] = []
+  const ask = async (store: PeerId): Promise<never> => {
+    asked.push(store)
+    throw new RoostError(store === near ? 'CALL_TIMEOUT' : 'OBJECT_NOT_FOUND', 'no')
+  }
+  await expect(
+    new Bench().hedging.first([near, far], ask, { signal: new Abort(), onFailure: () => {} }),
+  ).rejects.toThrow('no')
+  expect(asked).toEqual([near, far, near])
+})
