@@ -1,4 +1,4 @@
-import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
+import { Agent, request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import type { Fetch } from '../../overlay/contract/index.ts'
 import { disposerOf, errorFromRecord, RoostError } from '../../overlay/index.ts'
@@ -16,7 +16,8 @@ const ERROR_BODY_CHARS_MAX = 262_144
 /**
  * HTTP over a daemon's Unix socket, whatever the host in the URL. `node:http` and not undici: it is part of Node and there
  * in half the time. A failed status is thrown as the error that it carries; no daemon is `DAEMON_UNREACHABLE`; a connection
- * that breaks is `CONNECTION_LOST`, in the middle of a body too.
+ * that breaks is `CONNECTION_LOST`, in the middle of a body too. Each request has a connection of its own, so that it is certain whether a
+ * daemon was there, unless it says `connection: keep-alive`.
  */
 export function socketFetch(socketPath: string, options: SocketFetchOptions): Fetch {
   return async (input, init) => {
@@ -40,9 +41,8 @@ function send(
   return new Promise((resolve, reject) => {
     const outgoing = httpRequest(
       {
-        createConnection: () => connectTo(socketPath),
-        host: 'roost',
-        defaultPort: 80,
+        socketPath,
+        agent: request.headers.get('connection') === 'keep-alive' ? KEEPING : CLOSING,
         path: pathname + search,
         method: request.method,
         headers: Object.fromEntries(request.headers),
@@ -62,11 +62,17 @@ function send(
 /** All connections read to this one place, from which HTTP's parser copies what it keeps: a buffer for each 64 KiB is half of what a download costs. */
 const READ = Buffer.allocUnsafeSlow(1_048_576)
 
-function connectTo(path: string): Socket {
-  const callback = (bytesCount: number): boolean => socket.emit('data', READ.subarray(0, bytesCount))
-  const socket = connect({ path, onread: { buffer: READ, callback } })
-  return socket
+class SocketAgent extends Agent {
+  override createConnection({ socketPath }: { readonly socketPath?: string | undefined }): Socket {
+    const callback = (bytesCount: number): boolean => socket.emit('data', READ.subarray(0, bytesCount))
+    const socket = connect({ path: socketPath!, onread: { buffer: READ, callback } })
+    return socket
+  }
 }
+
+const CLOSING = new SocketAgent()
+/** Connections are given up long before the daemon would. */
+const KEEPING = new SocketAgent({ keepAlive: true, timeout: 200 })
 
 /**
  * Writes a body as fast as it is taken, and reads no more of it when the connection goes. It is not cancelled: undici's stream of a form,

@@ -1,4 +1,3 @@
-import { on } from 'node:events'
 import { ServerResponse, type IncomingMessage } from 'node:http'
 import { disposerOf, free, RoostError } from '../../overlay/index.ts'
 
@@ -9,17 +8,30 @@ const WAITING_COUNT_MAX = 16
 
 /** A request's body as it comes; each chunk is gone when the next is asked for. `CONNECTION_LOST` where it breaks off. */
 export async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
-  const options = { close: ['end', 'close'], highWaterMark: WAITING_COUNT_MAX }
-  let cause: unknown
-  try {
-    for await (const [chunk] of incoming.destroyed ? [] : on(incoming, 'data', options)) {
-      yield chunk as Buffer
-      free(chunk as Buffer)
-    }
-  } catch (thrown) {
-    cause = thrown
+  // The stream's own iterator joins chunks, and leaves the parts as garbage.
+  const waiting: Buffer[] = []
+  let woken = Promise.withResolvers<void>()
+  const wake = (): void => woken.resolve()
+  const take = (chunk: Buffer): void => {
+    if (waiting.push(chunk) >= WAITING_COUNT_MAX) incoming.pause()
+    wake()
   }
-  if (!incoming.readableEnded) throw new RoostError('CONNECTION_LOST', 'the request broke off', { cause })
+  incoming.on('data', take).on('end', wake).on('close', wake)
+  try {
+    for (;;) {
+      for (let chunk = waiting.shift(); chunk; chunk = waiting.shift()) {
+        yield chunk
+        free(chunk)
+      }
+      if (incoming.readableEnded) return
+      if (incoming.destroyed) throw new RoostError('CONNECTION_LOST', 'the request broke off')
+      woken = Promise.withResolvers()
+      incoming.resume()
+      await woken.promise
+    }
+  } finally {
+    incoming.off('data', take)
+  }
 }
 
 /** Disposes of chunks that are `Disposable` once they are written. For sockets of the system alone: other streams say so while they still hold them. */

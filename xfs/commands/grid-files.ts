@@ -130,7 +130,7 @@ export class GridFiles {
   }
 
   async #fetch(volume: string, path: string, init: RequestInit): Promise<Response> {
-    const headers = { ...(await this.#headers(volume)), ...(init.headers as Headers) }
+    const headers = { connection: 'keep-alive', ...(await this.#headers(volume)), ...(init.headers as Headers) }
     return this.#context.fetch(`http://roost/xfs${path}`, { ...init, headers })
   }
 
