@@ -1,11 +1,12 @@
-import { createReadStream, readFileSync, writeFileSync, type Stats } from 'node:fs'
-import { chmod, lstat, mkdir, open, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
-import { asRoostError, diskFault, disposable, free, RoostError } from '../../overlay/index.ts'
+import { createReadStream, readFileSync, type Stats } from 'node:fs'
+import { lstat, mkdir, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { asRoostError, diskFault, disposable, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
 import { safeName, several } from '../protocol/index.ts'
 import { expand } from './expand.ts'
+import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
 import { Tally } from './tally.ts'
@@ -155,7 +156,8 @@ async function putFile({ grid, tally }: Copying, source: string, found: Stats, t
     await grid.write(target, bytes, { mode: found.mode })
     tally.bytes(bytes.length)
   } else if (found.isFile()) {
-    const bytes = tally.counting(createReadStream(source, { highWaterMark: READ_BYTES }), found.size)
+    tally.expect(found.size)
+    const bytes = tally.counting(createReadStream(source, { highWaterMark: READ_BYTES }))
     await grid.write(target, disposable(bytes), { mode: found.mode })
   } else throw new RoostError('USAGE', `${source} is neither a file nor a directory`)
   tally.file()
@@ -198,28 +200,6 @@ async function getFile(copying: Copying, source: GridPath, entry: FileEntry, tar
     await symlink((await grid.look(source, { isLink: true })).target!, target)
   } else await fetchFile(copying, source, entry, target)
   tally.file()
-}
-
-/** Under another name until it is whole: half a file looks like a whole one. */
-async function fetchFile({ grid, tally }: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
-  const part = join(dirname(target), `.${basename(target)}.${process.pid}.part`)
-  try {
-    const { body } = await grid.read(source)
-    await using file = await open(part, 'w')
-    for await (const bytes of tally.counting(body ?? [], entry.sizeBytes)) {
-      // A command has nothing else to do, and another thread would take longer to wake than this to write.
-      writeFileSync(file.fd, bytes)
-      free(bytes)
-    }
-    await file.close()
-    await chmod(part, entry.mode & 0o777)
-    await rename(part, target)
-  } catch (thrown) {
-    await rm(part, { force: true })
-    if (thrown instanceof RoostError) throw thrown
-    const { code, words } = diskFault(thrown)
-    throw new RoostError(code ?? 'DIRECTORY_UNWRITABLE', `${target} could not be written: ${words}`, { cause: thrown })
-  }
 }
 
 async function moveWithin({ grid, tally }: Copying, source: GridPath, target: GridPath): Promise<void> {

@@ -37,9 +37,10 @@ export async function overwrite(
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
   const { bytes, sizeBytes } = await opened(source)
+  tally.expect(sizeBytes)
   if (sizeBytes > 0) {
     const headers = { 'content-range': `bytes ${offset}-${offset + sizeBytes - 1}/*` }
-    await grid.write(gridPath(target), tally.counting(bytes, sizeBytes), { method: 'PATCH', mode: MODE, headers })
+    await grid.write(gridPath(target), tally.counting(bytes), { method: 'PATCH', mode: MODE, headers })
   }
   tally.file()
   tally.end()

@@ -8,22 +8,21 @@ export class Tally {
   readonly #line: ProgressLine
   #filesCount = 0
   #bytes = 0
-  /** What is still to come of the files that are under way. */
-  #leftBytes = 0
+  #expectedBytes = 0
 
   constructor(output: Output) {
     this.#output = output
     this.#line = new ProgressLine(output)
   }
 
-  /** The bytes of a file of this size, where that is known, are counted on their way through here. */
-  async *counting(
-    body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-    sizeBytes = 0,
-  ): AsyncGenerator<Uint8Array, void, void> {
-    this.#leftBytes += sizeBytes
+  /** A file of this size begins: until the first is whole there is a bar. */
+  expect(sizeBytes: number): void {
+    this.#expectedBytes += sizeBytes
+  }
+
+  /** Bytes on their way through here are counted. */
+  async *counting(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
     for await (const bytes of body) {
-      this.#leftBytes -= bytes.length
       this.bytes(bytes.length)
       yield bytes
     }
@@ -54,8 +53,8 @@ export class Tally {
 
   #say(): void {
     this.#line.say(() =>
-      this.#filesCount === 0 && this.#leftBytes > 0
-        ? barText(this.#bytes, this.#bytes + this.#leftBytes, this.#line.tookMs)
+      this.#filesCount === 0 && this.#expectedBytes > 0
+        ? barText(this.#bytes, this.#expectedBytes, this.#line.tookMs)
         : `${sizeText(this.#bytes)} so far, ${wholeText(this.#filesCount)}`,
     )
   }

@@ -2,6 +2,7 @@ import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Context, Hono } from 'hono'
 import type { RouteBindings, Routes } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
+import { deliver } from './delivery.ts'
 import { bytes, failure, json, refuseInvalid, SIGNED, taken } from './describing.ts'
 import { appendPart, putFile, putPart, sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
@@ -9,6 +10,7 @@ import type { Members } from './members.ts'
 import {
   batchSchema,
   changeSchema,
+  deliverySchema,
   entriesSchema,
   entrySchema,
   findQuerySchema,
@@ -91,6 +93,14 @@ const routes = {
     description: SIGNED,
     request: { params: volumeParamsSchema, query: lookQuerySchema.pick({ path: true }) },
     responses: json(whereSchema, 'By piece'),
+  }),
+  deliver: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/deliveries',
+    summary: 'Writes a file into an empty one of this machine, for who asks over the socket: quicker than to read it',
+    description: SIGNED,
+    request: { params: volumeParamsSchema, body: taken(deliverySchema) },
+    responses: json(z.object({ isDelivered: z.boolean() }), 'Where it is not, nothing was written'),
   }),
   batch: createRoute({
     method: 'post',
@@ -204,6 +214,14 @@ export function fileRoutes({ files, parts, members }: Answering) {
         await files.where(volume, context.req.valid('query').path, members.memberOf(volume, context)),
         200,
       )
+    })
+    .openapi(routes.deliver, async (context) => {
+      const { volume } = context.req.valid('param')
+      const { path, ...target } = context.req.valid('json')
+      const file = await files.open(volume, path, members.memberOf(volume, context))
+      // Only who can open the socket may write what the daemon may.
+      const isDelivered = context.env.caller.via === 'socket' && (await deliver(file, target, context.req.raw.signal))
+      return context.json({ isDelivered }, 200)
     })
     .openapi(routes.batch, async (context) => {
       const { volume } = context.req.valid('param')

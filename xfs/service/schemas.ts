@@ -144,6 +144,12 @@ export const whereSchema = z.object({
   ),
 })
 
+export const deliverySchema = z.object({
+  path,
+  file: text.max(PATH_CHARS_MAX).openapi({ description: 'An absolute path of this machine.' }),
+  identity: text.max(64).openapi({ description: 'Of that file, as `stat -c %d:%i` prints it.' }),
+})
+
 export const storesSchema = z.object({
   stores: z.array(z.object({ id: peer, freeBytes: count, zone: text.optional() })),
 })

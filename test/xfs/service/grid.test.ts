@@ -7,6 +7,7 @@ import {
   readFileSync,
   readlinkSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -148,6 +149,24 @@ test('a transport name is read by anybody, until its time is over or the file is
   expect(await statusOf(lasting)).toBe(200)
   await at(1, (context) => copy(context, ['home:/moved/below/zeros'], 'home:/given', {}))
   expect(await statusOf(lasting)).toBe(410)
+})
+
+test('a daemon writes into a file of its machine only for its own user, where that is the very one that is meant, and empty', async () => {
+  const file = join(home, 'delivered')
+  writeFileSync(file, '')
+  const { dev, ino } = statSync(file, { bigint: true })
+  const authorization = `Bearer ${readFileSync(join(grid.dir, '1/api.token'), 'utf8').trim()}`
+  const { api } = await grid.status(1)
+  const ask = async (identity: string, way = grid.fetchOf(1)): Promise<unknown> => {
+    const body = JSON.stringify({ path: '/moved/large', file, identity })
+    const headers = { 'content-type': 'application/json', authorization }
+    return (await way(`${api}/xfs/volumes/home/deliveries`, { method: 'POST', headers, body })).json()
+  }
+  expect(await ask(`${dev}:${ino + 1n}`)).toEqual({ isDelivered: false })
+  expect(await ask(`${dev}:${ino}`, fetch)).toEqual({ isDelivered: false })
+  expect(await ask(`${dev}:${ino}`)).toEqual({ isDelivered: true })
+  expect(await ask(`${dev}:${ino}`)).toEqual({ isDelivered: false })
+  expect(readFileSync(file).equals(large)).toBe(true)
 })
 
 test('programs read parts of files, and write over only what they have seen', async () => {
