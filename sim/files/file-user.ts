@@ -18,8 +18,8 @@ export interface FileUserDependencies {
   readonly rng: Rng
   /** The next place in the order of all calls and returns. */
   readonly moment: () => number
-  /** Told what was acknowledged. */
-  readonly onWritten: (bytes: Uint8Array) => void
+  /** Told of each whole file that was written, whatever came of it. */
+  readonly onWritten: (bytes: Uint8Array, outcome: 'acknowledged' | 'failed') => void
   /** Of who may make them: directories in snapshots, with what was in them. Some go again. */
   readonly snapshots?: Map<string, FileOutput>
 }
@@ -190,8 +190,13 @@ export class FileUser {
       yield bytes.subarray(half)
     }
     const options = { mode: 0o666, signal: ending, ...(input.type === 'make' && { ifVersion: 0 }) }
-    await writer.write(volume, path, body(), options)
-    onWritten(bytes)
+    try {
+      await writer.write(volume, path, body(), options)
+    } catch (thrown) {
+      onWritten(bytes, 'failed')
+      throw thrown
+    }
+    onWritten(bytes, 'acknowledged')
     return 'done'
   }
 

@@ -169,9 +169,10 @@ class FilesStory {
   }
 
   #userOf(daemon: FileDaemon): FileUser {
-    const onWritten = (bytes: Uint8Array): void => {
+    const onWritten = (bytes: Uint8Array, outcome: 'acknowledged' | 'failed'): void => {
       if (this.#grid.isBare(bytes)) this.#grid.blame('what is encrypted is in no store as it is', 'it is in one')
-      if (!this.#grid.wereTold(bytes)) this.#grid.blame('what is acknowledged is on enough disks', 'it was on fewer')
+      if (outcome === 'acknowledged' && !this.#grid.wereTold(bytes))
+        this.#grid.blame('what is acknowledged is on enough disks', 'it was on fewer')
     }
     const parts = { history: this.#history, rng: daemon.surroundings.rng, moment: () => this.#moment++, onWritten }
     const isOwner = daemon.self === this.#grid.ids[0]
