@@ -10,6 +10,8 @@ import { jobRoutes } from '../../../aem/service/routes.ts'
 import { fileRoutes } from '../../../xfs/service/routes.ts'
 import { transferRoutes } from '../../../xfs/service/transfers/index.ts'
 import { lockRoutes } from '../../../xfs/service/lock-routes.ts'
+import { groupRoutes } from '../../../xfs/service/group-routes.ts'
+import { nameRoutes } from '../../../xfs/service/name-routes.ts'
 import { snapshotRoutes } from '../../../xfs/service/snapshot-routes.ts'
 import { upkeepRoutes } from '../../../xfs/service/upkeep-routes.ts'
 import { Machine, until } from '../../support/machine.ts'
@@ -295,6 +297,8 @@ describe('what it says of itself', () => {
       ...routesOf(snapshotRoutes({} as never) as never, '/xfs'),
       ...routesOf(transferRoutes({} as never) as never, '/xfs'),
       ...routesOf(lockRoutes({} as never) as never, '/xfs'),
+      ...routesOf(groupRoutes({} as never) as never, '/xfs'),
+      ...routesOf(nameRoutes({} as never) as never, '/xfs'),
       'get /openapi.json',
       'get /metrics',
     ]
