@@ -96,7 +96,8 @@ test('a disk that fills in the middle of a write has others take its part, and i
   disk!.free()
   const pieces = await piecesOf('filling')
   expect(pieces[0]!.stores).toContain(ids[0])
-  expect(pieces.at(-1)!.stores).not.toContain(ids[0])
+  // Not the last one for sure: a write that fails gives its room back.
+  expect(pieces.some(({ stores }) => !stores.includes(ids[0]!))).toBe(true)
   expect(bytes.equals(await read('filling'))).toBe(true)
   await allHave(3)
   await allOffer()

@@ -94,8 +94,9 @@ export class FileReader {
     const get = (store: PeerId, ending: AbortSignalLike): Promise<Uint8Array> =>
       objects.get(store, name, { capability, timeoutMs: GET_MS, signal: ending })
     const onFailure = (store: PeerId, thrown: unknown): void => {
-      stores.failed(store)
       const error = asRoostError(thrown)
+      // One bad object is no reason to send its new copy, and all that is written meanwhile, to another zone.
+      if (error.code !== 'OBJECT_CORRUPT' && error.code !== 'OBJECT_NOT_FOUND') stores.failed(store)
       host.log.warn({ volume: volume.name, hash, store, error }, 'a store did not give an object')
     }
     let stored: Uint8Array
