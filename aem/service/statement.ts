@@ -40,7 +40,9 @@ export function encodeStatement(statement: Plain & {}): Uint8Array<ArrayBuffer> 
 /** Checks statements for the deciding side by the daemon's trust. */
 export function checkWith(trust: Trust): CheckStatement {
   return (value, action, options) => {
-    const signed = signedStatement(value, 'statement') as SignedStatement
+    signedStatement(value, 'statement')
+    // The value itself and no copy: trust knows one again that it has checked.
+    const signed = value as unknown as SignedStatement
     const member = trust.check(signed, action, options)
     return { owner: member.id, body: signed.statement.body }
   }

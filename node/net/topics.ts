@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 
 /**
  * Topics are few and fixed, since a peer is kept for about a thousand of them and then drops more without a word: the keys of
@@ -11,5 +11,5 @@ export const TOPICS: readonly string[] = Array.from({ length: TOPICS_COUNT }, (_
 export const EVENT_BYTES_MAX = 65_536
 
 export function topicOf(key: string): string {
-  return TOPICS[createHash('sha256').update(key).digest().readUInt32BE() % TOPICS_COUNT]!
+  return TOPICS[hash('sha256', key, 'buffer').readUInt32BE() % TOPICS_COUNT]!
 }

@@ -68,6 +68,15 @@ describe('signatures', () => {
     expect(crypto.verify(alice.id, 'roost', ['a', ['b', 'c']], signature)).toBe(false)
   })
 
+  test('that were found good vouch for nothing else', () => {
+    const signature = crypto.sign('a', 1)
+    expect(crypto.verify(alice.id, 'a', 1, signature)).toBe(true)
+    expect(crypto.verify(alice.id, 'a', 2, signature)).toBe(false)
+    expect(crypto.verify(generateKey().id, 'a', 1, signature)).toBe(false)
+    signature[0]! ^= 1
+    expect(crypto.verify(alice.id, 'a', 1, signature)).toBe(false)
+  })
+
   test('that are none are false, never thrown', () => {
     fc.assert(
       fc.property(fc.string(), fc.uint8Array({ maxLength: 80 }), (signer, signature) => {
