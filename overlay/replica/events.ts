@@ -10,6 +10,8 @@ export type ReplicaTimer =
   | { readonly type: 'apply'; readonly group: string; readonly life: number }
   /** The turn is over in which a leader was given commands: they leave together. */
   | { readonly type: 'flush'; readonly group: string; readonly life: number }
+  /** A follower that no commit waits for is due what has gathered for it. */
+  | { readonly type: 'spare'; readonly group: string; readonly life: number }
 
 export type ReplicaEvent =
   /** This node leads the group from now on: the one to be found under the group's name. */

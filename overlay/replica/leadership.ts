@@ -18,6 +18,7 @@ export type Taken = 'taken' | 'busy' | 'not-leader'
  */
 export class Leadership {
   readonly #core: ReplicaCore
+  readonly #advanceAfter: (delayMs: number) => void
   readonly #followers = new Map<PeerId, Replication>()
   readonly #proposals = new Proposals()
   readonly #reads = new ReadQueue()
@@ -31,7 +32,9 @@ export class Leadership {
   #handover: { readonly to: PeerId; readonly untilMs: number; readonly settle: (isDone: boolean) => void } | undefined
   #isOver = false
 
-  constructor(core: ReplicaCore) {
+  /** `advanceAfter` has `advance` called after some milliseconds. */
+  constructor(core: ReplicaCore, advanceAfter: (delayMs: number) => void) {
+    this.#advanceAfter = advanceAfter
     this.#core = core
     this.#beganMs = core.env.nowMs
     this.#beganAtMs = Math.max(core.machine.atMs, core.log.at(core.log.lastIndex)?.atMs ?? 0)
@@ -211,7 +214,8 @@ export class Leadership {
         this.#followers.delete(peer)
       }
     for (const peer of peers)
-      if (!this.#followers.has(peer)) this.#followers.set(peer, new Replication(peer, this.#core, this.#appends))
+      if (!this.#followers.has(peer))
+        this.#followers.set(peer, new Replication(peer, this.#core, this.#appends, this.#advanceAfter))
   }
 
   #hear(from: PeerId, incarnation: number): Replication | undefined {
@@ -232,7 +236,9 @@ export class Leadership {
       ({ match }) => match,
       () => this.#core.saving.durableIndex,
     )
-    if (index > this.#core.commitIndex && this.mayCommit(index)) this.#core.commit(index)
+    if (index <= this.#core.commitIndex || !this.mayCommit(index)) return
+    for (const follower of this.#followers.values()) follower.isSpare = follower.progress.match < index
+    this.#core.commit(index)
   }
 
   /** Entries of earlier terms are not committed by counting, but by one of this term behind them (5.4.2, figure 8). */

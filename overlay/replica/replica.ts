@@ -64,6 +64,7 @@ export class Replica {
   #isRemoved = false
   #committedConfigurationIndex: number
   #isApplyTimerSet = false
+  #isSpareTimerSet = false
 
   constructor(group: string, dependencies: ReplicaDependencies, options: ReplicaOptions) {
     const { env, storage, service, stored, life, onFailed, onLeading } = dependencies
@@ -170,6 +171,9 @@ export class Replica {
   wake(timer: ReplicaTimer): void {
     if (timer.type === 'flush') {
       this.core.saving.flush()
+      this.#leadership?.advance()
+    } else if (timer.type === 'spare') {
+      this.#isSpareTimerSet = false
       this.#leadership?.advance()
     } else if (timer.type === 'apply') {
       this.#isApplyTimerSet = false
@@ -331,7 +335,7 @@ export class Replica {
     const { core } = this
     this.#election = undefined
     core.leader = core.self
-    this.#leadership = new Leadership(core)
+    this.#leadership = new Leadership(core, (delayMs) => this.#setSpareTimer(delayMs))
     this.#leadership.begin()
     this.#onLeading()
     core.env.emit({ type: 'leading', group: core.group, term: core.term })
@@ -411,5 +415,11 @@ export class Replica {
     if (this.#isApplyTimerSet) return
     this.#isApplyTimerSet = true
     this.core.env.wakeAfter(0, { type: 'apply', group: this.core.group, life: this.life })
+  }
+
+  #setSpareTimer(delayMs: number): void {
+    if (this.#isSpareTimerSet) return
+    this.#isSpareTimerSet = true
+    this.core.env.wakeAfter(delayMs, { type: 'spare', group: this.core.group, life: this.life })
   }
 }

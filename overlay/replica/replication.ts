@@ -6,6 +6,13 @@ import { Progress, type Transfer } from './progress.ts'
 
 /** While so many messages are under way, one that is not full waits for more entries: a message costs more than an entry. */
 const PARTIAL_WINDOW = 2
+/**
+ * A follower that the last commit did without is sent a few entries only this often (a thrifty leader: Moraru et al., "There Is More Consensus in
+ * Egalitarian Parliaments", 2013). Longer saves more messages and syncs, and holds up one commit for longer when a quicker follower fails.
+ */
+export const SPARE_GAP_MS = 25
+/** More are worth a message at once, which is then mostly the one that the others get. */
+const SPARE_COUNT_MAX = 12
 /** Chunks of a snapshot that are under way to one follower: at most two mebibytes of memory at either end. */
 export const CHUNK_WINDOW = 8
 /** A follower that gets no further is sent chunks again after this many heartbeats, twice as many the next time, and half when it does. */
@@ -18,15 +25,20 @@ const LOST_BEATS = 3
 export class Replication {
   readonly peer: PeerId
   readonly progress: Progress
+  /** Whether the last commit did without it. */
+  isSpare = false
   readonly #core: ReplicaCore
   readonly #appends: AppendMessages
+  readonly #advanceAfter: (delayMs: number) => void
+  #sentMs = -Infinity
   #transferPatienceMs: number
   #isOver = false
 
-  constructor(peer: PeerId, core: ReplicaCore, appends: AppendMessages) {
+  constructor(peer: PeerId, core: ReplicaCore, appends: AppendMessages, advanceAfter: (delayMs: number) => void) {
     this.peer = peer
     this.#core = core
     this.#appends = appends
+    this.#advanceAfter = advanceAfter
     this.#transferPatienceMs = this.#transferPatienceMsMin
     this.progress = new Progress(core.log.lastIndex + 1, core.env.nowMs)
   }
@@ -54,13 +66,24 @@ export class Replication {
     if (progress.transfer) return this.#sendChunks(progress.transfer)
     while (progress.underWayCount < (progress.isProbing ? 1 : options.windowCount)) {
       if (progress.next > shownIndex && !progress.isProbing) return
+      const restMs = this.#restMs
+      if (restMs > 0) return this.#advanceAfter(restMs)
       const message = this.#appends.from(progress.next)
       if (message === undefined) return this.#beginTransfer()
       const lastIndex = message.prevIndex + message.entries.length
       if (lastIndex === shownIndex && progress.underWayCount >= PARTIAL_WINDOW) return
+      this.#sentMs = env.nowMs
       this.#core.send(this.peer, message)
       progress.sent(lastIndex, env.nowMs)
     }
+  }
+
+  /** How long what it lacks is still left to gather. */
+  get #restMs(): number {
+    const { isProbing, next } = this.progress
+    const { shownIndex, env } = this.#core
+    if (!this.isSpare || isProbing || shownIndex - next >= SPARE_COUNT_MAX) return 0
+    return Math.floor(this.#sentMs + SPARE_GAP_MS - env.nowMs)
   }
 
   /** Once in a while: sends again what seems lost. */

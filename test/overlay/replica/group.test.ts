@@ -3,8 +3,9 @@ import { decode, encode } from '../../../node/codec/index.ts'
 
 import { REPLICA_DEFAULTS, type ReplicaMessage, type StoredReplica } from '../../../overlay/replica/index.ts'
 import { ReplicaCore } from '../../../overlay/replica/core.ts'
+import { SPARE_GAP_MS } from '../../../overlay/replica/replication.ts'
 import { WRITES_PENDING_MAX } from '../../../overlay/replica/saving.ts'
-import { uniformLatency } from '../../../sim/engine/index.ts'
+import { constantLatency, uniformLatency } from '../../../sim/engine/index.ts'
 import { GROUP, GroupRun, type GroupRunOptions, type Machine } from './group-run.ts'
 
 const TIMEOUT = { timeoutMs: 10_000 }
@@ -79,6 +80,33 @@ describe('a group of three', () => {
     for (const machine of run.machines) run.crash(machine)
     const unsent = await read(run, 'a', 900).catch((thrown: unknown) => thrown)
     expect(unsent).toMatchObject({ code: 'GROUP_UNREACHABLE', certain: true })
+  })
+
+  test('sends seldom to a follower that no commit waits for, which stands in when the other dies', async () => {
+    let appendsCount = 0
+    const message = (sent: ReplicaMessage): ReplicaMessage => {
+      if (sent.type === 'append') appendsCount++
+      return sent
+    }
+    const run = await groupOf({ seed: 44, options: REPLICA_DEFAULTS, plants: { message } })
+    run.sim.network.latency = constantLatency(1)
+    const [quick, slow] = run.machines.filter((machine) => machine !== run.leader)
+    for (const machine of run.machines) machine.syncMs = machine === slow ? 5 : 1
+    const { leadership } = run.leader!.replicas!.replica(GROUP)!
+    const timeCommits = async (count: number): Promise<number> => {
+      const atMs: number[] = []
+      const next = (): void => {
+        if (atMs.push(run.sim.nowMs) <= count) leadership!.propose({ type: 'open', peer: quick!.id }, next)
+      }
+      run.sim.act(0, next)
+      await until(run, () => atMs.length > count)
+      return atMs.at(-1)! - atMs[0]!
+    }
+    appendsCount = 0
+    await timeCommits(100)
+    expect(appendsCount).toBeLessThan(150)
+    run.sim.act(10, () => run.crash(quick!))
+    expect(await timeCommits(5)).toBeLessThan(3 * SPARE_GAP_MS)
   })
 
   test('writes in one go what it is given in one turn, and sends it to each follower in one message', async () => {
