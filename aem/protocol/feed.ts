@@ -49,7 +49,7 @@ export class JobFeed {
   ) {
     this.#env = env
     this.#source = source
-    this.#waker = new Waker((delayMs) => this.#env.sleep(delayMs))
+    this.#waker = new Waker((delayMs, woken) => this.#env.sleep(delayMs, woken))
     this.#backoff = new Backoff(env.rng, READ_BACKOFF)
     this.#next = from
   }

@@ -60,7 +60,7 @@ export class JobService implements Service<JobRequest, JobReply> {
       ask: refusals.watching((to, request) =>
         to === env.self ? this.answer(to, request) : env.call(to, request, { timeoutMs: CALL_MS }),
       ),
-      sleep: (delayMs) => env.sleep(delayMs),
+      sleep: (delayMs, woken) => env.sleep(delayMs, woken),
       trouble: (about, error) => this.#ports.onTrouble?.({ about, error }),
     })
     this.#ends = new Ends({

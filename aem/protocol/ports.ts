@@ -75,6 +75,6 @@ export interface JobWorld {
   /** Asks a node, which may be this one. Fails as `CallEnv.call` does. */
   ask(to: PeerId, request: JobRequest): Promise<JobReply>
   /** Rejects with `CANCELLED` when the daemon stops. */
-  sleep(delayMs: number): Promise<void>
+  sleep(delayMs: number, woken?: Promise<void>): Promise<void>
   trouble(about: string, error: unknown): void
 }

@@ -48,9 +48,9 @@ export class TenureWorld implements JobWorld {
     }
   }
 
-  readonly sleep: JobWorld['sleep'] = async (delayMs) => {
+  readonly sleep: JobWorld['sleep'] = async (delayMs, woken) => {
     this.#demandTenure()
-    await this.#world.sleep(delayMs)
+    await this.#world.sleep(delayMs, woken)
     this.#demandTenure()
   }
 

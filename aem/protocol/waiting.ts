@@ -1,5 +1,5 @@
 /** Sleeps as `CallEnv` does: rejects when the protocol is stopped. */
-export type Sleep = (delayMs: number) => Promise<void>
+export type Sleep = (delayMs: number, woken?: Promise<void>) => Promise<void>
 
 /** Something to wait for that may be called early. One waits at a time; a poke that finds nobody waiting is kept for the next. */
 export class Waker {
@@ -16,11 +16,11 @@ export class Waker {
     this.#wake?.()
   }
 
-  /** Until the time is over or somebody poked. */
-  async wait(delayMs: number): Promise<void> {
+  /** Until somebody poked, or the time is over where there is one. */
+  async wait(delayMs?: number): Promise<void> {
     if (!this.#isPoked) {
       const poked = new Promise<void>((resolve) => (this.#wake = resolve))
-      await Promise.race([this.#sleep(delayMs), poked])
+      await (delayMs === undefined ? poked : Promise.race([poked, this.#sleep(delayMs, poked)]))
     }
     this.#isPoked = false
     this.#wake = undefined
@@ -29,10 +29,12 @@ export class Waker {
 
 /** What was asked for lately, by names that come once: a request may arrive twice, within moments. */
 export class Wishes {
-  readonly #known = new Set<string>()
+  /** Most jobs are never asked for anything. */
+  #known: Set<string> | undefined
 
   /** Whether it comes for the first time. */
   isNew(wish: string): boolean {
+    this.#known ??= new Set()
     if (this.#known.has(wish)) return false
     this.#known.add(wish)
     if (this.#known.size > WISHES_KEPT_MAX) this.#known.delete(this.#known.keys().next().value!)

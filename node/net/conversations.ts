@@ -29,7 +29,7 @@ export class Conversations {
       },
       call: (to, request, options) =>
         this.#isLeft ? Promise.reject(cancelled(to)) : this.#untilLeft(call(to, request, options), () => cancelled(to)),
-      sleep: (delayMs) => this.#sleep(delayMs),
+      sleep: (delayMs, woken) => this.#sleep(delayMs, woken),
     }
   }
 
@@ -38,11 +38,12 @@ export class Conversations {
     for (const cancel of [...this.#open]) cancel()
   }
 
-  #sleep(delayMs: number): Promise<void> {
-    const woken = Promise.withResolvers<void>()
-    const stopTimer = after(delayMs, woken.resolve)
-    const sleep = this.#untilLeft(woken.promise, () => new RoostError('CANCELLED', 'the protocol was stopped'))
-    sleep.catch(() => {}).finally(stopTimer)
+  #sleep(delayMs: number, woken?: Promise<void>): Promise<void> {
+    const over = Promise.withResolvers<void>()
+    const stopTimer = after(delayMs, over.resolve)
+    void woken?.then(over.resolve)
+    const sleep = this.#untilLeft(over.promise, () => new RoostError('CANCELLED', 'the protocol was stopped'))
+    sleep.then(stopTimer, stopTimer)
     return sleep
   }
 

@@ -94,8 +94,8 @@ export interface CallEnv<Request, Reply> extends Surroundings {
    * A request may arrive twice; requests that change something carry an id that makes them safe to repeat.
    */
   call(to: PeerId, request: Request, options: CallOptions): Promise<Reply>
-  /** Resolves after `delayMs` of monotonic time; rejects with `CANCELLED` when the protocol is stopped. */
-  sleep(delayMs: number): Promise<void>
+  /** Resolves after `delayMs` of monotonic time, or when `woken` does; rejects with `CANCELLED` when the protocol is stopped. */
+  sleep(delayMs: number, woken?: Promise<void>): Promise<void>
 }
 
 /** The answering side of conversations. A thrown `RoostError` reaches the caller as that error. */

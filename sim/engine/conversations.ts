@@ -64,11 +64,12 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
     })
   }
 
-  sleep(delayMs: number): Promise<void> {
+  sleep(delayMs: number, woken?: Promise<void>): Promise<void> {
     if (!this.isAlive) return Promise.reject(new RoostError('CANCELLED', 'the node has stopped'))
     return new Promise((resolve, reject) => {
       const sleep = new Waiting(this, () => resolve(), reject)
       this.#kernel.schedule(KIND.sleep, this.node.index, delayMs, 0, sleep)
+      void woken?.then(resolve)
     })
   }
 

@@ -41,6 +41,14 @@ export function callPromises(world: () => EnvWorld): void {
     expect(client.env.nowMs - startedMs).toBeGreaterThanOrEqual(50)
   })
 
+  test('a sleep ends when it is woken', async () => {
+    const { env } = await addClient(world())
+    const startedMs = env.nowMs
+    await settled(world(), env.sleep(3_600_000, env.sleep(50)))
+    expect(env.nowMs - startedMs).toBeGreaterThanOrEqual(50)
+    expect(env.nowMs - startedMs).toBeLessThan(3_600_000)
+  })
+
   test('many calls at once are each given their own answer, whatever the order of the answers', async () => {
     const server = await addServer(world(), async (_, { text }, env) => {
       await env.sleep(10 * (9 - Number(text)))

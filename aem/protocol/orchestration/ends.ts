@@ -31,7 +31,7 @@ export class Ends {
   of(jobId: JobId): Promise<FinalState> {
     const waiting = this.#waiting.get(jobId)
     if (waiting) return waiting.end
-    const waker = new Waker((delayMs) => this.#ports.world.sleep(delayMs))
+    const waker = new Waker((delayMs, woken) => this.#ports.world.sleep(delayMs, woken))
     const end = this.#watch(jobId, waker).finally(() => this.#waiting.delete(jobId))
     this.#waiting.set(jobId, { waker, end })
     return end
