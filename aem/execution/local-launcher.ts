@@ -265,7 +265,7 @@ export class LocalLauncher implements BackEnd {
     if (unit.order.controller !== self || unit.order.owner !== user)
       throw new RoostError('UNIT_FAILED', 'only who runs this node may attach its processes, and only here')
     if (this.attachable(pid).begun !== begun) throw new RoostError('UNIT_FAILED', `process ${pid} has ended`)
-    unit.directory = await UnitDirectory.create(root, unit.order)
+    unit.directory = UnitDirectory.create(root, unit.order)
     unit.directory.attach({ pid, begun })
     unit.state = 'running'
     this.#watch()

@@ -23,14 +23,16 @@ export class PeersFiles {
   }
 
   write({ peers, absent, cores }: Pick<UnitOrder, 'peers' | 'absent' | 'cores'>, hostOf: HostOf): void {
-    mkdirSync(this.directory, { recursive: true, mode: 0o755 })
+    const isFirst = mkdirSync(this.directory, { recursive: true, mode: 0o755 }) !== undefined
+    // Before the unit has begun nobody reads them.
+    const put = isFirst ? write : replace
     const units = peers
       .map((node, index) => ({ index, node, host: hostOf(node) }))
       .filter(({ index }) => !absent?.includes(index))
     const lines = units.map(({ index, node, host = '-' }) => `${index} ${node} ${host}\n`)
     const slots = units.flatMap(({ host }) => (host === undefined ? [] : [`${host} slots=${cores}\n`]))
-    replace(this.peers, lines.join(''))
-    replace(this.hosts, slots.join(''))
+    put(this.peers, lines.join(''))
+    put(this.hosts, slots.join(''))
   }
 }
 
@@ -46,7 +48,11 @@ function isLoopback(host: string): boolean {
   return host.startsWith('127.') || host === '::1'
 }
 
+function write(path: string, text: string): void {
+  writeFileSync(path, text, { mode: 0o644 })
+}
+
 function replace(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: 0o644 })
+  write(`${path}.new`, text)
   renameSync(`${path}.new`, path)
 }

@@ -1,8 +1,9 @@
-import { randomBytes } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import {
   closeSync,
   existsSync,
   lstatSync,
+  mkdirSync,
   openSync,
   readFileSync,
   rmdirSync,
@@ -42,21 +43,17 @@ export class UnitDirectory {
     this.peers = new PeersFiles(path)
   }
 
-  /** Makes it, readable by nobody else, with the order in it and room for what the shim writes at the end. */
-  static async create(root: string, order: UnitOrder): Promise<UnitDirectory> {
-    const directory = new UnitDirectory(join(root, `${order.unitId}.${randomBytes(4).toString('hex')}`))
-    await mkdir(directory.path, { mode: 0o700 })
+  /**
+   * Makes it, readable by nobody else, with the order in it and room for what the shim writes at the end. None of this waits for the disk, and to
+   * hand each call to another thread costs three times the call.
+   */
+  static create(root: string, order: UnitOrder): UnitDirectory {
+    const directory = new UnitDirectory(join(root, `${order.unitId}.${randomUUID().slice(0, 8)}`))
+    mkdirSync(directory.path, PRIVATE_DIRECTORY)
     try {
-      await Promise.all([
-        mkdir(directory.work, { mode: 0o700 }),
-        mkdir(directory.tmp, { mode: 0o700 }),
-        mkdir(directory.view, { mode: 0o700 }),
-        directory.keepOrder(order),
-        writeFile(directory.#file('exit'), EXIT_RECORD_BLANK, PRIVATE),
-        writeFile(directory.#file('usage'), ACCOUNT_BLANK, PRIVATE),
-        writeFile(directory.stream('stdout'), '', PRIVATE),
-        writeFile(directory.stream('stderr'), '', PRIVATE),
-      ])
+      for (const path of [directory.work, directory.tmp]) mkdirSync(path, PRIVATE_DIRECTORY)
+      const files = { order: orderText(order), exit: EXIT_RECORD_BLANK, usage: ACCOUNT_BLANK, stdout: '', stderr: '' }
+      for (const [name, text] of Object.entries(files)) writeFileSync(directory.#file(name), text, PRIVATE)
     } catch (thrown) {
       directory.remove()
       throw thrown
@@ -78,16 +75,15 @@ export class UnitDirectory {
     return this.#file(name)
   }
 
-  /** Without the statement, which is needed only until the unit begins. */
-  async keepOrder({ statement: _statement, ...order }: UnitOrder): Promise<void> {
-    await this.#replace('order', JSON.stringify({ bootId: bootId(), order }))
+  async keepOrder(order: UnitOrder): Promise<void> {
+    await this.#replace('order', orderText(order))
   }
 
   /** The order, and whether the machine was started anew since; undefined where it was never written whole. */
   async readOrder(): Promise<{ order: UnitOrder; isFromThisBoot: boolean } | undefined> {
     try {
       const record = JSON.parse(await readFile(this.#file('order'), 'utf8')) as { bootId: string; order: UnitOrder }
-      return { order: record.order, isFromThisBoot: record.bootId === bootId() }
+      return { order: record.order, isFromThisBoot: record.bootId === BOOT_ID }
     } catch {
       return undefined
     }
@@ -182,8 +178,8 @@ export class UnitDirectory {
     }
   }
 
-  async writeSocketPath(path: string): Promise<void> {
-    await writeFile(this.#file('socket-path'), path, PRIVATE)
+  writeSocketPath(path: string): void {
+    writeFileSync(this.#file('socket-path'), path, PRIVATE)
   }
 
   /** Where its control group is, if it has one. */
@@ -211,7 +207,9 @@ export class UnitDirectory {
     }
   }
 
+  /** With a place for its view. */
   async writeConfinement(confinement: Confinement): Promise<void> {
+    await mkdir(this.view, PRIVATE_DIRECTORY)
     await this.#replace('confinement', JSON.stringify(confinement))
   }
 
@@ -300,6 +298,11 @@ export function parseExit(text: string): UnitExit | undefined {
   return signal === undefined ? { kind: 'exited', code: status } : { kind: 'signalled', signal }
 }
 
+/** Without the statement, which is needed only until the unit begins. */
+function orderText({ statement: _statement, ...order }: UnitOrder): string {
+  return JSON.stringify({ bootId: BOOT_ID, order })
+}
+
 function readNumber(file: string): number | undefined {
   try {
     const number = Number(readFileSync(file, 'utf8'))
@@ -327,6 +330,9 @@ const ARCHIVE_PREFIX = 'checkpoint-'
 const LEASE_CHARS = 12
 
 const PRIVATE = { mode: 0o600 } as const
+const PRIVATE_DIRECTORY = { mode: 0o700 } as const
+
+const BOOT_ID = bootId()
 
 /** Names this run of the machine; empty where the system does not say. */
 function bootId(): string {

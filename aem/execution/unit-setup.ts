@@ -72,7 +72,7 @@ export class UnitSetup {
   async prepare(unit: Unit): Promise<string> {
     const { order } = unit
     unit.confinement = this.#confinements.confine(order)
-    const directory = await UnitDirectory.create(this.#dependencies.root, order)
+    const directory = UnitDirectory.create(this.#dependencies.root, order)
     unit.directory = directory
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
@@ -98,6 +98,7 @@ export class UnitSetup {
 
   async #fetchInputs(unit: Unit): Promise<void> {
     const { order } = unit
+    if (order.inputs.length === 0 && !order.remoteInputs?.length) return
     const staging = (unit.staging = new Staging(unit.directory!.work))
     const timeout = AbortSignal.timeout(INPUTS_TIMEOUT_MS)
     const signal = AbortSignal.any([unit.preparation.signal, timeout])

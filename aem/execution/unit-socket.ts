@@ -52,7 +52,7 @@ async function choosePath(directory: UnitDirectory, isApart: boolean): Promise<s
     !isApart && Buffer.byteLength(inside) <= PATH_BYTES_MAX
       ? inside
       : join(await mkdtemp(join(shortPlace(), FALLBACK_PREFIX)), NAME)
-  await directory.writeSocketPath(path)
+  directory.writeSocketPath(path)
   return path
 }
 

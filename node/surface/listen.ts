@@ -1,5 +1,5 @@
 import { timingSafeEqual } from 'node:crypto'
-import { chmod, rm } from 'node:fs/promises'
+import { chmodSync, lstatSync, rmSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
@@ -40,18 +40,26 @@ export async function listenOnSocket(
     throw new RoostError('DIRECTORY_UNWRITABLE', `the path of the socket is too long for the system: ${path}`, {
       hint: `choose a data directory with a path of less than ${SOCKET_PATH_BYTES_MAX - 11} bytes`,
     })
-  if (await answers(path)) throw new RoostError('DAEMON_RUNNING', `another daemon answers on ${path}`)
-  await rm(path, { force: true }).catch((cause: NodeJS.ErrnoException) => {
-    throw listenError(cause, { path })
-  })
+  await clear(path)
   const server = createServer({ ...SERVER_OPTIONS, ...(isPatient && { requestTimeout: 0 }) }, listener)
   // Between bind and chmod the socket has the mode that the umask leaves; it is bound before `listening` first waits.
   const umask = process.umask(0o177)
   const bound = listening(server, { path })
   process.umask(umask)
   await bound
-  await chmod(path, 0o600)
+  chmodSync(path, 0o600)
   return server
+}
+
+/** Removes what lies where a socket is to be, unless somebody answers there. */
+async function clear(path: string): Promise<void> {
+  try {
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return
+    if (!(await answers(path))) return rmSync(path, { force: true })
+  } catch (cause) {
+    throw listenError(cause as NodeJS.ErrnoException, { path })
+  }
+  throw new RoostError('DAEMON_RUNNING', `another daemon answers on ${path}`)
 }
 
 /** Serves on loopback. Returns the server and its URL. */
@@ -67,7 +75,7 @@ export async function closeServer(server: Server): Promise<void> {
   // Nobody new finds a socket whose name is gone; who found it before is taken, and answered, before it closes.
   const address = server.address()
   if (typeof address === 'string') {
-    await rm(address, { force: true })
+    rmSync(address, { force: true })
     await new Promise((resolve) => setTimeout(resolve, BACKLOG_MS))
   }
   const closed = new Promise<void>((resolve) => server.close(() => resolve()))

@@ -122,7 +122,7 @@ test('a process that got the id of an ended one is neither taken for it nor sign
 
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
-  const directory = await UnitDirectory.create(root, orderFor('true'))
+  const directory = UnitDirectory.create(root, orderFor('true'))
   for (const file of ['shim', 'group']) writeFileSync(join(directory.path, file), `${reused.pid} ${reused.begun}\n`)
   directory.claim()
   expect(await startLauncher({ root }).launcher.recover()).toMatchObject([
@@ -135,7 +135,7 @@ test('a unit whose shim was never started may be started now', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
   const order = orderFor('echo now')
-  await UnitDirectory.create(root, order)
+  UnitDirectory.create(root, order)
   const started = startLauncher({ root })
   expect(await started.launcher.recover()).toMatchObject([{ state: 'never-started', order: { unitId: order.unitId } }])
   await started.launcher.start(order)
@@ -145,7 +145,7 @@ test('a unit whose shim was never started may be started now', async () => {
 test('a shim that comes after the unit was given up starts nothing', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
-  const directory = await UnitDirectory.create(root, orderFor('true'))
+  const directory = UnitDirectory.create(root, orderFor('true'))
   expect(directory.claim()).toBe(true)
   const shim = spawn(
     '/bin/sh',
@@ -167,7 +167,7 @@ test('a shim that comes after the unit was given up starts nothing', async () =>
 test('a directory whose order was not written whole is cleared away', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
-  const directory = await UnitDirectory.create(root, orderFor('true'))
+  const directory = UnitDirectory.create(root, orderFor('true'))
   writeFileSync(join(directory.path, 'order'), '{"order":')
   expect(await startLauncher({ root }).launcher.recover()).toEqual([])
   expect(readdirSync(root)).toEqual([])
@@ -177,7 +177,7 @@ test('units of an earlier run of the machine have vanished', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
   const order = orderFor('true')
-  const directory = await UnitDirectory.create(root, order)
+  const directory = UnitDirectory.create(root, order)
   directory.claim()
   writeFileSync(join(directory.path, 'order'), JSON.stringify({ bootId: 'another', order }))
   const mark = markOf(process.pid)!
