@@ -65,9 +65,11 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
       const lend = async (volume: string): Promise<Loan> => loanOf(await sign(LEND_ACTION, { volume }), volume)
       const loans = await Promise.all(volumes.map(lend))
       const body = { controller, description, inputs: [], ...(loans.length > 0 && { loans }) }
-      const form = new FormData()
-      form.set('statement', new Blob([await signed('job.submit', body)]))
-      const response = await fetch('http://roost/aem/jobs', { method: 'POST', body: form })
+      const response = await fetch('http://roost/aem/jobs', {
+        method: 'POST',
+        headers: { 'content-type': 'application/cbor' },
+        body: await signed('job.submit', body),
+      })
       return (await response.json()) as { id: string }
     },
     wish: async (what, id, more = {}) => {

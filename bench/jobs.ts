@@ -5,7 +5,6 @@
 // `--only TEXT` runs the parts whose name contains it, `--quick` all of them briefly.
 
 import { spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { encodeStatement } from '../aem/commands/statement.ts'
@@ -35,7 +34,7 @@ const TRUE = { name: 'true', run: ['true'] }
 const LONG = { name: 'long', run: ['sleep', '3600'] }
 const ROOT = join(import.meta.dirname, '..')
 
-type Submission = { readonly fetch: Fetch; readonly form: () => FormData }
+type Submission = { readonly fetch: Fetch; readonly body: Uint8Array<ArrayBuffer> }
 
 class Jobs {
   readonly #grid: BenchGrid
@@ -64,18 +63,12 @@ class Jobs {
     const controller = this.#grid.daemons[daemon]!
     const body = { controller: controller.id, description, inputs: [] }
     const statement = await signStatement(this.users[user]!, this.#fingerprint, { action: 'job.submit', body })
-    const bytes = encodeStatement(statement)
-    const form = (): FormData => {
-      const fields = new FormData()
-      fields.set('statement', new Blob([bytes]))
-      return fields
-    }
-    return { fetch: this.#grid.fetchOf(controller), form }
+    return { fetch: this.#grid.fetchOf(controller), body: encodeStatement(statement) }
   }
 
   /** Resolves with the job's id when it is acknowledged. */
-  async submit({ fetch, form }: Submission): Promise<string> {
-    const response = await fetch('/aem/jobs', { method: 'POST', body: form() })
+  async submit({ fetch, body }: Submission): Promise<string> {
+    const response = await fetch('/aem/jobs', { method: 'POST', headers: { 'content-type': 'application/cbor' }, body })
     return ((await response.json()) as { id: string }).id
   }
 
@@ -113,8 +106,7 @@ async function run(program: string, args: readonly string[], env: NodeJS.Process
 
 const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<void>>> = {
   async 'whole processes'(_jobs, { dir }) {
-    const isBuilt = existsSync(join(ROOT, 'dist', 'roost.js'))
-    const env = { ...process.env, ROOST_DEV_DIR: dir, ROOST_BUILT: isBuilt ? '1' : '' }
+    const env = { ...process.env, ROOST_DEV_DIR: dir }
     const [forkMs, roostMs, besideMs]: [number[], number[], number[]] = [[], [], []]
     const [program, ...args] = (values.beside ?? '').split(' ')
     for (let round = 0; round < ROUND_COUNT; round++) {

@@ -41,13 +41,20 @@ export async function submitDescription(
     ...(key !== undefined && { key }),
     ...(loans.length > 0 && { loans }),
   }
-  const form = new FormData()
-  form.set('statement', new Blob([encodeStatement(await context.sign(SUBMIT_ACTION, body))]))
-  for (const { sha256, bytes } of files) form.set(sha256, new Blob([bytes]))
-  const submitted = await ask<Submitted>(context, '/jobs', { method: 'POST', body: form })
+  const statement = encodeStatement(await context.sign(SUBMIT_ACTION, body))
+  const submitted = await ask<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(statement, files) })
   context.last.set(kind, submitted.id)
   if (submitted.lacks !== undefined) context.output.progress(submitted.lacks)
   return submitted
+}
+
+/** A form only where there are files: it takes longer to write and to read than all else of a submission. */
+function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput[]): RequestInit {
+  if (files.length === 0) return { headers: { 'content-type': 'application/cbor' }, body: statement }
+  const form = new FormData()
+  form.set('statement', new Blob([statement]))
+  for (const { sha256, bytes } of files) form.set(sha256, new Blob([bytes]))
+  return { body: form }
 }
 
 /** What lets the nodes that run a job use volumes as its owner does. */

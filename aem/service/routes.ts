@@ -101,7 +101,7 @@ const routes = {
     path: '/jobs',
     summary: 'Submits a job',
     description:
-      'A form: `statement`, a SignedStatement `job.submit` with the body `{ controller, description, inputs: [{ name, bytes, sha256 }] }` as CBOR, and each input file in a field named by its SHA-256. With `reserve` the description is one of a reservation.',
+      'A form: `statement`, a SignedStatement `job.submit` with the body `{ controller, description, inputs: [{ name, bytes, sha256 }] }` as CBOR, and each input file in a field named by its SHA-256; or the statement alone, as `application/cbor`. With `reserve` the description is one of a reservation.',
     responses: json(submittedSchema, 'On the disks of most nodes that keep it'),
   }),
   copy: createRoute({

@@ -6,7 +6,7 @@ import { decodeStatement, encodeStatement } from './statement.ts'
 /**
  * The body of a submission is a form (multipart/form-data): `statement`, a SignedStatement `job.submit` as CBOR, and each
  * input file as raw bytes in a field named by its SHA-256. So names never pass through a form, equal files travel once, and
- * the signature covers every byte.
+ * the signature covers every byte. Without files the statement may be the whole body (application/cbor).
  */
 export interface SubmittedForm {
   readonly statement: Plain & {}
@@ -17,6 +17,8 @@ export interface SubmittedForm {
 export const STATEMENT_FIELD = 'statement'
 
 export async function readForm(request: Request): Promise<SubmittedForm> {
+  if (request.headers.get('content-type') === 'application/cbor')
+    return { statement: decodeStatement(new Uint8Array(await request.arrayBuffer())), files: new Map() }
   let form: Awaited<ReturnType<Request['formData']>>
   try {
     form = await request.formData()
