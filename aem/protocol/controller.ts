@@ -110,8 +110,10 @@ export class Controller {
   /** Submissions whose first event is being written. */
   readonly #accepting = new Map<JobId, Promise<JobView>>()
   readonly #places = new Places(PLACING_COUNT_MAX)
-  /** Jobs that found no room, in the order in which they came. */
-  readonly #waiting = new Set<JobRecord>()
+  /** Jobs that found no room, in the order in which they came, and when each is to look again. */
+  readonly #waiting = new Map<JobRecord, number>()
+  /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
+  readonly #unplaced = new Set<JobId>()
   readonly #looks: Backoff
   #isLooking = false
   #isNodesChangeNoted = false
@@ -157,9 +159,7 @@ export class Controller {
   }
 
   get queuedCount(): number {
-    let count = 0
-    for (const { view } of this.#jobs.values()) if (!isFinal(view.state) && view.placement !== 'placed') count++
-    return count
+    return this.#unplaced.size
   }
 
   /** A job, an array, or an element of one that is under way. */
@@ -489,7 +489,9 @@ export class Controller {
     }
     if (!this.#renewing.has(node)) {
       this.#renewing.add(node)
-      const renewing = this.#placer.nodeChanged(node, [...this.#waiting]).finally(() => this.#renewing.delete(node))
+      const renewing = this.#placer
+        .nodeChanged(node, [...this.#waiting.keys()])
+        .finally(() => this.#renewing.delete(node))
       inBackground(this.#world, node, renewing)
     }
     if (this.#isNodesChangeNoted || this.#waiting.size === 0) return
@@ -579,17 +581,25 @@ export class Controller {
 
   #keep(events: readonly JobEvent[]): JobRecord {
     const { surroundings, sleep } = this.#world
-    const onEvent = (event: JobEvent, view: JobView): void => {
-      if (event.type === 'ended') this.#ports.ends.ended(view.id)
-      this.#ports.onJobEvent?.(event, view)
-    }
-    const job = new JobRecord(events, { store: this.#ports.jobs, surroundings, sleep, onEvent })
+    const job = new JobRecord(events, { store: this.#ports.jobs, surroundings, sleep, onEvent: this.#onEvent })
+    this.#count(job.view)
     this.#jobs.set(job.id, job)
     const [first] = events
     if (first?.type === 'submitted') this.#keys.keep(job.id, first)
     if (job.view.array && !isFinal(job.view.state))
       this.#arrays.set(job.id, new ArrayRun(job, events, { world: this.#world, drive: (one) => this.#drive(one) }))
     return job
+  }
+
+  readonly #onEvent = (event: JobEvent, view: JobView): void => {
+    this.#count(view)
+    if (event.type === 'ended') this.#ports.ends.ended(view.id)
+    this.#ports.onJobEvent?.(event, view)
+  }
+
+  #count(view: JobView): void {
+    if (isUnplaced(view)) this.#unplaced.add(view.id)
+    else this.#unplaced.delete(view.id)
   }
 
   async #pastElement(jobId: JobId): Promise<JobView> {
@@ -741,9 +751,12 @@ export class Controller {
     const isQueued = await this.#places.with(() => this.#placer.queue(job, standMs))
     if (isQueued) backoff.reset()
     const restMs = isQueued ? standMs : (this.#placer.restMs(job) ?? backoff.next())
-    this.#waiting.add(job)
+    const { nowMs } = this.#world.surroundings
+    this.#waiting.set(job, nowMs + restMs)
     this.#lookOut()
-    await job.placing.wait(Math.min(restMs, untilMs - this.#world.surroundings.nowMs))
+    // A timer is a quarter of the memory of a job that waits: who has long to wait, and no deadline, is woken by the lookout.
+    const isPatient = isQueued && restMs >= STAND_MS && untilMs === Infinity
+    await job.placing.wait(isPatient ? undefined : Math.min(restMs, untilMs - nowMs))
     this.#waiting.delete(job)
   }
 
@@ -833,7 +846,7 @@ export class Controller {
   #tryWaiting(): void {
     this.#looks.reset()
     let left = PLACING_COUNT_MAX
-    for (const job of this.#waiting) {
+    for (const job of this.#waiting.keys()) {
       if (this.#placer.isQueued(job)) continue
       if (left-- === 0) return
       job.placing.poke()
@@ -846,6 +859,8 @@ export class Controller {
     const looking = async (): Promise<void> => {
       while (this.#waiting.size > 0) {
         await this.#world.sleep(this.#looks.next())
+        const { nowMs } = this.#world.surroundings
+        for (const [job, dueMs] of this.#waiting) if (dueMs <= nowMs) job.placing.poke()
         this.#tryQueued()
       }
       this.#isLooking = false
@@ -856,7 +871,8 @@ export class Controller {
   /** There may be room at nodes where nobody waits: who comes first looks, and where that finds some, the next. */
   #tryQueued(): void {
     let first: JobRecord | undefined
-    for (const job of this.#waiting) if (this.#placer.isQueued(job) && (!first || comesBefore(job, first))) first = job
+    for (const job of this.#waiting.keys())
+      if (this.#placer.isQueued(job) && (!first || comesBefore(job, first))) first = job
     first?.placing.poke()
   }
 }

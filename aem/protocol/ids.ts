@@ -19,7 +19,7 @@ const ALPHABET = '0123456789abcdefghjkmnpqrstvwxyz'
  */
 export function jobIdOf(statement: Plain, crypto: Pick<Crypto, 'hash'>): JobId {
   const digest = crypto.hash(['job', statement])
-  let id = ''
+  const id: string[] = []
   let bits = 0
   let held = 0
   for (const byte of digest) {
@@ -27,11 +27,11 @@ export function jobIdOf(statement: Plain, crypto: Pick<Crypto, 'hash'>): JobId {
     bits += 8
     while (bits >= 5 && id.length < JOB_ID_CHARS) {
       bits -= 5
-      id += ALPHABET[(held >>> bits) & 31]!
+      id.push(ALPHABET[(held >>> bits) & 31]!)
     }
     held &= (1 << bits) - 1
   }
-  return id
+  return id.join('')
 }
 
 export function unitIdOf(jobId: JobId, attempt: number, index: number): UnitId {

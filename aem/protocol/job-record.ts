@@ -44,9 +44,8 @@ export class JobRecord {
     this.placing = new Waker(sleep)
     this.saving = new Waker(sleep)
     this.#sleep = sleep
-    this.following = []
-    this.#leasedMs = []
-    this.#makeRoom()
+    this.following = this.#view.units.map(() => new Waker(sleep))
+    this.#leasedMs = this.#view.units.map(() => surroundings.nowMs)
   }
 
   get view(): JobView {

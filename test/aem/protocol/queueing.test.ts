@@ -148,6 +148,23 @@ test('nodes that restart or come later have their share of those who wait', asyn
   expect(sent.filter(({ id }) => grid.view(id)?.state !== 'done')).toEqual([])
 })
 
+test('who waits for hours stays in the queue, and is counted until it starts', async () => {
+  const grid = await busyGrid({ machineCount: 1 })
+  const [home] = grid.ids as [PeerId]
+  const job = { run: 'exit 0 after 60000', cores: 4 }
+  const long = submit(grid, home, { ...job, run: 'exit 0 after 20000000' })
+  await grid.sim.until(() => beganMs(grid, long) < Infinity, 200_000)
+  const waiting = [1, 2, 3].map((priority) => submit(grid, home, { ...job, priority: -priority }))
+  await grid.sim.run(3_600_000)
+  const service = grid.services.get(home)!
+  const places = service.places(waiting[2]!.id)
+  await grid.sim.run(2_000)
+  expect([...(await places).values()]).toMatchObject([{ aheadCount: 2 }])
+  expect(service.attributes()).toMatchObject({ QueuedJobs: 3, RunningJobs: 1 })
+  await grid.sim.until(() => beganMs(grid, waiting[0]!) < Infinity, 40_000_000)
+  expect(service.attributes()).toMatchObject({ QueuedJobs: 2, RunningJobs: 1 })
+})
+
 test('a job knows its place in each queue, and when its turn comes', async () => {
   const grid = await busyGrid({ machineCount: 1 })
   const limits = { time: '10m' }
