@@ -144,7 +144,7 @@ export class Boards {
       if (host.surroundings.nowMs > untilMs)
         throw new RoostError('GROUP_UNREACHABLE', 'nobody controls the jobs of this node at the moment', {
           certain: true,
-          hint: 'most of the nodes that keep them must be there: `roost node list` shows who is away',
+          hint: 'most of the nodes that keep them must be there: `roost nodes` shows who is away',
         })
       await this.#env!.sleep(POLL_MS)
     }
