@@ -21,6 +21,7 @@ import { NODES_MAX, shorten } from './shapes.ts'
 import { absentUnits } from './size.ts'
 import type { Tenure } from './tenure.ts'
 import { AVOID_MS, FIND_MS, HOLD_MS, LEASE_MS } from './timing.ts'
+import { Vacancies } from './vacancies.ts'
 import { volumeInputsOf } from './volume-files.ts'
 import { Places } from './waiting.ts'
 import { conditionsOf, wantedOf } from './why/index.ts'
@@ -68,6 +69,7 @@ export class Placer {
   readonly #queues: QueuePlaces
   readonly #reserved: ReservedNodes
   readonly #inputs: InputPlaces
+  readonly #vacancies: Vacancies
   /** Of jobs of one unit: the attempt that comes next at the earliest, and the node that may have confirmed it already. */
   readonly #alone = new WeakMap<JobRecord, { attempt: number; node: PeerId | undefined }>()
   /** Nodes that would not confirm a job, for reasons that stay, and until when they are not asked again. */
@@ -81,11 +83,13 @@ export class Placer {
     this.#queues = new QueuePlaces(world)
     this.#reserved = new ReservedNodes(world, ports)
     this.#inputs = new InputPlaces(world, ports.inputs)
+    this.#vacancies = new Vacancies(world.surroundings)
   }
 
   /** One attempt. Afterwards the job is placed or ended, or has more units, or the result says why it has to wait. */
   async attempt(job: JobRecord): Promise<string | undefined> {
     const offers = this.#queues.offersTo(job)
+    if (offers.length === 0 && (await this.#placeAtVacancy(job))) return undefined
     const found = offers.length > 0 ? offers : await this.#findFor(job)
     if (typeof found === 'string') return found
     if (!isFound(found)) {
@@ -100,6 +104,15 @@ export class Placer {
         : this.#placeAt(job, found))
     if (before === 'placed' || job.view.placement !== 'placed') this.#queues.lose(job, offers)
     return reason
+  }
+
+  /** Where another of its kind has just found room, unless it was refused before; false where it has to search. */
+  async #placeAtVacancy(job: JobRecord): Promise<boolean> {
+    if (this.#alone.has(job) || !takesAnyNode(job.view)) return false
+    return this.#vacancies.fill(
+      whereOf(job.view.description),
+      async (node) => !this.#isAvoided(job, node) && (await this.#placeAlone(job, [node])) === undefined,
+    )
   }
 
   /**
@@ -230,8 +243,8 @@ export class Placer {
 
   /** A node has room for a job that waits there; false where it does not, or had better wait elsewhere. */
   offered(job: JobRecord, node: PeerId): boolean {
-    const isAvoided = this.#ports.badNodes.avoided.has(node) || this.#avoidedBy(job).has(node)
-    if (isAvoided && this.#queues.get(job).size > lackOf(job.view).countMin) this.#queues.lose(job, [node])
+    if (this.#isAvoided(job, node) && this.#queues.get(job).size > lackOf(job.view).countMin)
+      this.#queues.lose(job, [node])
     return this.#queues.offered(job, node)
   }
 
@@ -263,7 +276,7 @@ export class Placer {
       await this.#queues.join(job, [this.#tenure.home], restMs)
       return this.#queues.isStanding(job)
     }
-    if (conditionsOf(wantedOf(description)).some(({ isLive }) => isLive)) return false
+    if (asksForLive(description)) return false
     const where = `(${requirementOf(description)}\n) && Production =!= false`
     const drawnCount = arrangement ? ARRANGED_COUNT : DRAWN_COUNT
     const query = { where, count: count + drawnCount, ...(rank !== undefined && { rank }) }
@@ -335,6 +348,11 @@ export class Placer {
       // Better a node where others have failed, or that it was to leave, than none; but not while a better one is only busy.
       if (bad.size > 0 && matchingCountOf(answer) < countMin)
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
+      if (takesAnyNode(job.view) && !asksForLive(description))
+        this.#vacancies.note(
+          query.where,
+          answer.candidates.map(({ id }) => id),
+        )
       if (answer.candidates.length < countMin)
         return shortageOf(count, answer, {
           takenCount: taken.size,
@@ -524,6 +542,10 @@ export class Placer {
     this.#avoided.set(job, avoided.set(node, this.#world.surroundings.nowMs + AVOID_MS))
   }
 
+  #isAvoided(job: JobRecord, node: PeerId): boolean {
+    return this.#ports.badNodes.avoided.has(node) || this.#avoidedBy(job).has(node)
+  }
+
   #avoidedBy(job: JobRecord): ReadonlySet<PeerId> {
     const { nowMs } = this.#world.surroundings
     const avoided = [...(this.#avoided.get(job) ?? [])].filter(([, untilMs]) => untilMs > nowMs)
@@ -534,6 +556,18 @@ export class Placer {
     const places = new Places(ASKED_AT_ONCE)
     await Promise.all(indexes.map((index) => places.with(() => work(index))))
   }
+}
+
+/** Whether it is the first attempt of a single unit, to which one node that matches is as good as another. */
+function takesAnyNode({ attempt, units, description }: JobView): boolean {
+  const { rank, arrangement, attached, reserve, reservation } = description
+  const isParticular = [rank, arrangement, attached, reserve, reservation].some((wish) => wish !== undefined)
+  return attempt === 0 && units.length === 1 && !isParticular && volumeInputsOf(description).length === 0
+}
+
+/** Whether it wants something of a node that may be different a moment later. */
+function asksForLive(description: JobDescription): boolean {
+  return conditionsOf(wantedOf(description)).some(({ isLive }) => isLive)
 }
 
 function isHere(state: string | undefined): boolean {

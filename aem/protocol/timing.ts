@@ -9,6 +9,15 @@ export const HOLD_MS = 15_000
 /** How long a query for nodes may take. */
 export const FIND_MS = 5_000
 
+/** How long the nodes that one job has found are tried by the next of its kind. Longer searches less, and asks more that have changed. */
+export const VACANCY_MS = 500
+
+/** How long a node waits to tell that a unit has begun: of a short one it tells the end with it, which saves the controller a write. */
+export const STARTED_TELL_MS = 25
+
+/** Between two writes of usage records: no job waits for them, and many cost little more than one. */
+export const USAGE_GAP_MS = 100
+
 /** Between attempts to place a job; also tried when nodes come or jobs end. Longer is calmer, and later. */
 export const PLACE_BACKOFF = { firstMs: 250, lastMs: 10_000 } as const
 

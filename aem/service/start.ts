@@ -121,7 +121,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     maintenance: () => host.maintenance.windows(),
     onJobEvent: (event, view) => {
       growth.grew(view.id)
-      log.info({ job: view.id, event: event.type, state: view.state }, 'job event')
+      const level = ROUTINE_EVENTS.has(event.type) ? 'debug' : 'info'
+      log[level]({ job: view.id, event: event.type, state: view.state }, 'job event')
       void publish(host, view.id, publicEvent(event))
       notifier.happened(view)
       if (event.type === 'submitted') records.submitted(view)
@@ -190,6 +191,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     },
   }
 }
+
+/** What happens to every job between its submission and its end; its own log has them. */
+const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['matched', 'placed', 'unit-started', 'unit-exited', 'elements'])
 
 /** A hint to whoever watches; the log is what counts. */
 async function publish(host: Host, jobId: string, event: ReturnType<typeof publicEvent>): Promise<void> {

@@ -5,6 +5,7 @@ import { allows, type Mandate } from '../mandate.ts'
 import type { JobWorld } from '../ports.ts'
 import type { LedgerStore } from '../stores.ts'
 import type { Tenure } from '../tenure.ts'
+import { USAGE_GAP_MS } from '../timing.ts'
 import { isTrueRecord, type UsageRecord } from './usage-record.ts'
 
 /** Records in one message: each has some 400 bytes, and three kilobytes where names and reasons are as long as may be. */
@@ -62,7 +63,7 @@ export class Ledger {
     await this.#store.put(records)
   }
 
-  /** What comes while others are written is written next, together. */
+  /** What comes while others are written, or just after, is written next, together. */
   async #writeAll(waiting: Waiting[], tenure: Tenure): Promise<void> {
     while (waiting.length > 0) {
       const batch = waiting.splice(0, KEPT_COUNT_MAX)
@@ -73,6 +74,8 @@ export class Ledger {
       } catch (thrown) {
         for (const { kept } of batch) kept.reject(thrown)
       }
+      // When the daemon stops, those who wait still get their answer.
+      if (waiting.length < KEPT_COUNT_MAX) await this.#world.sleep(USAGE_GAP_MS).catch(() => {})
     }
     this.#waiting.delete(tenure.home)
   }

@@ -66,7 +66,7 @@ export class UnitLeases {
     for (;;) {
       const units = this.#actions.leasedOf(home)
       if (units.length === 0) return
-      const dueInMs = Math.min(...units.map((unit) => this.#dueInMs(unit)))
+      const dueInMs = Math.min(...units.map(renewalDueMs)) - this.#launcher.uptimeMs
       if (dueInMs > 0) await waker.wait(dueInMs)
       else if (await this.#renew(units)) backoff.reset()
       else await waker.wait(backoff.next())
@@ -108,10 +108,11 @@ export class UnitLeases {
   #leftMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number {
     return order.leaseMs === undefined ? Infinity : leasedUntilMs - this.#launcher.uptimeMs
   }
+}
 
-  #dueInMs(unit: UnitRecord): number {
-    return this.#leftMs(unit) - unit.order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
-  }
+/** By `Launcher.uptimeMs`. */
+function renewalDueMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number {
+  return leasedUntilMs - order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
 }
 
 export interface LeaseActions {

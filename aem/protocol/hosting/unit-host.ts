@@ -95,7 +95,7 @@ export class UnitHost {
       controllerOf,
       governed,
       giveUp,
-      leasedOf: (home) => [...this.#units.values()].filter((unit) => unit.order.controller === home && isLeased(unit)),
+      leasedOf: (home) => this.#promised().filter((unit) => unit.order.controller === home && isLeased(unit)),
     })
     this.#saver = new UnitSaver(world, {
       launcher: ports.launcher,
@@ -139,9 +139,7 @@ export class UnitHost {
 
   /** What runs here, or is being started; not what is only reserved. */
   get running(): readonly UnitRecord[] {
-    return [...this.#units.values()].filter(
-      ({ status, order }) => !order.reserved && (status.phase === 'starting' || status.phase === 'running'),
-    )
+    return this.#promised().filter(({ status }) => status.phase === 'starting' || status.phase === 'running')
   }
 
   /** Holds nothing more: this node is about to go down. Gangs that it is held for still start. */
@@ -521,13 +519,16 @@ export class UnitHost {
 
   /** To be called before what is used changes; `ending` still counts. */
   #countUse(ending?: UnitRecord): void {
-    const { nowMs } = this.#world.surroundings
-    const promised = this.#calendar.promised(nowMs).map(([unitId]) => this.#units.get(unitId))
-    const used = promised.filter((unit) => unit !== undefined && (!unit.hasEnded || unit === ending))
+    const used = this.#promised().filter((unit) => !unit.hasEnded || unit === ending)
     this.#usage.count(
-      used.map((unit) => unit!.order),
-      nowMs,
+      used.map((unit) => unit.order),
+      this.#world.surroundings.nowMs,
     )
+  }
+
+  /** Confirmed units that have room now: a few, among a thousand that have ended. */
+  #promised(): UnitRecord[] {
+    return this.#calendar.promised(this.#world.surroundings.nowMs).flatMap(([unitId]) => this.#units.get(unitId) ?? [])
   }
 
   #nodeState(): NodeState {

@@ -1,4 +1,5 @@
 import type { Attributes, Surroundings } from '../../../overlay/index.ts'
+import type { UsageRecord } from '../accounting/index.ts'
 import type { UnitId } from '../ids.ts'
 import type { UnitOrder } from '../launcher.ts'
 import type { UnitStore } from '../stores.ts'
@@ -20,6 +21,8 @@ export class UnitRecord {
   /** Wakes who reports its news. */
   readonly reporting: Waker
   isReporting = false
+  /** Signed once, and kept from its end until that is told. */
+  usageRecord: UsageRecord | undefined
   /** Until when it may run, by `Launcher.uptimeMs`; unknown after a restart, until its lease is renewed. */
   leasedUntilMs: number | undefined
   isKilling = false

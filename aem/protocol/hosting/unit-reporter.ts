@@ -5,7 +5,7 @@ import { isStopping, surely } from '../background.ts'
 import { seekController, type Governed } from './controller-search.ts'
 import type { JobWorld } from '../ports.ts'
 import type { LedgerStore } from '../stores.ts'
-import { CONFIRMED_ASK_MS, CONFIRMED_MS_MAX, REPEAT_BACKOFF } from '../timing.ts'
+import { CONFIRMED_ASK_MS, CONFIRMED_MS_MAX, REPEAT_BACKOFF, STARTED_TELL_MS } from '../timing.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -32,6 +32,7 @@ export class UnitReporter {
         const isWaiting = unit.status.phase === 'confirmed'
         if (isWaiting) await unit.reporting.wait(CONFIRMED_ASK_MS)
         if (isWaiting && unit.status.phase !== 'confirmed') continue
+        if (unit.status.phase === 'running') await this.#linger(unit)
         if (await this.#tell(unit)) {
           answeredMs = this.#world.surroundings.nowMs
           backoff.reset()
@@ -49,12 +50,20 @@ export class UnitReporter {
     const record = this.#recordOf(unit)
     if (record) await surely(this.#world, unit.id, () => this.#actions.ledger.put([record]))
     await unit.append((status) => (status.isSettled ? undefined : { type: 'settled' }))
+    unit.usageRecord = undefined
   }
 
   /** Tells all of it once more, to hear whether it is still wanted. */
   async ask(unit: UnitRecord): Promise<void> {
     unit.reportedNumber = 0
     await this.#tell(unit)
+  }
+
+  /** A moment, or until it has ended. */
+  async #linger(unit: UnitRecord): Promise<void> {
+    const { surroundings } = this.#world
+    const untilMs = surroundings.nowMs + STARTED_TELL_MS
+    while (!unit.hasEnded && surroundings.nowMs < untilMs) await unit.reporting.wait(untilMs - surroundings.nowMs)
   }
 
   /** Whether the controller answered. */
@@ -76,9 +85,9 @@ export class UnitReporter {
     }
   }
 
-  #recordOf({ order, news }: UnitRecord): UsageRecord | undefined {
+  #recordOf(unit: UnitRecord): UsageRecord | undefined {
     const { self, crypto } = this.#world.surroundings
-    return recordOf(order, news, { self, crypto })
+    return (unit.usageRecord ??= recordOf(unit.order, unit.news, { self, crypto }))
   }
 }
 

@@ -12,6 +12,7 @@ import type { JobInputs, JobEvent, JobReply, JobRequest } from '../../../aem/pro
 import { readDescription } from '../../../aem/protocol/description.ts'
 import { JobRecord } from '../../../aem/protocol/job-record.ts'
 import { Placer, whereOf } from '../../../aem/protocol/placing.ts'
+import { VACANCY_MS } from '../../../aem/protocol/timing.ts'
 
 const nodeOf = (letter: string): PeerId => `12D3KooWJ2sZ9LSRm3Hnknode${letter.repeat(27)}`
 const [A, B, C, SELF] = ['a', 'b', 'c', 'd'].map(nodeOf) as [PeerId, PeerId, PeerId, PeerId]
@@ -50,7 +51,7 @@ function scene(
     statement: { body },
   }
   const store = { append: async (_id: string, events: readonly JobEvent[]) => void log.push(...events) }
-  const job = new JobRecord([first], { store: store as never, surroundings, sleep, onEvent: () => undefined })
+  const newJob = () => new JobRecord([first], { store: store as never, surroundings, sleep, onEvent: () => undefined })
   const placer = new Placer(
     {
       surroundings,
@@ -80,8 +81,41 @@ function scene(
     },
     { home: SELF, epoch: 1 },
   )
-  return { job, placer, asked, log, excepted }
+  return { job: newJob(), newJob, surroundings, placer, asked, log, excepted }
 }
+
+describe('jobs of one kind', () => {
+  test('share a search for a moment, and those that come together ask different nodes', async () => {
+    const { newJob, surroundings, placer, asked, excepted: searches } = scene(1, { [A]: willing, [B]: willing })
+    const placeTwo = () => Promise.all([placer.attempt(newJob()), placer.attempt(newJob())])
+    await placer.attempt(newJob())
+    await placeTwo()
+    expect(asked).toEqual(['confirm a', 'confirm a', 'confirm b'])
+    expect(searches).toHaveLength(1)
+    surroundings.nowMs += VACANCY_MS / 2
+    await placeTwo()
+    expect(searches).toHaveLength(2)
+    surroundings.nowMs += VACANCY_MS
+    await placeTwo()
+    expect(searches).toHaveLength(4)
+  })
+
+  test('search at once where the room is gone', async () => {
+    const nodes = { [A]: willing }
+    const { job, newJob, placer } = scene(1, nodes)
+    await placer.attempt(newJob())
+    Object.assign(nodes, { [A]: full, [B]: willing })
+    expect(await placer.attempt(job)).toBeUndefined()
+    expect(job.view.units[0]!.node).toBe(B)
+  })
+
+  test.each([{ where: 'Load < 1' }, { rank: 'FreeCores' }])('each search where they say %o', async (description) => {
+    const { newJob, placer, excepted: searches } = scene(1, { [A]: willing }, { description })
+    await placer.attempt(newJob())
+    await placer.attempt(newJob())
+    expect(searches).toHaveLength(2)
+  })
+})
 
 describe('an attempt to place a job', () => {
   test('holds, writes down, asks to confirm, writes down', async () => {
