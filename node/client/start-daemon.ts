@@ -38,6 +38,9 @@ const POLL_MS = 25
  */
 const YOUNG_HALF_MIB_MAX = 8
 
+/** How much garbage gathers beside what lives until it is collected. Left to itself V8 allows 300 on a large machine, whose memory is meant for jobs. */
+const HEAP_GROWTH_PERCENT = 50
+
 /**
  * Starts a daemon in a session of its own, so that it outlives this process and its terminal, and resolves when it answers.
  * What it fails with is thrown here as it is; when it says nothing, that is `DAEMON_START_FAILED`.
@@ -50,6 +53,7 @@ export async function startDaemon(options: StartOptions): Promise<StartedDaemon>
     [
       ...process.execArgv,
       `--max-semi-space-size=${YOUNG_HALF_MIB_MAX}`,
+      `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
       // The collector's helper threads save a small heap nothing, and where many processes share few cores they are waited for.
       '--single-threaded-gc',
       options.entry,
