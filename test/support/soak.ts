@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { JOB_RETENTION } from '../../aem/store/index.ts'
 import { pick, seededRng, type Rng } from '../../overlay/index.ts'
 import { residentMib } from '../../bench/support/process.ts'
 import { LiveGrid } from './live-grid.ts'
@@ -48,6 +49,7 @@ const SAMPLE_MS = 5_000
 const CHURN_PAUSE_MS = 10_000
 const FIND_PAUSE_MS = 500
 const JOB_PAUSE_MS = 5_000
+const HISTORY_AT_ONCE = 4
 
 /**
  * Runs daemons for as long as asked. Half of them live all the time, and are the ones that are measured; the others are killed and
@@ -81,6 +83,7 @@ class Soak {
   }
 
   async run(): Promise<readonly SoakMinute[]> {
+    await this.#fillHistory()
     const work = [
       this.#again(CHURN_PAUSE_MS, 'restarts', () => this.#churn()),
       this.#again(FIND_PAUSE_MS, 'finds', () => this.#find()),
@@ -100,6 +103,16 @@ class Soak {
       await Promise.all(work)
     }
     return minutes
+  }
+
+  /** A node remembers its last thousand jobs. Until it has so many it grows by design, which would look like a leak, or hide one. */
+  async #fillHistory(): Promise<void> {
+    let leftCount = JOB_RETENTION.countMax
+    this.#options.say(`${leftCount} jobs first: as many as a node remembers`)
+    const runSome = async (): Promise<void> => {
+      while (leftCount-- > 0) await this.#runJob()
+    }
+    await Promise.all(Array.from({ length: HISTORY_AT_ONCE }, runSome))
   }
 
   async #again(pauseMs: number, count: 'restarts' | 'finds' | 'jobs', action: () => Promise<void>): Promise<void> {
