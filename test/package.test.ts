@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -35,6 +35,10 @@ test('evaluates an expression, and knows the commands of its plugins', () => {
   expect(npxRoost('help')).toContain('submit')
 })
 
+test('has the simulator', () => {
+  expect(JSON.parse(npxRoost('sim', 'run', 'smoke', '--nodes', '20', '--codec', '--json'))).toMatchObject({ nodes: 20 })
+})
+
 test('has a client for programs', () => {
   const script = "import('roost-grid/client').then(({ connect }) => console.log(typeof connect))"
   expect(
@@ -42,13 +46,21 @@ test('has a client for programs', () => {
   ).toBe('function\n')
 })
 
-test('starts a daemon and runs a job', () => {
+test('starts a daemon, runs a job without loading what the daemon needs, and keeps a file', () => {
   const env = { ...process.env, ROOST_DEV_DIR: join(folder, 'dev') }
-  const roost = (...args: string[]): string =>
-    execFileSync('npx', ['--no-install', 'roost', ...args], { cwd: join(folder, 'app'), env, encoding: 'utf8' })
+  const options = { cwd: join(folder, 'app'), env, encoding: 'utf8' } as const
+  const roost = (...args: string[]): string => execFileSync('npx', ['--no-install', 'roost', ...args], options)
   roost('dev', 'up', '-n', '1')
   try {
-    expect(roost('run', '--', 'echo', 'built')).toBe('built\n')
+    const telling = { ...options, env: { ...env, NODE_DEBUG: 'esm' }, maxBuffer: Infinity }
+    const { stdout, stderr } = spawnSync('node_modules/.bin/roost', ['run', '--', 'echo', 'built'], telling)
+    expect(stdout).toBe('built\n')
+    expect(new Set(stderr.match(/(?<=node_modules\/)(commander|libp2p|hono|level)(?=\/)/g))).toEqual(
+      new Set(['commander']),
+    )
+    roost('fs', 'mk', 'home')
+    roost('fs', 'put', 'package.json', 'home:/')
+    expect(roost('fs', 'cat', 'home:/package.json')).toContain('roost-grid')
   } finally {
     roost('dev', 'down')
   }

@@ -1,13 +1,15 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { stripTypeScriptTypes } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isBuilt } from './report.ts'
 
 /** How many start at the same time, as in a dev grid. */
 const STARTS_AT_ONCE = 4
 /** As daemons are started. */
-const NODE_FLAGS = ['--max-semi-space-size=8']
+const NODE_FLAGS = ['--max-semi-space-size=8', '--heap-growing-percent=50', '--single-threaded-gc']
 
 export interface BareNode {
   readonly pid: number
@@ -40,7 +42,10 @@ async function start(
   children: ChildProcess[],
 ): Promise<readonly string[]> {
   const script = join(import.meta.dirname, 'bare-stack.ts')
-  const child = spawn(process.execPath, [...NODE_FLAGS, script, directory, ...contacts], {
+  // Beside what was built it does not carry the stripper of types either, which takes some megabytes.
+  const stripped = isBuilt ? ['--input-type=module', '--eval', stripTypeScriptTypes(readFileSync(script, 'utf8'))] : []
+  const child = spawn(process.execPath, [...NODE_FLAGS, ...stripped, script, directory, ...contacts], {
+    cwd: import.meta.dirname,
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
   })
   children.push(child)

@@ -42,6 +42,8 @@ function send(
     const outgoing = httpRequest(
       {
         socketPath,
+        // Of a name it is asked whether it is an IPv6 address, by an expression that takes milliseconds to compile.
+        host: '127.0.0.1',
         agent: request.headers.get('connection') === 'keep-alive' ? KEEPING : CLOSING,
         path: pathname + search,
         method: request.method,

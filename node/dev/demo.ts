@@ -122,9 +122,9 @@ function countWords(text: string): number {
   return text.split(/\s+/).filter((word) => word !== '').length
 }
 
-/** `examples/` lies beside the code in a checkout, and one step above what was built from it. */
+/** `examples/` lies one step above what was built, and two above this file in a checkout. */
 function exampleFile(name: string): string {
-  const found = ['../../examples/', '../../../examples/']
+  const found = ['../examples/', '../../examples/']
     .map((base) => fileURLToPath(new URL(base + name, import.meta.url)))
     .find((file) => existsSync(file))
   if (found) return found
