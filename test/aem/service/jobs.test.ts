@@ -254,15 +254,15 @@ describe('submit', () => {
   })
 
   test('a second time with the same statement is the same job, or refused, never two', async () => {
-    const bodies: FormData[] = []
+    const posts: RequestInit[] = []
     const terminal = terminalAt({
       fetch: async (input, init) => {
-        if (init?.body instanceof FormData) bodies.push(init.body)
+        if (init?.method === 'POST') posts.push(init)
         return nodes[0]!.fetch(input, init)
       },
     })
     const id = await submitText(terminal, 'run: "true"')
-    await nodes[0]!.fetch('http://node/jobs', { method: 'POST', body: only(bodies) }).catch(() => {})
+    await nodes[0]!.fetch('http://node/jobs', only(posts)).catch(() => {})
     const { jobs } = (await (await nodes[0]!.fetch('http://node/jobs?all=true')).json()) as JobList
     expect(jobs.map((job) => job.id)).toEqual([id])
   })
