@@ -4,12 +4,14 @@ import { RoostError } from '../error/index.ts'
 import {
   ExpressionCache,
   LIVE_EXPRESSION_CHARS_MAX,
+  LIVE_PACE,
   mergeAttributes,
   type Live,
   type LiveReply,
   type LiveRequest,
 } from '../live/index.ts'
 import { planQuery, type Plan } from '../placement/index.ts'
+import { RateLimit } from '../sampling/index.ts'
 import { LocalSource } from './local-source.ts'
 import type { Candidate, FindOptions, FindResult, Query } from './nodes.ts'
 import { Search, SEARCH_DEFAULTS, type Match, type SearchOptions } from './search.ts'
@@ -40,6 +42,8 @@ export class Finder {
   readonly #dependencies: FinderDependencies
   readonly #options: SearchOptions
   readonly #expressions = new ExpressionCache()
+  /** Of all searches together: who asks a node more than it answers is cut off there in the end. */
+  readonly #pace = new RateLimit(LIVE_PACE)
 
   constructor(dependencies: FinderDependencies, options: Partial<SearchOptions> = {}) {
     this.#dependencies = dependencies
@@ -106,6 +110,8 @@ export class Finder {
     const request: LiveRequest = { where, ...(rank !== undefined && { rank }) }
     return async ({ peer, addresses }, limits) => {
       if (peer === callEnv.self) return live.answer(peer, request)
+      while (!limits.signal?.aborted && !this.#pace.allows(peer, callEnv.nowMs))
+        await callEnv.sleep(LIVE_PACE.intervalMs)
       onAddress(peer, addresses)
       return callEnv.call(peer, request, limits)
     }

@@ -1,3 +1,11 @@
 export { ExpressionCache } from './expressions.ts'
-export { Live, matches, mergeAttributes, rankOf, type LiveAttributes, type LiveDependencies } from './live.ts'
+export {
+  Live,
+  LIVE_PACE,
+  matches,
+  mergeAttributes,
+  rankOf,
+  type LiveAttributes,
+  type LiveDependencies,
+} from './live.ts'
 export { LIVE_EXPRESSION_CHARS_MAX, liveWire, type LiveReply, type LiveRequest } from './messages.ts'

@@ -22,6 +22,9 @@ export interface LiveDependencies {
 const QUESTION_BURST_COUNT = 200
 const QUESTION_MS = 10
 
+/** How often a node asks another at most. Half of the burst is left for questions that the network holds back and brings together. */
+export const LIVE_PACE = { intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_COUNT / 2 } as const
+
 /**
  * The live part of the application directory: whoever looks for nodes asks the candidates themselves, so that an answer
  * is of now, and a node that does not answer is not one to send a job to. The node evaluates the question over what it is

@@ -154,3 +154,15 @@ describe('a grid of many cells', () => {
       expect(grid.simulation.nowMs - startMs).toBeLessThan(200)
     }))
 })
+
+test('a node that searches without pause asks nobody more often than that one answers', async () => {
+  const grid = await settled({ count: 3 })
+  const searcher = async (): Promise<number[]> => {
+    const counts: number[] = []
+    while (counts.length < 50)
+      counts.push((await grid.up()[0]!.find({ where: 'true', count: 3 }, FIND)).candidates.length)
+    return counts
+  }
+  const counts = await grid.ask(() => Promise.all(Array.from({ length: 16 }, searcher)))
+  expect(new Set(counts.flat())).toEqual(new Set([3]))
+})
