@@ -114,6 +114,9 @@ export const CONFIRMED_MS_MAX = 3_600_000
 /** From the first polite signal to a kill, and between kills. */
 export const KILL_AFTER_MS = 5_000
 
+/** How long before a reservation begins those are ended who overstay in its room: they are gone by then, and its jobs are not turned away. */
+export const EVICT_MS = 2 * KILL_AFTER_MS
+
 /** How often a node looks after what is reserved of it, and asks whether it is still wanted. */
 export const RESERVED_LOOK_MS = 60_000
 

@@ -2,7 +2,7 @@ import { inBackground } from '../background.ts'
 import type { UnitExit, UnitOrder } from '../launcher.ts'
 import type { JobWorld } from '../ports.ts'
 import { ReservedRoom, type Reserved, type ReservingNode, type Span } from '../reserving/index.ts'
-import { RESERVED_LOOK_MS } from '../timing.ts'
+import { EVICT_MS, RESERVED_LOOK_MS } from '../timing.ts'
 import type { UnitRecord } from './unit-record.ts'
 import { Waker } from '../waiting.ts'
 
@@ -36,9 +36,10 @@ export class ReservedUnits {
         if (wallMs >= span.untilMs) await this.#node.exited(unit, { kind: 'exited', code: 0 })
         else if (closed !== undefined) await this.#node.exited(unit, { kind: 'unstartable', reason: closed })
         else {
-          this.#clear()
+          const clearMs = span.fromMs - EVICT_MS
+          this.#clear(wallMs < clearMs ? wallMs : Math.max(wallMs, span.fromMs))
           inBackground(this.#world, unit.id, this.#node.ask(unit))
-          const nextMs = wallMs < span.fromMs ? span.fromMs : span.untilMs
+          const nextMs = [clearMs, span.fromMs].find((atMs) => wallMs < atMs) ?? span.untilMs
           await waker.wait(Math.min(nextMs - wallMs, RESERVED_LOOK_MS))
         }
       }
@@ -62,10 +63,10 @@ export class ReservedUnits {
     }
   }
 
-  /** Ends who should be gone by his limit, and waited for files or stood still, where he has room that is reserved by now. */
-  #clear(): void {
+  /** Ends who should be gone by his limit, and waited for files or stood still, where he has room that is reserved at this time. */
+  #clear(atMs: number): void {
     const { wallMs } = this.#world.surroundings
-    let { cores, memoryBytes } = this.room.spare ?? { cores: 0, memoryBytes: 0 }
+    let { cores, memoryBytes } = this.room.spareAt(atMs) ?? { cores: 0, memoryBytes: 0 }
     for (const unit of this.#node.units()) {
       if (cores >= 0 && memoryBytes >= 0) return
       const { limits, reserved, reservation } = unit.order

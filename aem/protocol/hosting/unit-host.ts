@@ -110,7 +110,7 @@ export class UnitHost {
   get free(): Capacity {
     if (this.#maintenance.isOn) return { cores: 0, memoryBytes: 0 }
     const { cores, memoryBytes } = this.#queue.beside(this.#calendar.free(this.#world.surroundings.nowMs))
-    const spare = this.#reserved.room.spare ?? { cores, memoryBytes }
+    const spare = this.#reserved.room.spareAt(this.#world.surroundings.wallMs) ?? { cores, memoryBytes }
     return {
       cores: Math.max(0, Math.min(cores, spare.cores)),
       memoryBytes: Math.max(0, Math.min(memoryBytes, spare.memoryBytes)),

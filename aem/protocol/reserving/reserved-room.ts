@@ -119,9 +119,8 @@ export class ReservedRoom {
     }))
   }
 
-  /** What is neither reserved nor taken at this moment, below nothing where somebody overstays; undefined where nothing is reserved. */
-  get spare(): Room | undefined {
-    const { wallMs } = this.#surroundings
+  /** What is neither reserved nor taken at this time, below nothing where somebody overstays; undefined where nothing is reserved. */
+  spareAt(wallMs: number): Room | undefined {
     return this.#pieces().find(({ fromMs, untilMs }) => fromMs <= wallMs && wallMs < untilMs)?.spare
   }
 
