@@ -89,7 +89,10 @@ export class Placer {
   /** One attempt. Afterwards the job is placed or ended, or has more units, or the result says why it has to wait. */
   async attempt(job: JobRecord): Promise<string | undefined> {
     const offers = this.#queues.offersTo(job)
-    if (offers.length === 0 && (await this.#placeAtVacancy(job))) return undefined
+    if (offers.length === 0) {
+      const shortage = this.#knownShortage(job)
+      if (shortage !== undefined || (await this.#placeAtVacancy(job))) return shortage
+    }
     const found = offers.length > 0 ? offers : await this.#findFor(job)
     if (typeof found === 'string') return found
     if (!isFound(found)) {
@@ -104,6 +107,13 @@ export class Placer {
         : this.#placeAt(job, found))
     if (before === 'placed' || job.view.placement !== 'placed') this.#queues.lose(job, offers)
     return reason
+  }
+
+  /** Why another of its kind has just found no room. Only a job that has just come goes by that: one that waits is woken when there may be some. */
+  #knownShortage({ view }: JobRecord): string | undefined {
+    return view.state === 'submitted' && takesAnyNode(view)
+      ? this.#vacancies.shortage(whereOf(view.description))
+      : undefined
   }
 
   /** Where another of its kind has just found room, unless it was refused before; false where it has to search. */
@@ -268,8 +278,6 @@ export class Placer {
    */
   async queue(job: JobRecord, restMs: number): Promise<boolean> {
     const { description } = job.view
-    const { rank, arrangement } = description
-    const { countMin: count, taken } = lackOf(job.view)
     if (this.#queues.isFresh(job)) return true
     if (description.reserve || description.reservation !== undefined) return false
     if (description.attached) {
@@ -277,19 +285,11 @@ export class Placer {
       return this.#queues.isStanding(job)
     }
     if (asksForLive(description)) return false
-    const where = `(${requirementOf(description)}\n) && Production =!= false`
-    const drawnCount = arrangement ? ARRANGED_COUNT : DRAWN_COUNT
-    const query = { where, count: count + drawnCount, ...(rank !== undefined && { rank }) }
-    const left = job.view.checkpoints?.move?.from ?? []
-    const except = new Set([...taken, ...this.#avoidedBy(job), ...this.#ports.badNodes.avoided.keys(), ...left])
     try {
-      const { candidates } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
-      if (candidates.length < count) return false
-      const inOrder = rank === undefined ? shuffle([...candidates], this.#world.surroundings.rng) : candidates
-      const nodes = this.#arranged(job, inOrder, count).map(({ id }) => id)
-      if (nodes.length < count) return false
+      const nodes = await this.#findBusy(job)
+      if (nodes.length < lackOf(job.view).countMin) return false
       // Whichever of its nodes have room first are taken: so it stands at none that would not do.
-      if (arrangement)
+      if (description.arrangement)
         this.#queues.lose(
           job,
           [...this.#queues.get(job).keys()].filter((node) => !nodes.includes(node)),
@@ -300,6 +300,30 @@ export class Placer {
       if (isStopping(thrown)) throw thrown
     }
     return this.#queues.isStanding(job)
+  }
+
+  /** Nodes that match, with room or without, in the order in which it had better wait there. */
+  async #findBusy(job: JobRecord): Promise<readonly PeerId[]> {
+    const { description, checkpoints } = job.view
+    const { rank, arrangement } = description
+    const { countMin: count, taken } = lackOf(job.view)
+    const { rng } = this.#world.surroundings
+    const where = `(${requirementOf(description)}\n) && Production =!= false`
+    const left = checkpoints?.move?.from ?? []
+    const except = new Set([...taken, ...this.#avoidedBy(job), ...this.#ports.badNodes.avoided.keys(), ...left])
+    const isLikeOthers = takesAnyNode(job.view) && !this.#alone.has(job)
+    const known = isLikeOthers ? this.#vacancies.nodes(where).filter((node) => !except.has(node)) : []
+    if (known.length > 0) return shuffle(known, rng)
+    const query = {
+      where,
+      count: count + (arrangement ? ARRANGED_COUNT : DRAWN_COUNT),
+      ...(rank !== undefined && { rank }),
+    }
+    const { candidates } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
+    const inOrder = rank === undefined ? shuffle([...candidates], rng) : candidates
+    const nodes = candidates.length < count ? [] : this.#arranged(job, inOrder, count).map(({ id }) => id)
+    if (isLikeOthers) this.#vacancies.note(where, nodes)
+    return nodes
   }
 
   /** Its places in the queues in which it waits, as they are at this moment. */
@@ -348,17 +372,15 @@ export class Placer {
       // Better a node where others have failed, or that it was to leave, than none; but not while a better one is only busy.
       if (bad.size > 0 && matchingCountOf(answer) < countMin)
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
-      if (takesAnyNode(job.view) && !asksForLive(description))
+      const counts = { takenCount: taken.size, unwillingCount: unwilling.size, badCount: bad.size }
+      const shortage = answer.candidates.length < countMin ? shortageOf(count, answer, counts) : undefined
+      if (takesAnyNode(job.view) && !asksForLive(description) && unwilling.size === 0)
         this.#vacancies.note(
           query.where,
           answer.candidates.map(({ id }) => id),
+          shortage,
         )
-      if (answer.candidates.length < countMin)
-        return shortageOf(count, answer, {
-          takenCount: taken.size,
-          unwillingCount: unwilling.size,
-          badCount: bad.size,
-        })
+      if (shortage !== undefined) return shortage
       const candidates = nearestFirst(answer.candidates, await input, { rank, surroundings: this.#world.surroundings })
       const found = this.#arranged(job, candidates, count).map(({ id }) => id)
       if (found.length < countMin) {

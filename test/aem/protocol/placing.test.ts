@@ -100,6 +100,21 @@ describe('jobs of one kind', () => {
     expect(searches).toHaveLength(4)
   })
 
+  test('that come while there is no room share that, and the search for whom to wait at', async () => {
+    const nodes = {}
+    const { newJob, placer, excepted: searches } = scene(1, nodes)
+    const [one, other, waiting] = [newJob(), newJob(), newJob()]
+    const reason = await placer.attempt(one)
+    expect(await placer.attempt(other)).toBe(reason)
+    expect(searches).toHaveLength(1)
+    Object.assign(nodes, { [A]: (): JobReply => ({ type: 'waiting', isNew: true }) })
+    expect([await placer.queue(one, 1_000), await placer.queue(other, 1_000)]).toEqual([true, true])
+    expect(searches).toHaveLength(2)
+    await waiting.append(() => ({ type: 'queued', reason: reason! }))
+    Object.assign(nodes, { [A]: willing })
+    expect(await placer.attempt(waiting)).toBeUndefined()
+  })
+
   test('search at once where the room is gone', async () => {
     const nodes = { [A]: willing }
     const { job, newJob, placer } = scene(1, nodes)

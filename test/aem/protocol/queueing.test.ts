@@ -110,7 +110,10 @@ test('a thousand that wait send no more messages than a hundred, and are told wh
     expect(startedCount()).toBe(50)
     await grid.sim.run(200_000)
     expect(startedCount()).toBeGreaterThan(60)
-    expect([...grid.machines.values()].filter(({ running }) => running.length < 10)).toEqual([])
+    // One may be between a unit that has ended and the next.
+    const runningCounts = (): number[] => [...grid.machines.values()].map(({ running }) => running.length)
+    await grid.sim.until(() => runningCounts().every((running) => running === 10), 500)
+    expect(runningCounts()).toEqual([10, 10, 10, 10, 10])
     return sentCount
   }
   const few = await messagesOf(100)
