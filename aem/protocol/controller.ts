@@ -564,7 +564,7 @@ export class Controller {
       // Whether it landed shows after the next restart; the same statement sent again is the same job either way.
       throw new RoostError(code, message, { cause: thrown, certain: false, ...(data && { data }) })
     }
-    const job = this.#keep([event])
+    const job = this.#keep([this.#ports.jobs.held?.(jobId, 1) ?? event])
     this.#ports.onJobEvent?.(event, job.view)
     inBackground(this.#world, jobId, this.#drive(job))
     return job.view
@@ -614,8 +614,8 @@ export class Controller {
     return this.#jobs.get(jobId) ?? this.#arrays.get(submittedIdOf(jobId))?.element(jobId)
   }
 
-  /** Brings a job from wherever it stands to its end. */
-  async #drive(job: JobRecord): Promise<void> {
+  /** Brings a job from wherever it stands to its end, or until it is parked. `saidMs`: when its log last said why it waits. */
+  async #drive(job: JobRecord, saidMs = -Infinity): Promise<void> {
     const array = this.#arrays.get(job.id)
     if (array) {
       await this.#gate.pass(job)
@@ -625,8 +625,8 @@ export class Controller {
     }
     const backoff = new Backoff(this.#world.surroundings.rng, RETRY_BACKOFF)
     const { surroundings } = this.#world
-    for (;;) {
-      await this.#place(job)
+    for (; ; saidMs = -Infinity) {
+      if ((await this.#place(job, saidMs)) === 'parked') return
       const beganMs = surroundings.nowMs
       await Promise.all([
         this.#run(job),
@@ -650,11 +650,10 @@ export class Controller {
   }
 
   /** Until the job has nodes, or has ended without. */
-  async #place(job: JobRecord): Promise<void> {
+  async #place(job: JobRecord, saidMs: number): Promise<'parked' | undefined> {
     let { waitingSinceMs } = job.view
     let timeoutMs = this.#queueTimeoutMs(job.view)
     const backoff = new Backoff(this.#world.surroundings.rng, PLACE_BACKOFF)
-    let saidMs = -Infinity
     // An attempt of an earlier life: some node may have confirmed, none was told to start. It ends here, and its nodes hear so when they ask.
     if (job.view.placement === 'matched')
       await surely(this.#world, job.id, () =>
@@ -683,9 +682,22 @@ export class Controller {
         await surely(this.#world, job.id, () => job.append(queuedFor(reason)))
         saidMs = nowMs
       }
-      await this.#standBy(job, backoff, timeoutMs)
+      const restMs = await this.#lineUp(job, backoff, timeoutMs)
+      // Of an element its array awaits the end, and who has run before has a pause between attempts to remember.
+      if (restMs === undefined && job.view.attempt === 0 && this.#jobs.has(job.id)) return this.#park(job, saidMs)
+      await this.#standBy(job, restMs)
     }
     this.#placer.leaveQueues(job)
+    return undefined
+  }
+
+  /** Nothing waits for it until it is woken: suspended functions would be a quarter of the memory of a long queue. */
+  #park(job: JobRecord, saidMs: number): 'parked' {
+    job.placing.whenPoked(() => {
+      this.#waiting.delete(job)
+      inBackground(this.#world, job.id, this.#drive(job, saidMs))
+    })
+    return 'parked'
   }
 
   /** Follows the units of a placed job to their ends, from this one on, and those that join it. */
@@ -729,7 +741,7 @@ export class Controller {
         await surely(this.#world, job.id, () => job.append(delayedFor(reason)))
         saidMs = nowMs
       }
-      await this.#standBy(job, backoff, Infinity)
+      await this.#standBy(job, await this.#lineUp(job, backoff, Infinity))
     }
     this.#placer.leaveQueues(job)
     await this.#advance(job)
@@ -745,8 +757,8 @@ export class Controller {
     return reason
   }
 
-  /** Until it is worth to look for nodes again: waits in their queues, or a while. */
-  async #standBy(job: JobRecord, backoff: Backoff, untilMs: number): Promise<void> {
+  /** Has it wait, in the queues of nodes where it can. Says for how long; nothing where that is long, and the lookout wakes it in time. */
+  async #lineUp(job: JobRecord, backoff: Backoff, untilMs: number): Promise<number | undefined> {
     const standMs = Math.max(isGang(job.view) ? GANG_STAND_MS : STAND_MS, this.#waiting.size * LOOK_GAP_MS)
     const isQueued = await this.#places.with(() => this.#placer.queue(job, standMs))
     if (isQueued) backoff.reset()
@@ -754,9 +766,13 @@ export class Controller {
     const { nowMs } = this.#world.surroundings
     this.#waiting.set(job, nowMs + restMs)
     this.#lookOut()
-    // A timer is a quarter of the memory of a job that waits: who has long to wait, and no deadline, is woken by the lookout.
     const isPatient = isQueued && restMs >= STAND_MS && untilMs === Infinity
-    await job.placing.wait(isPatient ? undefined : Math.min(restMs, untilMs - nowMs))
+    return isPatient ? undefined : Math.min(restMs, untilMs - nowMs)
+  }
+
+  /** Until it is worth to look for nodes again. */
+  async #standBy(job: JobRecord, restMs: number | undefined): Promise<void> {
+    await job.placing.wait(restMs)
     this.#waiting.delete(job)
   }
 

@@ -3,7 +3,7 @@ import { inBackground, unlessStopping } from './background.ts'
 import { promisedBytes } from './description.ts'
 import type { JobRecord } from './job-record.ts'
 import { lackOf } from './lack.ts'
-import { WAIT_MS_MAX, type Claim, type QueuePlace } from './messages.ts'
+import { WAIT_MS_MAX, type Claim, type JobReply, type QueuePlace } from './messages.ts'
 import type { JobWorld } from './ports.ts'
 import { Places } from './waiting.ts'
 
@@ -54,8 +54,12 @@ export class QueuePlaces {
 
   /** Its places, as the nodes say when they are asked now. */
   async look(job: JobRecord): Promise<ReadonlyMap<PeerId, QueuePlace>> {
-    await this.#each([...this.get(job).keys()], async (node) => void (await this.#wait(job, node)))
-    return new Map(this.#at(job).flatMap(([node, { told }]) => (told ? [[node, told]] : [])))
+    const told = new Map<PeerId, QueuePlace>()
+    await this.#each([...this.get(job).keys()], async (node) => {
+      const place = (await this.#wait(job, node))?.place
+      if (place) told.set(node, place)
+    })
+    return told
   }
 
   get(job: JobRecord): ReadonlyMap<PeerId, Place> {
@@ -84,7 +88,7 @@ export class QueuePlaces {
 
   /** Comes to a node again that may have restarted; whether it had forgotten the job. */
   async renew(job: JobRecord, node: PeerId): Promise<boolean> {
-    return (await this.#wait(job, node)) === 'new'
+    return (await this.#wait(job, node))?.isNew === true
   }
 
   /** It waits at these nodes no longer: they are gone, or had no room for it when it came to take what they offered. */
@@ -126,7 +130,7 @@ export class QueuePlaces {
     )
   }
 
-  async #wait(job: JobRecord, node: PeerId): Promise<'new' | 'known' | undefined> {
+  async #wait(job: JobRecord, node: PeerId): Promise<(JobReply & { type: 'waiting' }) | undefined> {
     const place = this.#places.get(job)?.get(node)
     if (!place) return undefined
     const { description } = job.view
@@ -144,11 +148,10 @@ export class QueuePlaces {
       })
       if (reply.type === 'waiting') {
         if (reply.place) {
-          place.told = reply.place
           place.roomAtMs = nowMs + (reply.place.roomInMs ?? Infinity)
           if (place.roomAtMs > nowMs) place.isOffered = false
         }
-        return reply.isNew ? 'new' : 'known'
+        return reply
       }
     } catch (thrown) {
       unlessStopping(thrown)
@@ -186,5 +189,4 @@ export interface Place {
   /** When the node will have room for its unit, and when it was told that enough of the others will. Monotonic time. */
   roomAtMs?: number
   notBeforeMs?: number
-  told?: QueuePlace
 }

@@ -15,6 +15,8 @@ export interface JobStore {
   append(jobId: JobId, events: readonly JobEvent[]): Promise<void>
   /** Every event from this number on, in order; none where the job is unknown. */
   read(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]>
+  /** An event that it holds in memory anyway: who keeps that one, and not what was appended, does not keep it twice. */
+  held?(jobId: JobId, number: number): JobEvent | undefined
   list(): Promise<readonly JobId[]>
   /**
    * Resolves where nobody else could write these logs when it was called; `CONTROLLER_SUPERSEDED` where somebody can. Absent: nobody else ever

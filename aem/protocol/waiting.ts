@@ -25,6 +25,15 @@ export class Waker {
     this.#isPoked = false
     this.#wake = undefined
   }
+
+  /** The same without a time, for many who wait for long: it holds no suspended function. `act` must not throw. */
+  whenPoked(act: () => void): void {
+    this.#wake = (): void => {
+      this.#wake = undefined
+      void this.wait().then(act)
+    }
+    if (this.#isPoked) this.#wake()
+  }
 }
 
 /** What was asked for lately, by names that come once: a request may arrive twice, within moments. */

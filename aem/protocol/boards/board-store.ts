@@ -40,6 +40,10 @@ export class BoardStore implements JobStore {
     return this.#board.log(jobId, fromNumber)
   }
 
+  held(jobId: JobId, number: number): JobEvent | undefined {
+    return this.#board.log(jobId, number)[0]
+  }
+
   async list(): Promise<readonly JobId[]> {
     return this.#board.jobs()
   }
