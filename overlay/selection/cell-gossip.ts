@@ -157,6 +157,16 @@ export class CellGossip {
     }
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
     if (this.grouping.grow(this.#dependencies.cycle(env))) this.#tookSiblingIn()
+    this.tellOfSplit(env)
+  }
+
+  /**
+   * The news by which a cell grows too large is passed on in one half of it, and the other would go on answering for both without it. So who
+   * splits a cell lets some of the other half compare.
+   */
+  tellOfSplit(env: SelectionEnv): void {
+    const parted = this.grouping.takeParted()
+    if (parted.length > 0) for (const { peer } of sample(parted, SPLIT_TOLD_COUNT, env.rng)) this.showTo(peer, env)
   }
 
   #tookSiblingIn(): void {
@@ -484,3 +494,5 @@ const NEARLY_LEVEL_COUNT = 8
 const LEVEL_COUNT = 2
 /** Whom a node tells when it leaves its cell. */
 const LEAVE_COUNT = 2
+/** Whom of the other half a node tells when it splits its cell. All of its own half do so, and miss few. */
+const SPLIT_TOLD_COUNT = 2

@@ -59,6 +59,13 @@ export class Contacts {
     return this.#held.slice(level * LEVEL_SIZE, (level + 1) * LEVEL_SIZE).filter((held) => held !== undefined)
   }
 
+  /** The same, by when they were last known to live. */
+  lastHeardFirst(level: number): Descriptor[] {
+    return Array.from({ length: LEVEL_SIZE }, (_, at) => level * LEVEL_SIZE + at)
+      .sort((one, other) => this.#heardAt[other]! - this.#heardAt[one]!)
+      .flatMap((index) => this.#held[index] ?? [])
+  }
+
   remove(level: number, peer: PeerId): boolean {
     for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++) {
       if (this.#held[index]?.peer !== peer) continue

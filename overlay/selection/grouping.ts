@@ -37,6 +37,7 @@ export class Grouping {
   #ownKey: number
   #depth = 0
   #wholeDepth = 0
+  #parted: readonly Descriptor[] = NOBODY
   /** Between two times that this node takes the sibling in: being in a small cell, alone in one, and because others did. */
   readonly #growRest: Rest
   readonly #aloneRest = new Rest(ALONE_REST_CYCLES)
@@ -173,12 +174,15 @@ export class Grouping {
   /**
    * Somebody of the sibling has taken this half in, one of the two being too small to stand alone. So does this node take the sibling in:
    * as long as it does not, what it says and hears is passed on in its half only, and they miss it. Whoever told it is taken in at once,
-   * who else is there comes with the next exchange: contacts may be gone.
+   * who else is there comes with the next exchange: contacts may be gone. Where the teller is of this half, the contact heard of last leads
+   * there until then.
    */
   join(teller: PeerId, cycle: number): boolean {
     if (this.#depth === 0 || this.#joinRest.isOn(cycle)) return false
     this.#joinRest.begin(cycle)
-    this.#takeSiblingIn(cycle, ({ peer }) => peer === teller)
+    const contacts = this.contacts.lastHeardFirst(this.#depth - 1)
+    const guide = contacts.find(({ peer }) => peer === teller) ?? contacts[0]
+    this.#takeSiblingIn(cycle, (contact) => contact === guide)
     return true
   }
 
@@ -209,6 +213,13 @@ export class Grouping {
     return !lasts && knowsBoth
   }
 
+  /** Who was of the cell until it last grew too large, and may not know that it has. Each is given once. */
+  takeParted(): readonly Descriptor[] {
+    const parted = this.#parted
+    this.#parted = NOBODY
+    return parted
+  }
+
   /** Members of the half of the cell that has fewer. */
   #smallerHalf(): number {
     const { count } = this.cell
@@ -230,14 +241,15 @@ export class Grouping {
       this.#aloneRest.undo(cycle)
       this.#joinRest.undo(cycle)
       this.#depth++
-      this.#release(cycle)
+      this.#parted = this.#release(cycle)
     }
   }
 
   /** Members who are outside of the cell now become contacts. */
-  #release(cycle: number): void {
-    for (const descriptor of this.cell.keepOnly((member) => this.encloses(this.keyOf(member))))
-      this.#addContact(descriptor, this.keyOf(descriptor), cycle)
+  #release(cycle: number): Descriptor[] {
+    const outside = this.cell.keepOnly((member) => this.encloses(this.keyOf(member)))
+    for (const descriptor of outside) this.#addContact(descriptor, this.keyOf(descriptor), cycle)
+    return outside
   }
 }
 
@@ -246,6 +258,7 @@ export function slotOf(key: number, level: number): number {
   return level >= DEPTH_MAX - 1 ? 0 : ((key << (level + 1)) >>> (DEPTH_MAX - SLOT_BITS)) & (SLOT_COUNT - 1)
 }
 
+const NOBODY: readonly Descriptor[] = []
 /** A cell of so many is none, whatever its bounds are; and for how long (in cycles) to wait before the next is taken in too. */
 const ALONE_COUNT = 4
 const ALONE_REST_CYCLES = 2

@@ -224,6 +224,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     const newsCount = this.#intake.takeNews(message, cell, { from, within }, env)
     for (const claim of message.gone) this.#obituaries.take(claim, cell, within, env)
     if (message.type === 'give') cell.onGiven(newsCount, env)
+    if (newsCount > 0) cell.tellOfSplit(env)
   }
 
   #runCycle(env: SelectionEnv): void {

@@ -26,6 +26,19 @@ async function settledGrid(seed: number, count = 160): Promise<Grid> {
   return grid
 }
 
+/** Two cycles after ten have come back, and ten have joined that are alike, so that their cell splits. */
+async function joinedGrid(seed: number): Promise<Grid> {
+  const grid = await settledGrid(seed)
+  const { simulation } = grid
+  const restarted = simulation.ids.slice(20, 30)
+  for (const id of restarted) simulation.crash(id)
+  await simulation.run(20_000)
+  for (const id of restarted) simulation.restart(id)
+  for (let count = 0; count < 10; count++) grid.add({ Cores: 48, Memory: 2 ** 31, Site: 'lille' })
+  await simulation.run(10_000)
+  return grid
+}
+
 /** Who is found, and who is really there. */
 async function compare(
   grid: Grid,
@@ -85,20 +98,18 @@ describe.each([[1], [FRESH_SEED]])('a grid of many cells (seed %i)', (seed) => {
   })
 
   test('those who join are found in two cycles, and restarted ones again', async () => {
-    const grid = await settledGrid(seed)
-    const { simulation } = grid
-    const restarted = simulation.ids.slice(20, 30)
-    for (const id of restarted) simulation.crash(id)
-    await simulation.run(20_000)
-    for (const id of restarted) simulation.restart(id)
-    for (let count = 0; count < 10; count++) grid.add({ Cores: 48, Memory: 2 ** 31, Site: 'lille' })
-    await simulation.run(10_000)
+    const grid = await joinedGrid(seed)
     const joined = await compare(grid, 'Cores == 48', ({ Cores }) => Cores === 48)
     expect(joined.found).toEqual(joined.there)
     expect(joined.found.length).toBe(10)
     const { found, there } = await compare(grid, 'true', () => true)
     expect(found).toEqual(there)
   })
+})
+
+test('the half that did not hear what made its cell split does not go on answering for both', async () => {
+  const { found, there } = await compare(await joinedGrid(3380529260), 'Cores == 48', ({ Cores }) => Cores === 48)
+  expect(found).toEqual(there)
 })
 
 test('a search for some ends when it has them or has asked everyone, and never by waiting', async () => {

@@ -89,6 +89,17 @@ describe('a grouping', () => {
     expect(own.join(teller!.peer, 2 + 2 * OPTIONS.growRestCycles)).toBe(true)
   })
 
+  test('told by its own half that the cell is whole, it keeps the one of the other half who was heard of last', () => {
+    const own = grouping()
+    fill(own, descriptors)
+    const guide = own.contacts.level(own.depth - 1).at(-1)!
+    own.put(guide, own.keyOf(guide), 9)
+    const [teller, ...others] = own.cell.descriptors().filter((descriptor) => descriptor !== descriptors[0])
+    for (const descriptor of others) own.remove(descriptor)
+    expect(own.join(teller!.peer, 9)).toBe(true)
+    expect(new Set(own.cell.descriptors())).toEqual(new Set([descriptors[0], teller, guide]))
+  })
+
   test('knows two of each part of the grid that is not its cell, and leads nearer to any key', () => {
     const own = grouping()
     fill(own, descriptors)
