@@ -19,7 +19,7 @@ import { Series } from './series.ts'
 const LOAD = 1.2
 /** What one unit takes at most: most machines have as many. A wider job has several units, which start together. */
 const UNIT_CORES_MAX = 4
-/** No job wants more than this share of all cores. */
+/** No job wants more than this share of all cores, nor more units than there are machines for. */
 const WIDEST_SHARE = 0.1
 /** Of a machine whose population says nothing of cores. */
 const CORES = 8
@@ -58,10 +58,11 @@ export const jobs: Scenario = {
     })
     await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
     const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
+    const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
     const workload = fitWorkload(settings.workload!, {
       durationMs: cycles * CYCLE_MS,
       cores,
-      coresMax: Math.max(UNIT_CORES_MAX, Math.floor(WIDEST_SHARE * cores)),
+      coresMax: Math.max(UNIT_CORES_MAX, Math.min(gangCoresMax, Math.floor(WIDEST_SHARE * cores))),
       load: LOAD,
     }).map((job) => ({ ...job, cores: unitsOf(job).count * unitsOf(job).cores, after: [] }))
     for (const [name, check] of Object.entries(ALWAYS))
@@ -118,7 +119,8 @@ function unitsOf(job: WorkloadJob): { readonly count: number; readonly cores: nu
 }
 
 function submit(job: WorkloadJob, grid: DiscoveryGrid, nodes: JobNodes): void {
-  const [at] = grid.draw(1)
+  // Where all are down it is tried until the first is back.
+  const [at = 0] = grid.draw(1)
   const { count, cores } = unitsOf(job)
   const description = {
     run: `exit 0 in ${job.runMs}`,
@@ -127,7 +129,7 @@ function submit(job: WorkloadJob, grid: DiscoveryGrid, nodes: JobNodes): void {
     ...(job.limitMs !== undefined && { limits: { time: `${Math.ceil(job.limitMs / 1_000)}s` } }),
     retry: { 'node-loss': RETRY_COUNT },
   }
-  nodes.submit(grid.idAt(at!), description, { user: userId(job.user), key: String(job.id) })
+  nodes.submit(grid.idAt(at), description, { user: userId(job.user), key: String(job.id) })
 }
 
 /** In the letters of key ids, of which `0` is none. */
