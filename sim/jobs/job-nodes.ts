@@ -119,7 +119,9 @@ export class JobNodes implements JobsGrid {
   }
 
   logOf(jobId: JobId): readonly JobEvent[] | undefined {
-    return this.machines.get(this.acknowledged.get(jobId)!)!.jobLogs.get(jobId)
+    // A job runs also where its node crashed before the user had an answer.
+    const home = this.machines.get(this.acknowledged.get(jobId) ?? '')
+    return (home ?? [...this.machines.values()].find(({ jobLogs }) => jobLogs.has(jobId)))?.jobLogs.get(jobId)
   }
 
   /** Jobs that have begun at all, those that run now, and the cores that their units take. */

@@ -5,6 +5,8 @@ import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
 
 const FIXED_SEEDS = Array.from({ length: 24 }, (_, index) => 1_000 + index)
 const FRESH_SEED = Number(process.env['ROOST_SEED'] ?? Date.now() % 1_000_000_000)
+/** One, or on demand so many from there on. */
+const FRESH_SEEDS = Array.from({ length: Number(process.env['ROOST_SEEDS'] ?? 1) }, (_, index) => FRESH_SEED + index)
 
 describe.each([
   ['on the disk of one node', { boards: false }],
@@ -15,9 +17,8 @@ describe.each([
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 
-  test('a fresh seed keeps every promise', async () => {
-    console.log(`replay: ROOST_SEED=${FRESH_SEED} vitest run test/aem/protocol/simulation.test.ts`)
-    await turmoil(FRESH_SEED, options)
+  test.each(FRESH_SEEDS)('a fresh seed keeps every promise (ROOST_SEED=%i replays it)', async (seed) => {
+    await turmoil(seed, options)
   })
 
   test('the same seed is the same run', async () => {
