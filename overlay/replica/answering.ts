@@ -48,9 +48,13 @@ function command(
   { session, sequence, settled, command: given }: ReplicaRequest & { readonly type: 'command' },
   reply: Reply,
 ): Taken {
+  const { machine, log } = replica.core
+  // What leaders before this one have committed is in the state once an entry of its own term is.
+  if (machine.isAdmitting && log.termAt(machine.appliedIndex) !== replica.core.term) return 'busy'
   try {
-    const checked = replica.core.machine.checkCommand(given)
-    return propose(replica, { type: 'command', peer, session, sequence, settled, command: checked }, reply)
+    const content = { type: 'command', peer, session, sequence, settled, command: machine.checkCommand(given) } as const
+    machine.admit(content)
+    return propose(replica, content, reply)
   } catch (thrown) {
     reply({ type: 'failed', error: recordOf(thrown) })
     return 'taken'

@@ -29,6 +29,11 @@ export interface ReplicatedService<Command = Given, Reply = Given, Query = Comma
   readonly command: Shape<Command>
   readonly query: Shape<Query>
   /**
+   * Asked by the leader alone, before a command enters the log; a `RoostError` refuses it. It may go by what replicas do not agree on, such as
+   * a policy that is still spreading. Commands that were admitted just before may not be in the state yet.
+   */
+  admit?(command: Command, peer: PeerId): void
+  /**
    * Changes the state. A `RoostError` that it throws is the command's outcome, told to who sent it; the state it leaves behind stays, so it
    * is thrown first. A reply that weighs more than `COMMAND_WEIGHT_MAX` is told as `MESSAGE_TOO_LARGE`.
    */

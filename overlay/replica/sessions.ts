@@ -94,6 +94,10 @@ export class Sessions {
     return result
   }
 
+  hasRun({ session, sequence }: CommandContent): boolean {
+    return this.#sessions.get(session)?.results.has(sequence) === true
+  }
+
   /** The result of a command that was applied before. */
   recall(results: ReadonlyMap<number, Result>, sequence: number): Result | undefined {
     return results.get(sequence)

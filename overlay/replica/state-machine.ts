@@ -37,6 +37,16 @@ export class StateMachine {
     return canonical(known) as Given
   }
 
+  /** Whether the service has a say in what enters the log. */
+  get isAdmitting(): boolean {
+    return this.#service.admit !== undefined
+  }
+
+  /** Throws what the service refuses a checked command with. One that was applied and comes again gets its result, whatever has changed since. */
+  admit(content: CommandContent): void {
+    if (!this.#sessions.hasRun(content)) this.#service.admit?.(content.command, content.peer)
+  }
+
   /** Applies the entry after the last one applied; undefined where nobody waits for what comes of it. */
   apply(entry: Entry): Outcome | undefined {
     this.#appliedIndex = entry.index

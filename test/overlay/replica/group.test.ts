@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { decode, encode } from '../../../node/codec/index.ts'
-
+import { RoostError } from '../../../overlay/index.ts'
 import { REPLICA_DEFAULTS, type ReplicaMessage, type StoredReplica } from '../../../overlay/replica/index.ts'
 import { ReplicaCore } from '../../../overlay/replica/core.ts'
 import { SPARE_GAP_MS } from '../../../overlay/replica/replication.ts'
@@ -21,6 +21,20 @@ describe('a group of three', () => {
       expect(run.sim.nowMs - killedMs).toBeLessThan(3_000)
       expect(await read(run, 'a')).toBe('after')
     }
+  })
+
+  test('takes into its log only what its leader admits', async () => {
+    const run = await groupOf({ seed: 3 })
+    await put(run, 'lock', 'on')
+    for (const { notes } of run.machines) {
+      const admit = (): void => {
+        if (notes!.read({ key: 'lock' }) === 'on') throw new RoostError('DENIED', 'locked')
+      }
+      Object.assign(notes!, { admit })
+    }
+    run.crash(run.leader!)
+    await expect(put(run, 'a', 'text')).rejects.toMatchObject({ code: 'DENIED', certain: true })
+    expect(await read(run, 'a')).toBe('')
   })
 
   test('keeps a new leader that hears nothing before its first heartbeats', async () => {
