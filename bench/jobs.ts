@@ -6,6 +6,7 @@
 
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { encodeStatement } from '../aem/commands/statement.ts'
 import { openUser, signStatement, type User } from '../node/keys/index.ts'
@@ -28,6 +29,8 @@ const ROUND_COUNT = quick ? 3 : 50
 const JOB_COUNT = quick ? 20 : 1_000
 const USER_COUNT = quick ? 4 : 100
 const QUEUED_COUNT = quick ? 40 : 10_000
+/** The garbage of a rush is gone by then. */
+const REST_MS = quick ? 0 : 30_000
 const SUBMITTED_AT_ONCE = 16
 const TRUE = { name: 'true', run: ['true'] }
 /** More than there is room for wait behind them. */
@@ -104,19 +107,22 @@ async function run(program: string, args: readonly string[], env: NodeJS.Process
   if (status !== 0) throw new Error(`${program} ${args.join(' ')} ended with status ${status}`)
 }
 
+/** `true` by the other way, where one was named. */
+const [besideProgram, ...besideArgs] = values.beside?.split(' ') ?? []
+const beside = besideProgram ? (): Promise<void> => run(besideProgram, [...besideArgs, 'true']) : undefined
+
 const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<void>>> = {
   async 'whole processes'(_jobs, { dir }) {
     const env = { ...process.env, ROOST_DEV_DIR: dir }
     const [forkMs, roostMs, besideMs]: [number[], number[], number[]] = [[], [], []]
-    const [program, ...args] = (values.beside ?? '').split(' ')
     for (let round = 0; round < ROUND_COUNT; round++) {
       forkMs.push(await timeMs(() => run('true', [])))
       roostMs.push(await timeMs(() => run(join(ROOT, 'roost'), ['run', '--', 'true'], env)))
-      if (program) besideMs.push(await timeMs(() => run(program, [...args, 'true'])))
+      if (beside) besideMs.push(await timeMs(beside))
     }
     row('fork and exec of `true`', forkMs, 'ms')
-    if (program) row(`${values.beside} true`, besideMs, 'ms')
-    row('roost run -- true', roostMs, 'ms', summary(program ? besideMs : forkMs).median)
+    if (beside) row(`${values.beside} true`, besideMs, 'ms')
+    row('roost run -- true', roostMs, 'ms', summary(beside ? besideMs : forkMs).median)
   },
 
   async 'one job over HTTP'(jobs) {
@@ -137,7 +143,7 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     const submissions = await Promise.all(Array.from({ length: JOB_COUNT }, () => jobs.prepare(TRUE)))
     const singleMs = await timeMs(async () => {
       await submitAll(jobs, submissions)
-      while ((await jobs.list()).length > 0) await new Promise((resolve) => setTimeout(resolve, 100))
+      while ((await jobs.list()).length > 0) await sleep(100)
     })
     console.log(`  ${JOB_COUNT} jobs \`true\`: ${((JOB_COUNT / singleMs) * 1_000).toFixed(0)} a second`)
     const array = await jobs.prepare({ ...TRUE, array: `1-${JOB_COUNT}` })
@@ -162,7 +168,14 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
         }),
       ),
     )
-    row(`${USER_COUNT} users at once: submit, and ask for the state`, bothMs, 'ms')
+    const besideMs = beside ? await Promise.all(jobs.users.map(() => timeMs(beside))) : undefined
+    if (besideMs) row(`${USER_COUNT} at once: ${values.beside} true`, besideMs, 'ms')
+    row(
+      `${USER_COUNT} users at once: submit, and ask for the state`,
+      bothMs,
+      'ms',
+      besideMs && summary(besideMs).median,
+    )
   },
 
   async events(jobs, { daemons, fetchOf }) {
@@ -196,8 +209,13 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     const last = await submitAll(jobs, submissions.slice(-part))
     row(`submitted, ${SUBMITTED_AT_ONCE} at a time: the first ${part}`, first, 'ms')
     row(`the last ${part} of ${QUEUED_COUNT} that wait`, last, 'ms')
-    const bytes = (await metricsOf(jobs.first)).get('roost_process_resident_memory_bytes')!
-    console.log(`  their controller has ${(bytes / 2 ** 20).toFixed(0)} MiB`)
+    const residentMb = async (): Promise<string> =>
+      ((await metricsOf(jobs.first)).get('roost_process_resident_memory_bytes')! / 1e6).toFixed(0)
+    const rushMb = await residentMb()
+    await sleep(REST_MS)
+    console.log(
+      `  their controller has ${rushMb} MB as the last comes, ${await residentMb()} MB ${REST_MS / 1_000} s later`,
+    )
   },
 }
 

@@ -56,6 +56,8 @@ export async function startDaemon(options: StartOptions): Promise<StartedDaemon>
       `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
       // The collector's helper threads save a small heap nothing, and where many processes share few cores they are waited for.
       '--single-threaded-gc',
+      // Without it V8 keeps the pages that it has emptied, a third of its heap after a rush of jobs.
+      '--memory-saver-mode',
       options.entry,
       'up',
       '--data',

@@ -8,7 +8,7 @@ import {
   type ReplicaStorage,
   type StoredReplica,
 } from '../../overlay/index.ts'
-import { mapDiskError, openLevel, type SoundLevel } from '../data/index.ts'
+import { mapDiskError, openLevel, SMALL_MEMORY, type SoundLevel } from '../data/index.ts'
 import { BatchRing } from './batch-ring.ts'
 import { GroupCommit, type Operation } from './group-commit.ts'
 import { GroupPlace } from './group-place.ts'
@@ -84,7 +84,7 @@ export class GroupDatabase {
   static async open(path: string, log: Log, options: Partial<SetAsideOptions> = {}): Promise<GroupDatabase> {
     const setAside = { ...SET_ASIDE_DEFAULTS, ...options }
     const opened = async (): Promise<GroupDatabase> => {
-      const level = await openLevel(path)
+      const level = await openLevel(path, SMALL_MEMORY)
       try {
         const database = new GroupDatabase(level, log, setAside)
         await database.#ring.read(level)
