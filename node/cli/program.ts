@@ -84,6 +84,22 @@ export function createProgram(session: Session): Command {
     .command('leave')
     .description('leave the grid: the daemon ends and forgets its membership')
     .action(lazily(actions.leave))
+  const policy = program
+    .command('vo')
+    .description('look after the organisation that the grid belongs to')
+    .command('policy')
+    .description('what the grid forbids its members')
+  policy
+    .command('show')
+    .description('print the policy')
+    .option('--schema', 'print what a policy can speak of instead')
+    .action(lazily(actions.showPolicy))
+  policy
+    .command('set')
+    .description('have all nodes go by these rules; on the machine that made the grid')
+    .argument('<file>', 'rules in the Cedar language (`-` reads standard input)')
+    .action(lazily(actions.setPolicy))
+  policy.command('clear').description('forbid nothing any more').action(lazily(actions.clearPolicy))
   program
     .command('nodes')
     .description('list the nodes of the grid, as this one sees them')

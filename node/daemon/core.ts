@@ -2,6 +2,7 @@ import { checkAttributes, errorFromRecord, EXIT, parseSignedStatement, RoostErro
 import type { Candidate, NodeInfo } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
+import type { GridPolicy } from '../policy/index.ts'
 import type {
   Core,
   DoctorReply,
@@ -14,6 +15,7 @@ import type {
   MaintenanceWindows,
   NetCheck,
   NodeReport,
+  PolicyReport,
   Status,
 } from '../surface/index.ts'
 import { checkHealth, type Checked } from './health.ts'
@@ -33,6 +35,7 @@ const LIVE_MS_MAX = 2_000
 export interface CoreDependencies extends Checked {
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
+  readonly policy: GridPolicy
   /** Ends the daemon; `leave` also leaves the grid. */
   readonly stop: (how: 'shutdown' | 'leave') => void
   readonly about: {
@@ -140,6 +143,15 @@ export class DaemonCore implements Core {
   async undrain(): Promise<MaintenanceWindows> {
     await this.#parts.maintenance.end()
     return this.#tellMaintenance()
+  }
+
+  policy(): PolicyReport {
+    return this.#parts.policy.report()
+  }
+
+  async setPolicy(text: string): Promise<PolicyReport> {
+    await this.#parts.policy.set(text)
+    return this.policy()
   }
 
   doctor(): Promise<DoctorReply> {

@@ -7,6 +7,7 @@ import { createSurroundings, loadOrCreateKey } from '../keys/index.ts'
 import { measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import type { Network } from '../net/index.ts'
+import { GridPolicy } from '../policy/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
 import { createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
@@ -82,6 +83,10 @@ async function start(
   ends.push(() => network.stop())
 
   const keepsakes = new Keepsakes(data, log)
+  const policy = new GridPolicy(
+    { vo, network, keep: (charter) => keepsakes.keepCharter(charter), log },
+    await keepsakes.charter(),
+  )
   const maintenance = new MaintenancePlan(keepsakes, surroundings)
   await maintenance.load()
   const self = new SelfDescription(keepsakes, options, maintenance)
@@ -121,6 +126,7 @@ async function start(
       network,
       nodes: discovery,
       trust: vo.trust,
+      policy,
       maintenance,
       applications,
       groups,
@@ -143,6 +149,7 @@ async function start(
     plugins,
     self,
     maintenance,
+    policy,
     sensors,
     stop: dependencies.onStop,
     about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => waysIn?.api ?? '' },

@@ -1,4 +1,4 @@
-import type { AttributeValue, Plain } from '../../overlay/index.ts'
+import type { AttributeValue, Charter, Plain } from '../../overlay/index.ts'
 import type { Log, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/index.ts'
@@ -51,6 +51,15 @@ export class Keepsakes {
       'maintenance',
       windows.map((window) => ({ ...window })),
     )
+  }
+
+  charter(): Promise<unknown> {
+    return this.#read('charter')
+  }
+
+  /** Fails as `keepLabels` does. */
+  keepCharter(charter: Charter): Promise<void> {
+    return this.#write('charter', charter)
   }
 
   async #read(key: string): Promise<unknown> {

@@ -9,6 +9,7 @@ import type {
   Maintenance,
   Nodes,
   Plugin,
+  Policy,
   Trust,
 } from '../../overlay/contract/index.ts'
 import type { HostLease } from '../host/index.ts'
@@ -22,6 +23,7 @@ export interface PluginHostingDependencies {
   readonly network: Network
   readonly nodes: Nodes
   readonly trust: Trust
+  readonly policy: Policy
   readonly maintenance: Maintenance
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
@@ -45,7 +47,7 @@ export async function leaseHost(
     readonly config: Readonly<Record<string, unknown>>
   },
 ): Promise<HostLease> {
-  const { network, nodes, applications, groups } = dependencies
+  const { network, nodes, applications, groups, policy } = dependencies
   const dataDir = join(dependencies.dataDir, 'plugins', plugin.name)
   await mkdir(dataDir, { recursive: true, mode: 0o700 })
   const section = dependencies.metrics.section(plugin.name)
@@ -78,6 +80,7 @@ export async function leaseHost(
       subscribe: (key, options, listener) => noted(network.events.subscribe(key, options, listener)),
     },
     trust: dependencies.trust,
+    policy: { declare: (schema) => policy.declare(schema), demand: (request) => policy.demand(request) },
     maintenance: dependencies.maintenance,
     mount(wire, protocol, onEvent) {
       noted(() => network.unmount(wire.id))

@@ -13,6 +13,8 @@ import {
   maintenanceSchema,
   netCheckSchema,
   nodeSchema,
+  policyRequestSchema,
+  policySchema,
   statusSchema,
   type DoctorReply,
   type FindReply,
@@ -24,6 +26,7 @@ import {
   type MaintenanceWindows,
   type NetCheck,
   type NodeReport,
+  type PolicyReport,
   type Status,
 } from './core-schemas.ts'
 import { findLines, JSON_LINES } from './find-lines.ts'
@@ -43,6 +46,10 @@ export interface Core {
   drain(request: MaintenanceRequest): Promise<MaintenanceWindows>
   /** Ends that; where the node takes work, takes back what is planned. */
   undrain(): Promise<MaintenanceWindows>
+  /** The VO's, as this node holds it. */
+  policy(): PolicyReport
+  /** Where the authority is. */
+  setPolicy(text: string): Promise<PolicyReport>
   doctor(): Promise<DoctorReply>
   /** Asks peers whether they reach this node. */
   netCheck(): Promise<NetCheck>
@@ -127,6 +134,19 @@ const routes = {
     summary: 'Ends the maintenance of this node; where none is on, takes back what is planned',
     responses: json(maintenanceSchema, 'On disk: what is still planned'),
   }),
+  policy: createRoute({
+    method: 'get',
+    path: '/vo/policy',
+    summary: 'What the grid forbids its members, as this node has heard',
+    responses: json(policySchema, 'The policy'),
+  }),
+  setPolicy: createRoute({
+    method: 'put',
+    path: '/vo/policy',
+    summary: 'Sets the policy of the grid, on the machine that holds its authority',
+    request: { body: { required: true, content: { 'application/json': { schema: policyRequestSchema } } } },
+    responses: json(policySchema, 'On disk here, and on its way to all nodes'),
+  }),
   doctor: createRoute({
     method: 'get',
     path: '/doctor',
@@ -180,6 +200,11 @@ export function coreRoutes(core: Core) {
     .openapi(routes.undrain, async (context) => {
       localOnly(context.env.caller)
       return context.json(await core.undrain(), 200)
+    })
+    .openapi(routes.policy, (context) => context.json(core.policy(), 200))
+    .openapi(routes.setPolicy, async (context) => {
+      localOnly(context.env.caller)
+      return context.json(await core.setPolicy(context.req.valid('json').text), 200)
     })
     .openapi(routes.doctor, async (context) => {
       localOnly(context.env.caller)

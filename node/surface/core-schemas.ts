@@ -1,4 +1,5 @@
 import { z } from '@hono/zod-openapi'
+import { POLICY_CHARS_MAX } from '../../overlay/index.ts'
 
 /** What the core routes carry. Names and units as in DESIGN's attribute table; times end in Ms. */
 
@@ -35,6 +36,18 @@ const maintenanceWindowSchema = z
   .openapi('MaintenanceWindow')
 
 export const maintenanceSchema = z.object({ windows: z.array(maintenanceWindowSchema) }).openapi('Maintenance')
+
+export const policyRequestSchema = z
+  .object({ text: z.string().max(POLICY_CHARS_MAX).openapi({ description: 'Rules in Cedar; empty for none.' }) })
+  .openapi('PolicyRequest')
+
+export const policySchema = z
+  .object({
+    edition: z.int().openapi({ description: 'Grows with each change; 0 where there never was one.' }),
+    text: z.string(),
+    schema: z.string().openapi({ description: 'What rules can speak of, as a Cedar schema.' }),
+  })
+  .openapi('Policy')
 
 /** Two of them together are still a date. */
 const TIME_MS_MAX = 4e15
@@ -191,6 +204,7 @@ export type NetCheck = z.infer<typeof netCheckSchema>
 export type Status = z.infer<typeof statusSchema>
 export type MaintenanceRequest = z.infer<typeof maintenanceRequestSchema>
 export type MaintenanceWindows = z.infer<typeof maintenanceSchema>
+export type PolicyReport = z.infer<typeof policySchema>
 export type NodeReport = z.infer<typeof nodeSchema>
 export type FindRequest = z.infer<typeof findRequestSchema>
 export type FindReply = z.infer<typeof findReplySchema>

@@ -19,6 +19,7 @@ export type {
   MaintenanceWindows,
   NetCheck,
   NodeReport,
+  PolicyReport,
   Status,
 } from './core-schemas.ts'
 export { httpStatus } from './http-status.ts'

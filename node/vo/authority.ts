@@ -1,6 +1,6 @@
 import { randomBytes, webcrypto } from 'node:crypto'
-import { AUTHORITY_MS, CERTIFICATE_MS, roleUri } from '../../overlay/index.ts'
-import { importPublicKey, peerIdOf } from '../keys/index.ts'
+import { AUTHORITY_MS, CERTIFICATE_MS, roleUri, type Crypto } from '../../overlay/index.ts'
+import { createCrypto, importPublicKey, peerIdOf } from '../keys/index.ts'
 import type { Key } from '../keys/index.ts'
 import { fingerprintOf, readAuthority } from './check.ts'
 import type { AuthorityCertificate } from './check.ts'
@@ -22,6 +22,11 @@ export class Authority {
   constructor(key: Key, certificate: AuthorityCertificate) {
     this.#key = key
     this.certificate = certificate
+  }
+
+  /** For what it signs beside certificates. */
+  get crypto(): Pick<Crypto, 'sign'> {
+    return createCrypto(this.#key)
   }
 
   /** DER of a certificate of `CERTIFICATE_MS` from now, or as long as the authority itself has left. */

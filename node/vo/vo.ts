@@ -14,9 +14,10 @@ import {
   parseSignedStatement,
   possession,
   renewAtMs,
+  signCharter,
   statementToSign,
 } from '../../overlay/index.ts'
-import type { Crypto, JoinReply, JoinRequest, PeerId, Plain, UserRequest } from '../../overlay/index.ts'
+import type { Charter, Crypto, JoinReply, JoinRequest, PeerId, Plain, UserRequest } from '../../overlay/index.ts'
 import type { Member, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import { createCrypto, loadMemberCertificate, removeMemberCertificate, storeMemberCertificate } from '../keys/index.ts'
@@ -124,6 +125,11 @@ export class Vo {
     return this.#authority !== undefined
   }
 
+  /** The peer id form of the authority's key. */
+  get authorityId(): PeerId {
+    return this.#checker.authority.id
+  }
+
   /** DER. */
   get authorityCertificate(): Uint8Array {
     return this.#checker.authority.certificate
@@ -160,6 +166,14 @@ export class Vo {
     const ticket = formatTicket({ name, fingerprint, secret, expiresAtMs, addresses: of.addresses })
     await this.#tickets.add(secret, { expiresAtMs, wallMs })
     return { ticket, expiresAtMs }
+  }
+
+  /** `DENIED` where the authority is elsewhere. */
+  signCharter(charter: Omit<Charter, 'signature'>): Charter {
+    if (this.#authority !== undefined) return signCharter(charter, this.#authority.crypto)
+    throw new RoostError('DENIED', `the policy of ${this.name} is set where its authority is`, {
+      hint: `run the command on the machine that made the grid: \`roost node show ${this.authorityPeer}\``,
+    })
   }
 
   /**

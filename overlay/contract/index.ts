@@ -48,3 +48,4 @@ export type {
   RunningPlugin,
 } from './plugin.ts'
 export type { Caller, JobCaller, Member, SignedStatement, Statement, Trust } from './trust.ts'
+export type { Policy, PolicyRequest } from '../vo/index.ts'

@@ -1,6 +1,7 @@
 import type { Hono } from 'hono'
 import type { Log, PeerId, ProtocolHost } from '../env/index.ts'
 import type { Groups } from '../replica/index.ts'
+import type { Policy } from '../vo/index.ts'
 import type { Directory } from './directory.ts'
 import type { Events } from './events.ts'
 import type { Fetch } from './fetch.ts'
@@ -91,6 +92,7 @@ export interface Host extends ProtocolHost {
   readonly groups: Groups
   readonly events: Events
   readonly trust: Trust
+  readonly policy: Policy
   /** When the machine is not to be given work. */
   readonly maintenance: Maintenance
   /** HTTP to a node's routes, over libp2p or, to its own, in process; the path is what stands behind the host in the URL. The other side sees this node as the peer. */

@@ -55,6 +55,11 @@ export const ERROR_CODES = {
     meaning: 'the configuration cannot be understood',
     hint: 'mend the file; docs/configuration.md lists what it may say',
   },
+  POLICY_INVALID: {
+    exit: EXIT.usage,
+    meaning: 'a policy cannot be understood, or speaks of what there is not',
+    hint: '`roost vo policy show --schema` says what it can speak of; docs/trust.md has examples',
+  },
   MESSAGE_MALFORMED: {
     exit: EXIT.failed,
     meaning: 'a message from another node is not well formed',

@@ -9,6 +9,10 @@ export {
   roleUri,
 } from './certificate.ts'
 export type { Role } from './certificate.ts'
+export { charterShape, isCharterOf, POLICY_CHARS_MAX, signCharter } from './charter.ts'
+export type { Charter } from './charter.ts'
+export { CharterGossip, charterWire } from './charter-gossip.ts'
+export type { CharterEnv, CharterEvent } from './charter-gossip.ts'
 export { isLoanOf, LEND_ACTION, lentVolumeShape, loanOf, loanShape } from './loan.ts'
 export type { LentVolume, Loan } from './loan.ts'
 export {
@@ -21,6 +25,7 @@ export {
 } from './messages.ts'
 export type { JoinReply, JoinRequest, Presented, UserRequest } from './messages.ts'
 export { NAME_CHARS_MAX, isMemberName, isVoName } from './names.ts'
+export type { Policy, PolicyRequest } from './policy.ts'
 export {
   NONCE_BYTES,
   NONCE_COUNT_MAX,

@@ -110,6 +110,7 @@ export class FileMachine {
       },
       log: SILENT,
       trust: { vo: VO },
+      policy: { demand: () => {} },
       sleep: (delayMs) => env.sleep(delayMs),
       hash: digestOf,
       cipher: cheapCipher,

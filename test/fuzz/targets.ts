@@ -4,6 +4,7 @@ import {
   guestsWire,
   Live,
   applicationsWire,
+  charterWire,
   liveWire,
   membershipWire,
   parseTicket,
@@ -76,6 +77,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   replicaCallWire,
   jobWire,
   dialBackWire,
+  charterWire,
 ]
 
 /** Protocols of ours that have no wire, and what stands for them here. */

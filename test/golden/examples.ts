@@ -1,6 +1,7 @@
 import {
   applicationsWire,
   guestsWire,
+  charterWire,
   liveWire,
   membershipWire,
   parseJoinReply,
@@ -675,6 +676,21 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'selection-question-1-reply', parse: questionWire.parseReply, examples: answer },
   { name: 'dial-back-1-request', parse: dialBackWire.parseRequest, examples: { request: dialBackRequest } },
   { name: 'dial-back-1-reply', parse: dialBackWire.parseReply, examples: { reply: dialBackReply } },
+  {
+    name: 'charter-1',
+    parse: charterWire.parse,
+    examples: {
+      have: { type: 'have', edition: 1_795_000_000_000 },
+      charter: {
+        type: 'charter',
+        charter: {
+          edition: 1_795_000_000_000,
+          policy: 'forbid (principal, action, resource);',
+          signature: new Uint8Array(64),
+        },
+      },
+    },
+  },
   { name: 'live-1-request', parse: liveWire.parseRequest, examples: { request: liveRequest } },
   { name: 'live-1-reply', parse: liveWire.parseReply, examples: liveReply },
   { name: 'applications-1-request', parse: applicationsWire.parseRequest, examples: applicationRequest },

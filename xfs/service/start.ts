@@ -9,6 +9,7 @@ import {
   Copies,
   FileHandles,
   FileReader,
+  FILES_POLICY_SCHEMA,
   FileWriter,
   Repair,
   Stores,
@@ -43,6 +44,7 @@ const SHARE = 0.5
 export async function startFiles(given: Host): Promise<RunningPlugin> {
   const stopping = new AbortController()
   const host = dataHost(given, stopping.signal)
+  given.policy.declare(FILES_POLICY_SCHEMA)
   const directory = join(given.dataDir, 'store')
   const volumes = new Volumes(host)
   const capacityBytes = await capacityOf(given)
@@ -114,9 +116,9 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   }
 }
 
-function dataHost({ self, surroundings, nodes, groups, log, trust }: Host, signal: AbortSignal): DataHost {
+function dataHost({ self, surroundings, nodes, groups, log, trust, policy }: Host, signal: AbortSignal): DataHost {
   return {
-    ...{ self, surroundings, nodes, groups, log, trust },
+    ...{ self, surroundings, nodes, groups, log, trust, policy },
     hash: objectHash,
     cipher: volumeCipher,
     sleep: sleeperOf(signal),

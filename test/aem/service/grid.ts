@@ -118,6 +118,7 @@ export class Grid {
       serveJob: async () => ({ end: async () => {} }),
       events: this.#eventsOf(node),
       trust: trustfulness(),
+      policy: { declare: () => {}, demand: () => {} },
       maintenance: { windows: () => [] },
       mount: () => {
         throw new Error('nothing is mounted')

@@ -86,6 +86,7 @@ const WITH_BODIES = [
   ['POST', '/invites'],
   ['PUT', '/labels'],
   ['POST', '/maintenance'],
+  ['PUT', '/vo/policy'],
   ['POST', '/aem/jobs'],
   ['POST', '/aem/jobs/abc/cancel'],
   ['POST', '/aem/why'],

@@ -3,6 +3,7 @@ import {
   type ApplyContext,
   type Given,
   type PeerId,
+  type Policy,
   type ReplicatedService,
   type Surroundings,
 } from '../../../overlay/index.ts'
@@ -37,6 +38,7 @@ import { posixError } from './posix.ts'
 import { Retention } from './retention.ts'
 import { ATTRIBUTES_COUNT_MAX, Rows, type Extent, type Inode, type Volume } from './rows.ts'
 import { Snapshots } from './snapshots.ts'
+import { makingRequest, policyRequest, policyRequestsOf, type Governed } from './vo-policy.ts'
 import { Vouching } from './vouching.ts'
 import { ROOT, Tree, type FoundSpot, type Spot } from './tree.ts'
 
@@ -59,6 +61,7 @@ export interface CatalogKeeper {
   readonly surroundings: Pick<Surroundings, 'self' | 'wallMs' | 'crypto'>
   /** Fingerprint of the grid's authority. */
   readonly vo: string
+  readonly policy: Pick<Policy, 'demand'>
   /** Who keeps this volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
   /** How its objects stood when this node last looked. */
@@ -99,6 +102,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   constructor(keeper: CatalogKeeper) {
     this.#keeper = keeper
+  }
+
+  admit(command: CatalogCommand): void {
+    const requests = command.type === 'found' ? [makingRequest(command)] : policyRequestsOf(command, this.#governed())
+    for (const request of requests) this.#keeper.policy.demand(request)
   }
 
   apply(command: CatalogCommand, { index, atMs, peer }: ApplyContext): CatalogReply {
@@ -243,6 +251,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   restore(): (chunk: Given) => void {
     this.#peers.forget()
     return this.rows.restore()
+  }
+
+  #governed(): Governed {
+    const volume = this.#demandFounded()
+    return { ...volume, owner: this.peerOf(volume.owner) }
+  }
+
+  /** That a node may act for a member, and the VO lets the member do this. */
+  #demandAllowed(action: 'fs.read' | 'fs.write', by: PeerId, peer: PeerId): void {
+    this.#vouching.demand(peer, by, this.#atMs)
+    this.#keeper.policy.demand(policyRequest(by, action, this.#governed()))
   }
 
   #found(
@@ -690,7 +709,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #permit({ id }: Volume, { right, by }: Extract<CatalogQuery, { type: 'permit' }>, holder: PeerId): CatalogReply {
     const { surroundings, members } = this.#keeper
     // Those who keep the catalog mend its files in nobody's name.
-    if (!members(id).includes(holder)) this.#vouching.demand(holder, by, this.#atMs)
+    if (!members(id).includes(holder)) this.#demandAllowed(`fs.${right}`, by, holder)
     const untilMs = Math.floor(surroundings.wallMs + CAPABILITY_MS)
     return { type: 'permit', capability: signCapability({ volume: id, right, holder, untilMs }, surroundings) }
   }
@@ -700,7 +719,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     query: Extract<CatalogQuery, { type: 'look' | 'list' | 'find' | 'open' | 'locks' }>,
     peer: PeerId,
   ): CatalogReply {
-    this.#vouching.demand(peer, query.by, this.#atMs)
+    this.#demandAllowed('fs.read', query.by, peer)
     // Who was never here is nobody's owner.
     const by = this.#peers.find(query.by) ?? -1
     const { tree, place } = this.#seen(query.place)

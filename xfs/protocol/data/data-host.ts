@@ -1,4 +1,4 @@
-import type { Groups, Log, Nodes, PeerId, Surroundings } from '../../../overlay/index.ts'
+import type { Groups, Log, Nodes, PeerId, Policy, Surroundings } from '../../../overlay/index.ts'
 import type { Cipher } from './sealer.ts'
 
 /** What those who decide about files know of the world: a part of what a plugin is given, and a way to wait. */
@@ -10,6 +10,7 @@ export interface DataHost {
   readonly log: Log
   /** `vo`: fingerprint of the grid's authority. */
   readonly trust: { readonly vo: string }
+  readonly policy: Pick<Policy, 'demand'>
   /** Resolves after so long; rejects with `CANCELLED` when the node stops. */
   sleep(delayMs: number): Promise<void>
   /** SHA-256 in hexadecimal digits, as it stands in names of objects. */

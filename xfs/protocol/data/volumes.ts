@@ -3,6 +3,7 @@ import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
   Catalog,
   catalogReply,
+  makingRequest,
   SECRET_BYTES,
   type CatalogCommand,
   type CatalogKeeper,
@@ -55,14 +56,14 @@ export class Volumes {
 
   /** Keeps catalogs on this node from now on: those that it has, and those that it is chosen for. */
   async keep(care: Pick<CatalogKeeper, 'health' | 'damaged' | 'tend'>): Promise<void> {
-    const { groups, surroundings, trust } = this.#host
+    const { groups, surroundings, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] => {
       const name = volumeNameOf(volume)
       const group = groups.list().find((one) => one.kind === VOLUMES_KIND && one.name === name)
       return group?.configuration.voters.map(({ peer }) => peer) ?? []
     }
     await groups.register(VOLUMES_KIND, () => {
-      const catalog = new Catalog({ surroundings, vo: trust.vo, members, ...care })
+      const catalog = new Catalog({ surroundings, vo: trust.vo, policy, members, ...care })
       this.#catalogs.push(catalog)
       return catalog
     })
@@ -97,10 +98,8 @@ export class Volumes {
   async make(name: string, { id: by, word }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { groups, surroundings, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `nobody has signed for the volume ${name}`)
-    await this.#create(name)
-    const volume = this.of(name)
     const { quotaBytes, keyId, ...rest } = policy
-    await volume.tell('entry', {
+    const found: CatalogCommand = {
       type: 'found',
       by,
       atMs: Math.floor(surroundings.wallMs),
@@ -111,7 +110,12 @@ export class Volumes {
       ...rest,
       ...(quotaBytes !== undefined && { quotaBytes }),
       ...(keyId && { keyId }),
-    })
+    }
+    // Its catalog would refuse it too, and stay behind without a volume.
+    this.#host.policy.demand(makingRequest(found))
+    await this.#create(name)
+    const volume = this.of(name)
+    await volume.tell('entry', found)
     const group = groups.list().find((one) => one.kind === VOLUMES_KIND && one.name === name)
     log.info({ volume: name, keepersCount: group?.configuration.voters.length }, 'a volume was made')
     return volume.info()

@@ -5,6 +5,7 @@ import {
   Catalog,
   USE_ACTION,
   type CatalogCommand,
+  type CatalogKeeper,
   type CatalogQuery,
   type CatalogReply,
   type Health,
@@ -34,6 +35,8 @@ export interface KeptOptions {
   readonly quotaBytes?: number
   readonly quorumCount?: number
   readonly isAttested?: boolean
+  /** The VO's policy. */
+  readonly demand?: CatalogKeeper['policy']['demand']
   readonly health?: () => Health | undefined
 }
 
@@ -43,10 +46,11 @@ export class KeptCatalog {
   #index = 0
   #atMs = 0
 
-  constructor({ quorumCount = 1, health = () => undefined, ...policy }: KeptOptions = {}) {
+  constructor({ quorumCount = 1, health = () => undefined, demand = () => {}, ...policy }: KeptOptions = {}) {
     this.catalog = new Catalog({
       surroundings: { self: STORE, wallMs: 0, crypto: cryptoOf(STORE) },
       vo: VO,
+      policy: { demand },
       members: () => [STORE],
       health,
       damaged: () => {},
@@ -72,6 +76,7 @@ export class KeptCatalog {
 
   tell(said: Said<CatalogCommand>, peer = STORE): CatalogReply {
     const command = this.catalog.command({ by: OWNER, ...said, atMs: 1_000 + this.#index }, 'command')
+    this.catalog.admit(command)
     return this.catalog.apply(command, { index: ++this.#index, atMs: this.#atMs, peer })
   }
 

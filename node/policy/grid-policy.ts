@@ -1,0 +1,130 @@
+import {
+  asRoostError,
+  CharterGossip,
+  charterShape,
+  charterWire,
+  isCharterOf,
+  RoostError,
+  type Charter,
+  type CharterEnv,
+  type CharterEvent,
+  type Log,
+  type Policy,
+  type PolicyRequest,
+} from '../../overlay/index.ts'
+import { BoundedCache } from '../keys/index.ts'
+import type { Network } from '../net/index.ts'
+import type { Vo } from '../vo/index.ts'
+import { CedarPolicy } from './cedar.ts'
+
+/** Requests whose answer is remembered: one takes Cedar half a millisecond, and a member who writes many files asks the same for each. */
+const DECIDED_COUNT_MAX = 1_024
+
+export interface GridPolicyDependencies {
+  readonly vo: Pick<Vo, 'authorityId' | 'signCharter'>
+  readonly network: Pick<Network, 'mount' | 'surroundings' | 'connected' | 'onAdmitted' | 'blame'>
+  /** On disk when it resolves. */
+  readonly keep: (charter: Charter) => Promise<void>
+  readonly log: Log
+}
+
+/** The VO's policy on this node: heard of from others or set here, kept for the next start, and asked by plugins. */
+export class GridPolicy implements Policy {
+  readonly #dependencies: GridPolicyDependencies
+  readonly #gossip: CharterGossip
+  readonly #env: CharterEnv
+  readonly #schemas = new Set(['entity Member;'])
+  #charter: Charter | undefined
+  /** Absent where nothing is forbidden. */
+  #objection: ((request: PolicyRequest) => string | undefined) | undefined
+  #changes: Promise<unknown> = Promise.resolve()
+
+  /** `kept` is what an earlier life has kept; that of a grid which this node has left is passed over. */
+  constructor(dependencies: GridPolicyDependencies, kept: unknown) {
+    const { vo, network } = (this.#dependencies = dependencies)
+    const charter = kept === undefined ? undefined : charterShape(kept, 'charter')
+    if (charter && isCharterOf(vo.authorityId, charter, network.surroundings.crypto)) this.#obey(charter)
+    this.#gossip = new CharterGossip(
+      { authority: vo.authorityId, neighbours: () => network.connected() },
+      this.#charter,
+    )
+    this.#env = network.mount(charterWire, this.#gossip, (event) => this.#hear(event))
+    network.onAdmitted((peer) => this.#gossip.greet(peer, this.#env))
+  }
+
+  /** `edition` is 0 where none was ever set; `schema` says what a policy can speak of. */
+  report(): { edition: number; text: string; schema: string } {
+    return { edition: this.#charter?.edition ?? 0, text: this.#charter?.policy ?? '', schema: this.#schema }
+  }
+
+  declare(schema: string): void {
+    this.#schemas.add(schema.trim())
+  }
+
+  demand(request: PolicyRequest): void {
+    const objection = this.#objection?.(request)
+    if (objection === undefined) return
+    const { action, resource } = request
+    const what = `the policy of the grid forbids ${action} on ${resource.type.toLowerCase()} ${resource.id}`
+    throw new RoostError('DENIED', objection === '' ? what : `${what}: ${objection}`, {
+      hint: '`roost vo policy show` says what is forbidden; it is set on the machine that made the grid',
+    })
+  }
+
+  /** Has the whole grid go by this text: on this node's disk when it resolves. `POLICY_INVALID`; `DENIED` where the authority is elsewhere. */
+  set(policy: string): Promise<void> {
+    return this.#inTurn(async () => {
+      const { vo, network, keep } = this.#dependencies
+      // By the clock too: an authority whose disk is from a backup has forgotten editions that others hold.
+      const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.surroundings.wallMs))
+      const charter = vo.signCharter({ edition, policy })
+      if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
+      await keep(charter)
+      this.#obey(charter)
+      this.#gossip.spread(charter, this.#env)
+    })
+  }
+
+  get #schema(): string {
+    return [...this.#schemas].join('\n\n')
+  }
+
+  #hear(event: CharterEvent): void {
+    const { network, keep, log } = this.#dependencies
+    if (event.type === 'refused') return network.blame(event.peer, { protocol: 'charter', reason: event.reason })
+    this.#obey(event.charter)
+    this.#inTurn(() => keep(event.charter)).catch((error: unknown) =>
+      log.error({ error }, 'the policy of the grid could not be kept on disk'),
+    )
+  }
+
+  #obey(charter: Charter): void {
+    this.#charter = charter
+    this.#objection = charter.policy === '' ? undefined : objectionsOf(charter.policy)
+    this.#dependencies.log.info({ edition: charter.edition }, 'going by a policy of the grid')
+  }
+
+  #inTurn(change: () => Promise<void>): Promise<void> {
+    const changed = this.#changes.then(change)
+    this.#changes = changed.catch(() => {})
+    return changed
+  }
+}
+
+/** The engine is loaded with the first request: most nodes are never asked. What cannot be evaluated, as a policy of a later version, forbids. */
+function objectionsOf(text: string): (request: PolicyRequest) => string | undefined {
+  const decided = new BoundedCache<string, { readonly objection: string | undefined }>(DECIDED_COUNT_MAX)
+  let policy: CedarPolicy | undefined
+  let fault: string | undefined
+  return (request) => {
+    if (fault !== undefined) return fault
+    try {
+      const key = JSON.stringify(request)
+      const decision = decided.get(key) ?? { objection: (policy ??= new CedarPolicy(text)).objection(request) }
+      decided.set(key, decision)
+      return decision.objection
+    } catch (thrown) {
+      return (fault = `this node cannot evaluate it: ${asRoostError(thrown).message}`)
+    }
+  }
+}

@@ -1,0 +1,1 @@
+export { GridPolicy } from './grid-policy.ts'

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import { RoostError, type PolicyRequest } from '../../../../overlay/index.ts'
+import { KeptCatalog, OTHER, OWNER } from './keeper.ts'
+
+function watched(): { kept: KeptCatalog; asked: PolicyRequest[] } {
+  const asked: PolicyRequest[] = []
+  return { kept: new KeptCatalog({ quotaBytes: 100, demand: (request) => void asked.push(request) }), asked }
+}
+
+test('a volume that is made or changed is judged as it would be afterwards', () => {
+  const { kept, asked } = watched()
+  kept.tell({ type: 'set-policy', copiesCount: 3 })
+  kept.tell({ type: 'set-policy', quotaBytes: 0 })
+  const same = { name: 'home', owner: { member: OWNER }, quorum: 1, encrypted: false }
+  expect(asked.map(({ action, resource }) => [action, resource.attributes])).toEqual([
+    ['fs.make', { ...same, copies: 2, quotaBytes: 100 }],
+    ['fs.configure', { ...same, copies: 3, quotaBytes: 100 }],
+    ['fs.configure', { ...same, copies: 3 }],
+  ])
+})
+
+test('a batch hides nothing, and what keeps a volume in order is not asked about', () => {
+  const { kept, asked } = watched()
+  asked.length = 0
+  const place = { path: '/a' }
+  const changes = [
+    { type: 'make-directory', place, mode: 0o755 },
+    { type: 'remove', place, isDirectory: true },
+  ] as const
+  kept.tell({ type: 'batch', changes })
+  kept.tell({ type: 'tidy' })
+  kept.ask({ type: 'permit', right: 'write' })
+  expect(asked.map(({ action }) => action)).toEqual(['fs.write', 'fs.remove'])
+})
+
+test('who may not read learns no name, and those who may are not in the way of it', () => {
+  const demand = ({ member }: PolicyRequest): void => {
+    if (member === OTHER) throw new RoostError('DENIED', 'forbidden')
+  }
+  const kept = new KeptCatalog({ demand })
+  kept.write('/a', 1)
+  const place = { path: '/a' }
+  for (const query of [
+    { type: 'open', place },
+    { type: 'list', place: { path: '/' }, after: '' },
+  ] as const) {
+    expect(() => kept.ask({ ...query, by: OTHER })).toThrow('forbidden')
+    expect(() => kept.ask(query)).not.toThrow()
+  }
+})
