@@ -2,7 +2,14 @@ import { join } from 'node:path'
 import { hc } from 'hono/client'
 import type { Job, JobApp, Wish } from './aem/index.ts'
 import type { FileApp } from './xfs/index.ts'
-import { findStream, signAsUser, socketFetch, type FindNews, type FindQuery } from './node/client/index.ts'
+import {
+  findStream,
+  nativeResponse,
+  signAsUser,
+  socketFetch,
+  type FindNews,
+  type FindQuery,
+} from './node/client/index.ts'
 import { loadSettings } from './node/config/index.ts'
 import { SOCKET_NAME } from './node/data/index.ts'
 import type { CoreRoutes } from './node/surface/index.ts'
@@ -48,7 +55,8 @@ export interface RoostClient {
 export async function connect(options: ConnectOptions = {}): Promise<RoostClient> {
   const settings = await loadSettings({ flags: {}, env: process.env, pluginNames: [] })
   const { dataDir = settings.dataDir, userDir = settings.userDir, signal = new AbortController().signal } = options
-  const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start one: `roost up`' })
+  const ask = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start one: `roost up`' })
+  const fetch: Fetch = async (input, init) => nativeResponse(await ask(input, init))
   const sign: RoostClient['sign'] = (action, body) => signAsUser(userDir, fetch, { action, body })
   const signed = async (action: string, body: Plain): Promise<Uint8Array<ArrayBuffer>> => {
     const { encode } = await import('./node/codec/index.ts')

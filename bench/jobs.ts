@@ -112,19 +112,6 @@ const [besideProgram, ...besideArgs] = values.beside?.split(' ') ?? []
 const beside = besideProgram ? (): Promise<void> => run(besideProgram, [...besideArgs, 'true']) : undefined
 
 const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<void>>> = {
-  async 'whole processes'(_jobs, { dir }) {
-    const env = { ...process.env, ROOST_DEV_DIR: dir }
-    const [forkMs, roostMs, besideMs]: [number[], number[], number[]] = [[], [], []]
-    for (let round = 0; round < ROUND_COUNT; round++) {
-      forkMs.push(await timeMs(() => run('true', [])))
-      roostMs.push(await timeMs(() => run(join(ROOT, 'roost'), ['run', '--', 'true'], env)))
-      if (beside) besideMs.push(await timeMs(beside))
-    }
-    row('fork and exec of `true`', forkMs, 'ms')
-    if (beside) row(`${values.beside} true`, besideMs, 'ms')
-    row('roost run -- true', roostMs, 'ms', summary(beside ? besideMs : forkMs).median)
-  },
-
   async 'one job over HTTP'(jobs) {
     const [acknowledgedMs, endedMs]: [number[], number[]] = [[], []]
     for (let round = 0; round < 2 * ROUND_COUNT; round++) {
@@ -154,6 +141,20 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     for (let round = 0; round < ROUND_COUNT; round++)
       listMs.push(await timeMs(async () => (count = (await jobs.list('?all=true')).length)))
     row(`a list of ${count} jobs`, listMs, 'ms')
+  },
+
+  // After the others: daemons that people use have long compiled what a job takes.
+  async 'whole processes'(_jobs, { dir }) {
+    const env = { ...process.env, ROOST_DEV_DIR: dir }
+    const [forkMs, roostMs, besideMs]: [number[], number[], number[]] = [[], [], []]
+    for (let round = 0; round < ROUND_COUNT; round++) {
+      forkMs.push(await timeMs(() => run('true', [])))
+      roostMs.push(await timeMs(() => run(join(ROOT, 'roost'), ['run', '--', 'true'], env)))
+      if (beside) besideMs.push(await timeMs(beside))
+    }
+    row('fork and exec of `true`', forkMs, 'ms')
+    if (beside) row(`${values.beside} true`, besideMs, 'ms')
+    row('roost run -- true', roostMs, 'ms', summary(beside ? besideMs : forkMs).median)
   },
 
   async 'many users at once'(jobs) {

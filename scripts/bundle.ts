@@ -1,22 +1,89 @@
-// Makes what is published: our own modules joined into few files, without what none of them uses (decision 32). Packages stay what they are.
-import { build, type Plugin } from 'rolldown'
+// Makes what is published: our own modules joined into few files, without what none of them uses (decisions 32 and 34).
+import { readFileSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { build, type BuildOptions, type OutputChunk, type Plugin } from 'rolldown'
+
+/** The small packages that every command needs, as they are imported. All others stay what they are. */
+const JOINED = ['commander', 'cborg', 'multiformats/bases/base58']
+
+/** The doors that `roost run` opens one after another. With what they bring they become one file, which has most of what other commands need. */
+const COMMAND_DOORS = [
+  'node/main.ts',
+  'node/cli/index.ts',
+  'node/host/index.ts',
+  'node/client/index.ts',
+  'node/keys/index.ts',
+  'aem/index.ts',
+  'xfs/index.ts',
+  'aem/commands/index.ts',
+  'aem/commands/run.ts',
+  'aem/commands/statement.ts',
+]
 
 /** A door that is loaded late would import, for nothing, each file in which something behind it has landed: the whole daemon for a key. */
-const withoutBareImports: Plugin = {
-  name: 'without bare imports',
-  generateBundle(_options, files) {
-    for (const file of Object.values(files))
-      if (file.type === 'chunk') file.code = file.code.replaceAll(/^import "\.\/.+\n/gm, '')
-  },
-}
+const withoutBareImports = rewriting('without bare imports', (code) => code.replaceAll(/^import "\.\/.+\n/gm, ''))
 
-await build({
+/** To import one of Node's own modules reads all that it exports, and so loads what it keeps for later: all of undici for `node:http`. */
+const builtInsAsTheyAre = rewriting('built-ins as they are', (code) =>
+  code.replaceAll(
+    /^import (?:([\w$]+),? )?(?:(\{.+\}) )?from ("node:.+");$/gm,
+    (_line, whole?: string, some?: string, id?: string) =>
+      [whole, some?.replaceAll(' as ', ': ')]
+        .flatMap((names) => (names ? `const ${names} = globalThis.process.getBuiltinModule(${id});` : []))
+        .join('\n'),
+  ),
+)
+
+const OPTIONS = {
   input: { roost: 'roost.ts', client: 'client.ts', contract: 'overlay/contract/index.ts' },
   platform: 'node',
-  external: (id, importer) => importer !== undefined && /^[^./]/.test(id),
+  external: (id, importer) => importer !== undefined && /^[^./]/.test(id) && !JOINED.includes(id),
   // No module of ours does anything by being imported: so a door brings along only what is taken from it.
-  treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' },
-  plugins: [withoutBareImports],
+  treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
+  checks: { ineffectiveDynamicImport: false },
+  plugins: [withoutBareImports, builtInsAsTheyAre],
   // A process keeps the text of all that it has loaded.
   output: { dir: 'dist', comments: false },
+} satisfies BuildOptions
+
+const { output: apart } = await build({ ...OPTIONS, write: false })
+const ofCommands = modulesBehind(
+  COMMAND_DOORS,
+  apart.filter((file) => file.type === 'chunk'),
+)
+const group = { name: 'command', test: (id: string) => ofCommands.has(id), includeDependenciesRecursively: false }
+await build({
+  ...OPTIONS,
+  preserveEntrySignatures: 'allow-extension',
+  output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
 })
+
+const licences = JOINED.map((id) => id.split('/')[0]!).map(
+  (name) => `${name}\n\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}`,
+)
+writeFileSync('dist/THIRD-PARTY-LICENSES', licences.join('\n\n'))
+
+/** All modules that are loaded with these, as a build has shared them out. */
+function modulesBehind(doors: readonly string[], chunks: readonly OutputChunk[]): Set<string> {
+  const loaded = new Set(
+    doors.map((door) => {
+      const chunk = chunks.find(({ facadeModuleId, moduleIds }) =>
+        [facadeModuleId, ...moduleIds].includes(resolve(door)),
+      )
+      if (!chunk) throw new Error(`${door} is not loaded late any more: COMMAND_DOORS has to say what is`)
+      return chunk
+    }),
+  )
+  for (const { code } of loaded)
+    for (const chunk of chunks) if (code.includes(` from "./${chunk.fileName}"`)) loaded.add(chunk)
+  return new Set([...loaded].flatMap(({ moduleIds }) => moduleIds))
+}
+
+function rewriting(name: string, rewrite: (code: string) => string): Plugin {
+  return {
+    name,
+    generateBundle(_options, files) {
+      for (const file of Object.values(files)) if (file.type === 'chunk') file.code = rewrite(file.code)
+    },
+  }
+}

@@ -55,10 +55,11 @@ test('starts a daemon, runs a job without loading what the daemon needs, and kee
     const telling = { ...options, env: { ...env, NODE_DEBUG: 'esm' }, maxBuffer: Infinity }
     const { stdout, stderr } = spawnSync('node_modules/.bin/roost', ['run', '--', 'echo', 'built'], telling)
     expect(stdout).toBe('built\n')
-    expect(new Set(stderr.match(/(?<=node_modules\/)(commander|libp2p|hono|level)(?=\/)/g))).toEqual(
-      new Set(['commander']),
-    )
-    roost('fs', 'mk', 'home')
+    expect(stderr).toMatch(/roost-grid\/dist\/command-/)
+    expect(new Set(stderr.match(/(?<=node_modules\/)[@\w-]+(?=\/.+\.js)/g))).toEqual(new Set(['roost-grid']))
+    roost('vo', 'policy', 'set', 'node_modules/roost-grid/examples/policy.cedar')
+    expect(() => roost('fs', 'mk', 'home')).toThrow('100 GiB at most')
+    roost('fs', 'mk', 'home', '--quota', '1GiB')
     roost('fs', 'put', 'package.json', 'home:/')
     expect(roost('fs', 'cat', 'home:/package.json')).toContain('roost-grid')
   } finally {
@@ -77,7 +78,14 @@ test('holds what is meant to be published and nothing else', () => {
     execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: root, encoding: 'utf8' }),
   )
   const files = (listed[0] ?? Object.values(listed)[0]).files.map(({ path }: { path: string }) => path) as string[]
-  expect(files).toEqual(expect.arrayContaining(['dist/roost.js', 'examples/wordcount.yaml', 'examples/mariner.txt']))
+  expect(files).toEqual(
+    expect.arrayContaining([
+      'dist/roost.js',
+      'dist/THIRD-PARTY-LICENSES',
+      'examples/wordcount.yaml',
+      'examples/mariner.txt',
+    ]),
+  )
   expect(files.filter((path) => /^(test|bench|scripts|\.)|tsbuild|\.test\./.test(path))).toEqual([])
   expect(files.filter((path) => /\.ts$/.test(path) && !path.endsWith('.d.ts'))).toEqual([])
 })

@@ -58,6 +58,10 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
     const { keyringOf } = await import('../client/index.ts')
     return keyringOf((await place()).userDir, await daemonFetch())
   })
+  const signer = once(async () => {
+    const { signerFor } = await import('../client/index.ts')
+    return signerFor((await place()).userDir, await daemonFetch())
+  })
   let last: Last | undefined
   return {
     host,
@@ -66,10 +70,7 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
     settings,
     place,
     fetch: async (input, init) => (await daemonFetch())(input, init),
-    sign: async (action, body) => {
-      const { signAsUser } = await import('../client/index.ts')
-      return signAsUser((await place()).userDir, await daemonFetch(), { action, body })
-    },
+    sign: async (action, body) => (await signer())({ action, body }),
     keys: {
       get: async (name) => (await keyring()).get(name),
       add: async (name, key) => (await keyring()).add(name, key),
@@ -101,7 +102,12 @@ function lastFile(env: Environment): string {
   return join(home, 'roost', 'last.json')
 }
 
+/** What has failed is tried again: a daemon may be back. */
 function once<Value>(make: () => Promise<Value>): () => Promise<Value> {
   let made: Promise<Value> | undefined
-  return () => (made ??= make())
+  return () =>
+    (made ??= make().catch((thrown: unknown) => {
+      made = undefined
+      throw thrown
+    }))
 }

@@ -2,6 +2,7 @@ import { Agent, request as httpRequest, type ClientRequest, type IncomingMessage
 import { connect, type Socket } from 'node:net'
 import type { Fetch } from '../../overlay/contract/index.ts'
 import { disposerOf, errorFromRecord, RoostError } from '../../overlay/index.ts'
+import { SocketResponse } from './socket-response.ts'
 
 export interface SocketFetchOptions {
   /** Ends the requests that are under way, which then fail with `CANCELLED`; not those that bring a signal of their own. */
@@ -21,42 +22,66 @@ const ERROR_BODY_CHARS_MAX = 262_144
  */
 export function socketFetch(socketPath: string, options: SocketFetchOptions): Fetch {
   return async (input, init) => {
-    const request = new Request(typeof input === 'string' ? new URL(input, 'http://roost') : input, init)
     // Who brings a signal may have something to ask after ctrl-c: that a job be cancelled.
     const signal = init?.signal ?? options.signal
-    const incoming = await send(socketPath, request, init?.body, { ...options, signal })
-    const response = responseOf(incoming, signal)
+    const incoming = await send(socketPath, outgoingOf(input, init), { ...options, signal })
+    const response = new SocketResponse(incoming, (cause) =>
+      signal.aborted ? new RoostError('CANCELLED', 'interrupted', { cause }) : connectionLost(cause),
+    )
     if (response.ok) return response
     throw await errorOf(response)
   }
 }
 
+interface Outgoing {
+  readonly url: URL
+  readonly method: string
+  /** Names in lower case. */
+  readonly headers: Readonly<Record<string, string>>
+  /** What is whole goes out with its length; the rest as it is read. */
+  readonly body: string | Uint8Array | ReadableStream<Uint8Array> | null
+}
+
+/** The web's `Request` knows every kind of body and headers. The plain kinds do without it, for the reason that `SocketResponse` does. */
+function outgoingOf(input: Parameters<Fetch>[0], init: RequestInit = {}): Outgoing {
+  const { method = 'GET', headers = {}, body = null } = init
+  const target = typeof input === 'string' ? new URL(input, 'http://roost') : input
+  if (target instanceof URL && !(Symbol.iterator in headers) && (body === null || body instanceof Uint8Array)) {
+    const lowered = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), String(value)])
+    return { url: target, method, headers: Object.fromEntries(lowered), body }
+  }
+  const request = new Request(target, init)
+  return {
+    url: new URL(request.url),
+    method: request.method,
+    headers: Object.fromEntries(request.headers),
+    body: typeof body === 'string' || body instanceof Uint8Array ? body : request.body,
+  }
+}
+
 function send(
   socketPath: string,
-  request: Request,
-  body: unknown,
+  { url, method, headers, body }: Outgoing,
   options: SocketFetchOptions,
 ): Promise<IncomingMessage> {
-  const { pathname, search } = new URL(request.url)
   return new Promise((resolve, reject) => {
     const outgoing = httpRequest(
       {
         socketPath,
         // Of a name it is asked whether it is an IPv6 address, by an expression that takes milliseconds to compile.
         host: '127.0.0.1',
-        agent: request.headers.get('connection') === 'keep-alive' ? KEEPING : CLOSING,
-        path: pathname + search,
-        method: request.method,
-        headers: Object.fromEntries(request.headers),
+        agent: headers['connection'] === 'keep-alive' ? KEEPING : CLOSING,
+        path: url.pathname + url.search,
+        method,
+        headers,
         signal: options.signal,
       },
       resolve,
     )
     const fail = (cause: Error): void => reject(connectionError(cause, socketPath, options))
     outgoing.on('error', fail)
-    // What is whole goes out with its length; the rest as it is read.
     if (typeof body === 'string' || body instanceof Uint8Array) outgoing.end(body)
-    else if (request.body) sendBody(request.body, outgoing).catch(fail)
+    else if (body) sendBody(body, outgoing).catch(fail)
     else outgoing.end()
   })
 }
@@ -114,33 +139,6 @@ function connectionLost(cause: unknown): RoostError {
     hint: '`roost status` shows whether it still runs',
   })
 }
-
-/** A body arrives as it is read, no faster. */
-function responseOf(incoming: IncomingMessage, signal: AbortSignal): Response {
-  const chunks = incoming[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>
-  const body = new ReadableStream<Uint8Array>({
-    async pull(controller) {
-      try {
-        const { done, value } = await chunks.next()
-        if (done) controller.close()
-        else controller.enqueue(value)
-      } catch (cause) {
-        controller.error(signal.aborted ? new RoostError('CANCELLED', 'interrupted', { cause }) : connectionLost(cause))
-      }
-    },
-    cancel() {
-      incoming.destroy()
-    },
-  })
-  const status = incoming.statusCode ?? 500
-  const headers = Object.entries(incoming.headers).flatMap(([name, value]): [string, string][] =>
-    value === undefined ? [] : [value].flat().map((one) => [name, one]),
-  )
-  return new Response(BODILESS.has(status) ? null : body, { status, headers })
-}
-
-/** Statuses for which the web's `Response` takes no body. */
-const BODILESS = new Set([101, 204, 205, 304])
 
 async function errorOf(response: Response): Promise<RoostError> {
   const text = (await response.text()).slice(0, ERROR_BODY_CHARS_MAX)

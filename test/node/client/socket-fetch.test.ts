@@ -40,6 +40,24 @@ test('method, path, query, headers and body arrive', async () => {
   expect(await reply.json()).toEqual({ method: 'PUT', url: '/a/b?c=d', header: 'y', length: '5', body: 'hello' })
 })
 
+test('an answer is read in every way that a Response is, and once', async () => {
+  const fetch = await serve((request, response) => {
+    response.writeHead(request.url === '/nothing' ? 204 : 200, { 'content-type': 'text/plain' }).end('héllo')
+  })
+  const reply = await fetch('/')
+  const copy = reply.clone()
+  expect([await reply.text(), await copy.text(), reply.headers.get('Content-Type')]).toEqual([
+    'héllo',
+    'héllo',
+    'text/plain',
+  ])
+  await expect(reply.text()).rejects.toThrow(TypeError)
+  expect(await (await fetch('/')).blob()).toMatchObject({ type: 'text/plain', size: 6 })
+  expect((await (await fetch('/')).arrayBuffer()).byteLength).toBe(6)
+  const nothing = await fetch('/nothing')
+  expect([nothing.body, await nothing.text()]).toEqual([null, ''])
+})
+
 test('a form that nobody takes to its end fails once, and in no other way', async () => {
   const unhandled: unknown[] = []
   const note = (thrown: unknown): void => void unhandled.push(thrown)

@@ -1,0 +1,96 @@
+import type { IncomingMessage } from 'node:http'
+
+/** Statuses for which the web's `Response` takes no body. */
+const BODILESS = new Set([101, 204, 205, 304])
+
+/**
+ * A daemon's answer as the web's `Response`, but none of Node's own: to touch that, or `Headers`, loads all of undici, which takes longer than
+ * a short job. So what most commands want, the status and the body, does without. A body arrives as it is read, no faster.
+ */
+export class SocketResponse implements Response {
+  readonly type = 'default'
+  readonly url = ''
+  readonly redirected = false
+  readonly statusText = ''
+  readonly #incoming: IncomingMessage
+  readonly #brokenBy: (cause: unknown) => Error
+  #headers: Headers | undefined
+  #body: ReadableStream<Uint8Array<ArrayBuffer>> | undefined
+  #isRead = false
+
+  /** `brokenBy` gives the error with which reading fails where the connection does. */
+  constructor(incoming: IncomingMessage, brokenBy: (cause: unknown) => Error) {
+    this.#incoming = incoming
+    this.#brokenBy = brokenBy
+    // Whoever reads it is told, however late.
+    incoming.on('error', () => {})
+    if (BODILESS.has(this.status)) incoming.resume()
+  }
+
+  get status(): number {
+    return this.#incoming.statusCode ?? 500
+  }
+
+  get ok(): boolean {
+    return this.status >= 200 && this.status < 300
+  }
+
+  get headers(): Headers {
+    return (this.#headers ??= new Headers(
+      Object.entries(this.#incoming.headers).flatMap(([name, value = []]) =>
+        [value].flat().map((one): [string, string] => [name, one]),
+      ),
+    ))
+  }
+
+  get bodyUsed(): boolean {
+    return this.#isRead || this.#body?.locked === true
+  }
+
+  get body(): ReadableStream<Uint8Array<ArrayBuffer>> | null {
+    if (BODILESS.has(this.status)) return null
+    if (this.#body) return this.#body
+    const chunks = this.#chunks()
+    return (this.#body = new ReadableStream({
+      async pull(controller) {
+        const { done, value } = await chunks.next()
+        if (done) controller.close()
+        else controller.enqueue(value)
+      },
+      cancel: () => void this.#incoming.destroy(),
+    }))
+  }
+
+  readonly bytes = async (): Promise<Uint8Array<ArrayBuffer>> => {
+    if (this.bodyUsed) throw new TypeError('the body was read already')
+    this.#isRead = true
+    const chunks: Uint8Array[] = []
+    for await (const chunk of this.#body ?? this.#chunks()) chunks.push(chunk)
+    return new Uint8Array(Buffer.concat(chunks))
+  }
+
+  readonly arrayBuffer = async (): Promise<ArrayBuffer> => (await this.bytes()).buffer
+  readonly text = async (): Promise<string> => new TextDecoder().decode(await this.bytes())
+  readonly json = async (): Promise<unknown> => JSON.parse(await this.text())
+  readonly blob = (): Promise<Blob> => nativeResponse(this).blob()
+  readonly formData = (): Promise<FormData> => nativeResponse(this).formData()
+
+  readonly clone = (): Response => {
+    const [own, other] = this.body?.tee() ?? []
+    this.#body = own
+    return new Response(other, { status: this.status, headers: this.headers })
+  }
+
+  async *#chunks(): AsyncGenerator<Uint8Array<ArrayBuffer>, void, void> {
+    try {
+      yield* this.#incoming
+    } catch (cause) {
+      throw this.#brokenBy(cause)
+    }
+  }
+}
+
+/** The same as an instance of Node's own class, for programs that hand it on. */
+export function nativeResponse({ body, status, headers }: Response): Response {
+  return new Response(body, { status, headers })
+}
