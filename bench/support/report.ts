@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus, totalmem } from 'node:os'
 
 /** What every bench prints: its question, what it ran with and where, then rows that each stand beside a baseline. */
@@ -22,6 +23,23 @@ export function header(question: string, parameters: Readonly<Record<string, str
       commit: commit(),
     }),
   )
+  const before = processorTicks()
+  process.once('exit', () => {
+    const after = processorTicks()
+    const share = (after.stolen - before.stolen) / (after.all - before.all)
+    if (share >= STOLEN_SHARE_TOLD)
+      console.log(`  others have taken ${(100 * share).toFixed(0)} % of this machine's processors meanwhile`)
+  })
+}
+
+/** From here on rates that wait for a processor at every step, as commits one by one do, say more of the machine than of roost. */
+const STOLEN_SHARE_TOLD = 0.02
+
+/** Since the machine began; `stolen` is what its hypervisor gave to others (proc(5)). */
+function processorTicks(): { readonly all: number; readonly stolen: number } {
+  const text = existsSync('/proc/stat') ? readFileSync('/proc/stat', 'utf8') : ''
+  const ticks = text.split(/\s+/, 9).slice(1).map(Number)
+  return { all: ticks.reduce((sum, count) => sum + count, 0), stolen: ticks[7] ?? 0 }
 }
 
 /** One measured thing, its unit, the ratio to the baseline where there is one, and the 99th percentile where there are samples for it. */
