@@ -544,7 +544,7 @@ export class Controller {
 
   async #accept(jobId: JobId, statement: NonNullable<Plain>, checked: CheckedStatement): Promise<JobView> {
     const { owner, body } = checked
-    await this.#makeRoom()
+    this.#makeRoom()
     const event: JobEvent = {
       type: 'submitted',
       jobId,
@@ -570,13 +570,14 @@ export class Controller {
     return job.view
   }
 
-  async #makeRoom(): Promise<void> {
+  #makeRoom(): void {
     if (this.#jobs.size + this.#accepting.size < JOBS_COUNT_MAX) return
     let oldest: JobView | undefined
     for (const { view } of this.#jobs.values())
       if (isFinal(view.state) && view.endedAtMs! < (oldest?.endedAtMs ?? Infinity)) oldest = view
     if (!oldest) throw new RoostError('BUSY', `this node controls ${JOBS_COUNT_MAX} unfinished jobs already`)
-    await this.forget(oldest.id)
+    // Here it is gone at once; nobody has to wait until it is from the disk.
+    inBackground(this.#world, oldest.id, this.forget(oldest.id))
   }
 
   #keep(events: readonly JobEvent[]): JobRecord {
