@@ -135,7 +135,10 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
   receive(from: PeerId, message: MembershipMessage, env: MembershipEnv): void {
     if (this.#left) return
-    if ('updates' in message) for (const update of message.updates) this.#take(update, from, env)
+    if ('updates' in message) {
+      for (const update of message.updates) this.#take(update, from, env)
+      this.#setRight(from, message.updates, env)
+    }
     if (message.type === 'ping') {
       this.#compare(from, message.sequence, env)
       const { sequence } = this.#dependencies.own()
@@ -210,6 +213,19 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     else if (update.type === 'dead') this.#bury(member, update.from, env)
     // What we suspect ourselves we need not be told.
     else if (update.from !== env.self) this.#suspect(member, update.from, env)
+  }
+
+  /**
+   * Who passes on a suspicion that was refuted is told so. Gossip misses a few, and these would bury a node that they never asked. One for a message:
+   * a claim is a few bytes, its answer a descriptor.
+   */
+  #setRight(from: PeerId, updates: readonly Update[], env: MembershipEnv): void {
+    for (const update of updates) {
+      if (update.type !== 'suspect') continue
+      const member = this.#table.get(update.peer)
+      if (member?.state === 'alive' && update.sequence < member.descriptor.sequence)
+        return env.send(from, { type: 'gossip', updates: [{ type: 'alive', descriptor: member.descriptor }] })
+    }
   }
 
   #takeAlive(descriptor: Descriptor, from: PeerId, env: MembershipEnv): void {

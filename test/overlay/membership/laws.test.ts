@@ -53,8 +53,9 @@ describe('who lives', () => {
     }
   })
 
-  test('is not taken for dead by nodes that are slow', async () => {
-    const simulation = new Simulation({ seed: FRESH_SEED, lossShare: 0.01, replay: REPLAY })
+  // With the first seed one node hears of a suspicion, and gossip never brings it the refutation.
+  test.each([991579049, FRESH_SEED])('is not taken for dead by nodes that are slow (seed %i)', async (seed) => {
+    const simulation = new Simulation({ seed, lossShare: 0.01, replay: REPLAY })
     const { ids, slanders } = slandered(simulation)
     const slow = ids.slice(0, 3)
     for (const id of slow) simulation.network.slow(id, 10)
