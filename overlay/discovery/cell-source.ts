@@ -273,7 +273,10 @@ class CellSeeking implements Seeking {
     this.#askOn(lastStep)
   }
 
-  /** The first answer of those who are next for an errand, and are added to `tried`. Late in a search two are asked: one may be silent. */
+  /**
+   * An answer of those who are next for an errand, and are added to `tried`. Late in a search two are asked, since one may be silent: then the first
+   * who is there counts, before one who only knows the way.
+   */
   async #askSome(errand: Errand, tried: PeerId[], step: number): Promise<AnswerOf | 'nobody' | undefined> {
     const asking: Promise<AnswerOf>[] = []
     while (asking.length < (step >= HEDGED_STEP ? 2 : 1)) {
@@ -282,7 +285,11 @@ class CellSeeking implements Seeking {
       tried.push(contact.peer)
       asking.push(this.#ask(contact, errand, step).then((answered) => answered ?? Promise.reject()))
     }
-    return asking.length === 0 ? 'nobody' : Promise.any(asking).catch(() => undefined)
+    if (asking.length === 0) return 'nobody'
+    const isThere = ({ answer }: AnswerOf): boolean => !answer.referrals.some((one) => isSameRegion(one, errand))
+    return Promise.any(asking.map((asked) => asked.then((one) => (isThere(one) ? one : Promise.reject()))))
+      .catch(() => Promise.any(asking))
+      .catch(() => undefined)
   }
 
   /** Nobody speaks for a region. Whoever was named for it may match all the same. */
@@ -412,8 +419,8 @@ const RESERVE_SHARE = 0.15
 const RESERVE_COUNT_MAX = 32
 /** A node that has not answered by then is taken for silent, and another is asked. */
 const SILENT_MS = 1_000
-/** Nodes asked about one region until one answers. */
-const TRIED_COUNT_MAX = 10
+/** Nodes asked about one region until one answers for it. When half of a grid has just gone, every second one is dead, and as many only know the way. */
+const TRIED_COUNT_MAX = 24
 /** How many times what is missing is asked for, in the first steps of a search and in later ones. */
 const GENEROSITY = [1.1, 1.1, 3, 12]
 /** One of so many answers is compared with another's; of those that give nobody, more. */

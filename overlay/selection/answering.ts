@@ -1,5 +1,5 @@
 import { DESCRIPTOR_LIFE_MS, type Descriptor } from '../descriptor/index.ts'
-import type { Surroundings } from '../env/index.ts'
+import { shuffle, type Surroundings } from '../env/index.ts'
 import {
   commonPrefix,
   EMPTY_LAYOUT,
@@ -9,7 +9,7 @@ import {
   type Plan,
   type Regions,
 } from '../placement/index.ts'
-import { SLOT_BITS, SLOT_COUNT, SLOT_SIZE } from './contacts.ts'
+import { SLOT_BITS, SLOT_COUNT, SLOT_SIZE, type Slots } from './contacts.ts'
 import type { Density } from './density.ts'
 import { DEPTH_MAX, slotOf, type Grouping } from './grouping.ts'
 import { REFERRAL_COUNT_MAX, type Referral, type Region } from './question.ts'
@@ -56,7 +56,7 @@ export function answerLocally(
   const { ownKey, wholeDepth: depth } = grouping
   const shared = commonPrefix(ownKey, region.key)
   if (shared < Math.min(region.depth, depth)) {
-    const nearer = nearerTo(region.key, grouping, surroundings)
+    const nearer = nearerTo(region, grouping, surroundings)
     const contacts = elderFirst(nearer, surroundings).slice(0, SLOT_SIZE)
     return { matches: [], memberCount: 0, referrals: contacts.length > 0 ? [{ ...region, contacts }] : [] }
   }
@@ -74,15 +74,22 @@ export function answerLocally(
   return { matches, memberCount, referrals }
 }
 
-function nearerTo(key: number, grouping: Grouping, { rng }: Surroundings): readonly Descriptor[] {
+/** Those within a region will all do, and are drawn by chance: who asks again, since the last were dead, must not hear of the same. */
+function nearerTo({ key, depth }: Region, grouping: Grouping, { rng }: Surroundings): readonly Descriptor[] {
   const level = commonPrefix(key, grouping.ownKey)
-  return level < grouping.depth ? grouping.nearer(key, 2 * SLOT_SIZE, rng) : membersAt(level, grouping)
+  const within = knownAt(level, grouping).filter((one) => prefixMatches(grouping.keyOf(one), key, depth))
+  const nearer = level < grouping.depth ? grouping.nearer(key, 2 * SLOT_SIZE, rng) : membersAt(level, grouping)
+  return [...new Set([...shuffle(within, rng), ...nearer])]
 }
 
-/** Whom a node knows in one slot. In a half that its cell took in and does not know yet members are asked as contacts are. */
-function knownIn(grouping: Grouping, level: number, slot: number): readonly Descriptor[] {
-  if (level < grouping.depth) return grouping.contacts.slot(level, slot)
-  return membersAt(level, grouping).filter((one) => slotOf(grouping.keyOf(one), level) === slot)
+/** Whom a node knows at one level, or in some slots of it. In a half that its cell took in and does not know yet members are asked as contacts are. */
+function knownAt(level: number, grouping: Grouping, slots?: Slots): readonly Descriptor[] {
+  if (level < grouping.depth) return grouping.contacts.lastHeardFirst(level, slots)
+  const { first = 0, slotCount = SLOT_COUNT } = slots ?? {}
+  return membersAt(level, grouping).filter((one) => {
+    const slot = slotOf(grouping.keyOf(one), level)
+    return slot >= first && slot < first + slotCount
+  })
 }
 
 function membersAt(level: number, { cell, keyOf, ownKey }: Grouping): readonly Descriptor[] {
@@ -110,7 +117,7 @@ function referralsAt(
     if (skip === ALL_PARTS) continue
     const slotCount = SLOT_COUNT >>> (depth - level - 1)
     const slots = ((1 << slotCount) - 1) << first
-    const contacts = contactsIn(grouping, level, { first, slotCount }, surroundings)
+    const contacts = elderFirst(knownAt(level, grouping, { first, slotCount }), surroundings).slice(0, SLOT_SIZE)
     if (contacts.length === 0) unknown |= slots
     else {
       if (referrals.length === 0) asked = slots
@@ -141,18 +148,6 @@ function partsOf(key: number, depth: number, density: Density): Part[] {
     return [...cut(first, bits + 1), ...cut(first + (SLOT_COUNT >>> (bits + 1)), bits + 1)]
   }
   return cut(0, 0)
-}
-
-function contactsIn(
-  grouping: Grouping,
-  level: number,
-  { first, slotCount }: { readonly first: number; readonly slotCount: number },
-  surroundings: Surroundings,
-): Descriptor[] {
-  const slots = Array.from({ length: slotCount }, (_, at) => knownIn(grouping, level, first + at))
-  const lastHeard = slots.flatMap(([latest]) => latest ?? [])
-  const others = slots.flatMap(([, other]) => other ?? [])
-  return elderFirst([...lastHeard, ...others], surroundings).slice(0, SLOT_SIZE)
 }
 
 /**

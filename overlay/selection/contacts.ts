@@ -7,6 +7,12 @@ export const SLOT_COUNT = 1 << SLOT_BITS
 /** Contacts in one slot: one to ask, and one to ask when it is silent. */
 export const SLOT_SIZE = 2
 
+export interface Slots {
+  readonly first: number
+  readonly slotCount: number
+}
+const ALL_SLOTS: Slots = { first: 0, slotCount: SLOT_COUNT }
+
 /**
  * Whom a node knows in the other cells of a grouping, by how far off they are: at level L stand nodes whose keys share the first L bits
  * with ours and differ in the next (the buckets of Kademlia: Maymounkov and Mazieres 2002, section 2.2), in eight slots by the three
@@ -59,11 +65,12 @@ export class Contacts {
     return this.#held.slice(level * LEVEL_SIZE, (level + 1) * LEVEL_SIZE).filter((held) => held !== undefined)
   }
 
-  /** The same, by when they were last known to live. */
-  lastHeardFirst(level: number): Descriptor[] {
-    return Array.from({ length: LEVEL_SIZE }, (_, at) => level * LEVEL_SIZE + at)
+  /** The same, or those of some slots side by side, by when they were last known to live. */
+  lastHeardFirst(level: number, { first, slotCount }: Slots = ALL_SLOTS): Descriptor[] {
+    return Array.from({ length: slotCount * SLOT_SIZE }, (_, at) => level * LEVEL_SIZE + first * SLOT_SIZE + at)
+      .filter((index) => this.#held[index] !== undefined)
       .sort((one, other) => this.#heardAt[other]! - this.#heardAt[one]!)
-      .flatMap((index) => this.#held[index] ?? [])
+      .map((index) => this.#held[index]!)
   }
 
   remove(level: number, peer: PeerId): boolean {

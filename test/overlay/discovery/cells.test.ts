@@ -59,7 +59,8 @@ const QUERIES: readonly [string, (attributes: Attributes) => boolean][] = [
   ['Cores > 100', () => false],
 ]
 
-describe.each([[1], [FRESH_SEED]])('a grid of many cells (seed %i)', (seed) => {
+// With the second seed, half gone, all who are named first for one cell are dead.
+describe.each([[1], [519296986], [FRESH_SEED]])('a grid of many cells (seed %i)', (seed) => {
   test('answers exactly, keeping a part of it at each node, by a layout that all came to', async () => {
     const grid = await settledGrid(seed)
     const states = grid.up().map((discovery) => discovery.selectionState)
