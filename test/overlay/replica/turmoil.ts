@@ -53,7 +53,7 @@ export async function turmoil(seed: number, plants: Plants = {}): Promise<Turmoi
   void operating.then(() => (isSettled = true))
   await sim.until(() => isSettled, CALM_MS)
   sim.demand('every operation ends', isSettled, 'a client still waits')
-  const broken = findNonlinearizable(run.history, noteModel)
+  const broken = findNonlinearizable(withEffect(run.history), noteModel)
   sim.demand('linearizability', broken === undefined, broken ?? '')
   const agreed = await sim.until(() => areAlike(run), CALM_MS)
   sim.demand('replicas agree in the end', agreed, `\n${describe(run)}\n`)
@@ -64,6 +64,12 @@ export async function turmoil(seed: number, plants: Plants = {}): Promise<Turmoi
     commitsCount: run.safety.commitsCount,
     eventsCount: sim.counts.events,
   }
+}
+
+/** An operation without an answer, whose text no answer has, may as well never have happened; and the orders of many such are too many to try. */
+function withEffect(history: GroupRun['history']): GroupRun['history'] {
+  const isSeen = (text: string): boolean => history.some(({ output }) => output?.includes(text))
+  return history.filter(({ input, output }) => output !== undefined || (input.type !== 'read' && isSeen(input.text)))
 }
 
 /** Each client has two operations under way. */
