@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { elementIdOf, Places, type JobEvent } from '../protocol/index.ts'
+import { elementIdOf, OUTPUT_STREAMS, Places, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import { jobEvents, unitOutput, type UnitName } from './daemon.ts'
 import { readingHeaders } from './reading.ts'
 import { unitName } from './elements.ts'
@@ -21,7 +21,7 @@ type Ended = Extract<JobEvent, { type: 'ended' }>
 export async function watchJob(context: CommandContext, id: string, options: WatchOptions): Promise<Ended> {
   const followers = new UnitFollowers(context, options)
   // Signed while the job is on its way; who cannot sign is told so where output is asked for.
-  readingHeaders(context, id).catch(() => {})
+  setImmediate(() => readingHeaders(context, id).catch(() => {}))
   let lastReason = ''
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
     if (event.type === 'queued' && event.reason !== lastReason) context.output.progress(`queued: ${event.reason}`)
@@ -64,7 +64,7 @@ class UnitFollowers {
         return unit?.follow()
       case 'unit-exited':
         // One that was quick, or whose start was never reported, has its output all the same.
-        return event.exit.kind === 'unstartable' ? undefined : unit?.follow()
+        return event.exit.kind === 'unstartable' ? undefined : unit?.follow(event.empty)
       case 'unit-lost':
         output.progress(`unit ${unitName(event.unit, element)} lost: ${event.reason}`)
         return unit?.giveUp()
@@ -91,8 +91,6 @@ class UnitFollowers {
   }
 }
 
-const STREAMS = ['stdout', 'stderr'] as const
-
 interface FollowedUnit extends UnitName {
   readonly element: number | undefined
 }
@@ -106,6 +104,7 @@ class UnitFollower {
   readonly #places: Places
   readonly #options: WatchOptions
   readonly #cursors = { stdout: { offset: 0 }, stderr: { offset: 0 } }
+  #empty: readonly OutputStream[] = []
   #following: AbortController | undefined
 
   constructor(context: CommandContext, unit: FollowedUnit, places: Places, options: WatchOptions) {
@@ -115,12 +114,18 @@ class UnitFollower {
     this.#options = options
   }
 
-  /** Prints from where it stopped, to the unit's end. */
-  follow(): void {
+  /** Prints from where it stopped, to the unit's end; but for streams that are known to be empty. */
+  follow(empty?: readonly OutputStream[]): void {
+    this.#empty = empty ?? this.#empty
     if (this.#following) return
     this.#following = new AbortController()
     const signal = AbortSignal.any([this.#options.signal, this.#following.signal])
-    const printing = this.#places.with(() => Promise.all(STREAMS.map((stream) => this.#print(stream, signal))))
+    const printing = this.#places.with(async () => {
+      // The end of a quick unit comes with its beginning.
+      await nextTurn()
+      const streams = OUTPUT_STREAMS.filter((stream) => !this.#empty.includes(stream))
+      await Promise.all(streams.map((stream) => this.#print(stream, signal)))
+    })
     this.done = Promise.all([this.done, printing])
   }
 
@@ -130,7 +135,7 @@ class UnitFollower {
     this.#following = undefined
   }
 
-  async #print(stream: (typeof STREAMS)[number], signal: AbortSignal): Promise<void> {
+  async #print(stream: OutputStream, signal: AbortSignal): Promise<void> {
     const { output } = this.#context
     const { index, element } = this.#unit
     const { label, record = false } = this.#options
@@ -150,4 +155,8 @@ class UnitFollower {
       writer.end()
     }
   }
+}
+
+function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve))
 }

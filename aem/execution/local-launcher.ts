@@ -9,9 +9,11 @@ import {
   CONTAINERS_ATTRIBUTE,
   IMAGES_ATTRIBUTE,
   ISOLATION_ATTRIBUTE,
+  OUTPUT_STREAMS,
   USER_IDS_ATTRIBUTE,
   type AttachedProcess,
   type Lineup,
+  type OutputStream,
   type RecoveredUnit,
   type UnitExit,
   type UnitId,
@@ -175,6 +177,11 @@ export class LocalLauncher implements BackEnd {
   usageOf(unitId: UnitId): UnitUsage | undefined {
     const unit = this.#units.get(unitId)
     return unit?.usage ?? unit?.meter?.usage
+  }
+
+  emptyStreamsOf(unitId: UnitId): readonly OutputStream[] {
+    const directory = this.#units.get(unitId)?.directory
+    return OUTPUT_STREAMS.filter((stream) => directory?.isEmpty(stream))
   }
 
   readings(): ReadonlyMap<UnitId, Reading> {
@@ -409,7 +416,7 @@ export class LocalLauncher implements BackEnd {
         signalGroup(directory.group, 'SIGKILL')
       return
     }
-    for (const name of ['stdout', 'stderr'] as const) {
+    for (const name of OUTPUT_STREAMS) {
       if (unit.outputStoppedAtMs !== undefined || (await rotate(directory.stream(name), this.#options.outputBytesMax)))
         continue
       unit.outputStoppedAtMs = nowMs

@@ -16,7 +16,14 @@ import { constants } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import type { CgroupRecord } from './cgroup/index.ts'
 import type { Confinement } from './confinement.ts'
-import { parseUnitId, type UnitExit, type UnitOrder, type UnitUsage } from '../protocol/index.ts'
+import {
+  OUTPUT_STREAMS,
+  parseUnitId,
+  type OutputStream,
+  type UnitExit,
+  type UnitOrder,
+  type UnitUsage,
+} from '../protocol/index.ts'
 import { PeersFiles } from './peers.ts'
 import { readMark, type ProcessMark } from './process.ts'
 import { ACCOUNT_BLANK, parseAccount } from './metering/index.ts'
@@ -71,8 +78,17 @@ export class UnitDirectory {
     return found
   }
 
-  stream(name: 'stdout' | 'stderr'): string {
+  stream(name: OutputStream): string {
     return this.#file(name)
+  }
+
+  /** False where that cannot be seen. */
+  isEmpty(name: OutputStream): boolean {
+    try {
+      return lstatSync(this.#file(name)).size === 0
+    } catch {
+      return false
+    }
   }
 
   async keepOrder(order: UnitOrder): Promise<void> {
@@ -258,7 +274,7 @@ export class UnitDirectory {
     for (const path of [this.work, this.tmp, ...within.map((name) => join(this.work, name))])
       await lchown(path, uid, gid)
     // A program may open its output again, by /dev/stdout.
-    for (const name of ['stdout', 'stderr'] as const) await chown(this.stream(name), uid, gid)
+    for (const name of OUTPUT_STREAMS) await chown(this.stream(name), uid, gid)
   }
 
   remove(): void {

@@ -969,8 +969,10 @@ function heard(view: JobView, index: number, unitId: string | undefined, event: 
     return { type: 'unit-found', ...about, reason: `${unit.node} is back with it` }
   if (unit.state === 'starting' && event.type === 'started') return { type: 'unit-started', ...about }
   if (unit.state !== 'starting' && unit.state !== 'running') return undefined
-  if (event.type === 'exited')
-    return { type: 'unit-exited', ...about, exit: event.exit, ...(event.usage && { usage: event.usage }) }
+  if (event.type === 'exited') {
+    const { exit, usage, empty } = event
+    return { type: 'unit-exited', ...about, exit, ...(usage && { usage }), ...(empty && { empty }) }
+  }
   if (event.type === 'released')
     return { type: 'unit-exited', ...about, exit: { kind: 'unstartable', reason: event.reason } }
   return undefined

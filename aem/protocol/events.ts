@@ -1,7 +1,7 @@
 import { shape, type PeerId, type Plain } from '../../overlay/index.ts'
 import { CHECKPOINT_SEQUELS, checkpointNumber, keepers, type CheckpointSequel } from './checkpoints/index.ts'
 import type { JobId } from './ids.ts'
-import type { UnitExit } from './launcher.ts'
+import { unitEndFields, type UnitEnd } from './unit-end.ts'
 import { unitUsage, type UnitUsage } from './unit-usage.ts'
 import { spanShape, type Span } from './reserving/index.ts'
 import {
@@ -15,7 +15,6 @@ import {
   REASON_CHARS_MAX,
   signalName,
   statement,
-  unitExit,
   unitIndex,
   wallMs,
   NODES_MAX,
@@ -62,14 +61,7 @@ export type JobHappening =
       readonly unleased?: readonly number[]
     }
   | { readonly type: 'unit-started'; readonly unit: number; readonly node: PeerId; readonly attempt: number }
-  | {
-      readonly type: 'unit-exited'
-      readonly unit: number
-      readonly node: PeerId
-      readonly attempt: number
-      readonly exit: UnitExit
-      readonly usage?: UnitUsage
-    }
+  | ({ readonly type: 'unit-exited'; readonly unit: number; readonly node: PeerId; readonly attempt: number } & UnitEnd)
   /** What a running unit has used so far, where the job asks for that. */
   | {
       readonly type: 'sampled'
@@ -245,7 +237,7 @@ const jobEvent = shape.union({
     unleased: shape.optional(shape.list(unitIndex, NODES_MAX)),
   }),
   'unit-started': shape.record(ofUnit),
-  'unit-exited': shape.record({ ...ofUnit, exit: unitExit, usage: shape.optional(unitUsage) }),
+  'unit-exited': shape.record({ ...ofUnit, ...unitEndFields }),
   sampled: shape.record({ ...ofUnit, usage: unitUsage }),
   'unit-lost': shape.record({ ...ofUnit, reason }),
   'unit-found': shape.record({ ...ofUnit, reason }),

@@ -88,6 +88,7 @@ export type {
   Isolation,
   Launcher,
   Lineup,
+  OutputStream,
   Publisher,
   RecoveredUnit,
   Saver,
@@ -97,6 +98,7 @@ export type {
   UnitLimits,
   UnitOrder,
 } from './launcher.ts'
+export { OUTPUT_STREAMS } from './launcher.ts'
 export type { MaintenanceWindow } from './maintenance.ts'
 export { cpuMsOf, mostOf, type UnitUsage } from './unit-usage.ts'
 export { isTrueRecord, usageRecord, type UsageRecord } from './accounting/index.ts'

@@ -113,6 +113,9 @@ export type UnitExit =
   | { readonly kind: 'unleased' }
   | { readonly kind: 'unpublished'; readonly reason: string }
 
+export const OUTPUT_STREAMS = ['stdout', 'stderr'] as const
+export type OutputStream = (typeof OUTPUT_STREAMS)[number]
+
 export interface RecoveredUnit {
   readonly order: UnitOrder
   /** `never-started`: surely no process of it has run yet, so that it may be started now. It may wait for that already: `signal` keeps it from it. */
@@ -149,6 +152,8 @@ export interface Launcher {
   signal(unitId: UnitId, signal: string): Promise<void>
   /** What a unit has used so far, or until its end; undefined where nobody knows it. */
   usageOf?(unitId: UnitId): UnitUsage | undefined
+  /** Those to which a unit that has ended wrote nothing, as far as that is known. */
+  emptyStreamsOf?(unitId: UnitId): readonly OutputStream[]
   /** Once, after construction: what an earlier life of this daemon left. Units that still run are watched from here on. */
   recover(): Promise<readonly RecoveredUnit[]>
   /** Deletes sandbox, output and exit record of an ended unit. */

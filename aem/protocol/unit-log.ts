@@ -11,12 +11,11 @@ import {
   placedJobId,
   REASON_CHARS_MAX,
   statement,
-  unitExit,
   unitIndex,
   attemptNumber,
   wallMs,
 } from './shapes.ts'
-import { unitUsage, type UnitUsage } from './unit-usage.ts'
+import { unitEndFields, type UnitEnd } from './unit-end.ts'
 
 /**
  * What a node knows of a unit is a numbered log too, on its disk before it acts: `confirmed` (its cores are promised until the controller
@@ -38,7 +37,7 @@ export type UnitHappening =
   /** It is to end: its process is told so, if there is one. */
   | { readonly type: 'stopping'; readonly reason: string }
   /** The end of a unit that was started. */
-  | { readonly type: 'exited'; readonly exit: UnitExit; readonly usage?: UnitUsage }
+  | ({ readonly type: 'exited' } & UnitEnd)
   /** The end of a unit that was never started. */
   | { readonly type: 'released'; readonly reason: string }
   /** The controller has its end on disk: nothing is left to be told. */
@@ -93,7 +92,7 @@ export const laterUnitEvents = {
   starting: shape.record(base),
   started: shape.record(base),
   stopping: shape.record({ ...base, reason }),
-  exited: shape.record({ ...base, exit: unitExit, usage: shape.optional(unitUsage) }),
+  exited: shape.record({ ...base, ...unitEndFields }),
   released: shape.record({ ...base, reason }),
   settled: shape.record(base),
 } as const

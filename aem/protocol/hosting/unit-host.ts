@@ -444,11 +444,11 @@ export class UnitHost {
   }
 
   async #noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {
-    const usage = this.#ports.launcher.usageOf?.(unit.id)
+    const { launcher } = this.#ports
+    const [usage, empty = []] = [launcher.usageOf?.(unit.id), launcher.emptyStreamsOf?.(unit.id)]
+    const end = { exit, ...(usage && { usage }), ...(empty.length > 0 && { empty }) }
     await surely(this.#world, unit.id, () =>
-      unit.append((status) =>
-        unit.hasEnded || status.phase === 'confirmed' ? undefined : { type: 'exited', exit, ...(usage && { usage }) },
-      ),
+      unit.append((status) => (unit.hasEnded || status.phase === 'confirmed' ? undefined : { type: 'exited', ...end })),
     )
     this.#over(unit)
   }

@@ -12,6 +12,7 @@ import { run, type RunOptions } from '../../../aem/commands/run.ts'
 import { show } from '../../../aem/commands/show.ts'
 import { submit } from '../../../aem/commands/submit.ts'
 import { wait } from '../../../aem/commands/wait.ts'
+import { watchJob } from '../../../aem/commands/watch.ts'
 import { findCgroups } from '../../../aem/execution/cgroup/index.ts'
 import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import type { Job, JobList } from '../../../aem/service/index.ts'
@@ -59,6 +60,24 @@ describe('run', () => {
       stderr: 'err\n',
     })
     expect(only(terminal.documents)).toMatchObject({ state: 'failed', exitCode: 3 })
+  })
+
+  test('asks for no stream of which the end of its unit says that it is empty', async () => {
+    const terminal = terminalAt(nodes[0]!)
+    await statusOf(run(terminal.context, ['echo out'], OPTIONS))
+    const asked: (string | null)[] = []
+    const late = terminalAt({
+      async fetch(input, init) {
+        const { pathname, searchParams } = new URL(String(input))
+        if (pathname.endsWith('/output')) asked.push(searchParams.get('stream'))
+        const response = await nodes[0]!.fetch(input, init)
+        // All events at once, as those of a quick unit come.
+        return new Response(await response.bytes(), response)
+      },
+    })
+    const { id } = only(terminal.documents) as { id: string }
+    await watchJob(late.context, id, { label: false, signal: late.context.signal })
+    expect({ asked, stdout: late.stdout() }).toEqual({ asked: ['stdout'], stdout: 'out\n' })
   })
 
   test('starts one unit on each of several nodes, and labels their lines when told to', async () => {
