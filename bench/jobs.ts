@@ -5,6 +5,7 @@
 // `--only TEXT` runs the parts whose name contains it, `--quick` all of them briefly.
 
 import { spawn } from 'node:child_process'
+import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -145,7 +146,9 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
 
   // After the others: daemons that people use have long compiled what a job takes.
   async 'whole processes'(_jobs, { dir }) {
-    const env = { ...process.env, ROOST_DEV_DIR: dir }
+    // As a user finds the daemon of their own machine.
+    symlinkSync(join(dir, 'user'), join(dir, 'roost'))
+    const env = { ...process.env, ROOST_DATA: join(dir, '1'), XDG_CONFIG_HOME: dir, XDG_STATE_HOME: dir }
     const [forkMs, roostMs, besideMs]: [number[], number[], number[]] = [[], [], []]
     for (let round = 0; round < ROUND_COUNT; round++) {
       forkMs.push(await timeMs(() => run('true', [])))

@@ -34,6 +34,41 @@ const builtInsAsTheyAre = rewriting('built-ins as they are', (code) =>
   ),
 )
 
+/** `commander` takes it for commands that are programs of their own, of which roost has none. */
+const childProcessWhenUsed = rewriting('child_process when it is used', (code) =>
+  code
+    .replace(/^const childProcess = (.+);$/m, 'const childProcess = () => $1;')
+    .replaceAll('childProcess.spawn(', 'childProcess().spawn('),
+)
+
+/** One other character, and the text of a file takes twice the memory, and the time to read. */
+const inAscii = rewriting('in ASCII', (code) =>
+  code.replaceAll(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`),
+)
+
+/** A door with nothing behind it but the command's file is a file all the same, and each takes a millisecond to find and to load. */
+const withoutEmptyDoors: Plugin = {
+  name: 'without empty doors',
+  generateBundle(_options, bundle) {
+    const chunks = Object.values(bundle).filter((file) => file.type === 'chunk')
+    const command = chunks.find(({ name }) => name === 'command')!
+    const localNames = new Map(namesIn(command.code).map(([local, exported]) => [exported, local]))
+    const isEmpty = new RegExp(`^export \\{.+\\} from "\\./${command.fileName}";\\s*$`)
+    for (const [number, door] of chunks.filter(({ code }) => isEmpty.test(code)).entries()) {
+      const fields = (valueOf: (exported: string) => string): string =>
+        `{ ${namesIn(door.code)
+          .map(([exported, name]) => `${name}: ${valueOf(exported)}`)
+          .join(', ')} }`
+      // At the top of the file, where no name is hidden by another.
+      command.code += `\nconst door$${number} = ${fields((exported) => localNames.get(exported)!)};`
+      const inside = `Promise.resolve(door$${number})`
+      const outside = `import("./${command.fileName}").then((all) => (${fields((exported) => `all.${exported}`)}))`
+      for (const chunk of chunks)
+        chunk.code = chunk.code.replaceAll(`import("./${door.fileName}")`, () => (chunk === command ? inside : outside))
+    }
+  },
+}
+
 const OPTIONS = {
   input: { roost: 'roost.ts', client: 'client.ts', contract: 'overlay/contract/index.ts' },
   platform: 'node',
@@ -41,7 +76,7 @@ const OPTIONS = {
   // No module of ours does anything by being imported: so a door brings along only what is taken from it.
   treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
   checks: { ineffectiveDynamicImport: false },
-  plugins: [withoutBareImports, builtInsAsTheyAre],
+  plugins: [withoutBareImports, builtInsAsTheyAre, childProcessWhenUsed, inAscii],
   // A process keeps the text of all that it has loaded.
   output: { dir: 'dist', comments: false },
 } satisfies BuildOptions
@@ -54,6 +89,7 @@ const ofCommands = modulesBehind(
 const group = { name: 'command', test: (id: string) => ofCommands.has(id), includeDependenciesRecursively: false }
 await build({
   ...OPTIONS,
+  plugins: [...OPTIONS.plugins, withoutEmptyDoors],
   preserveEntrySignatures: 'allow-extension',
   output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
 })
@@ -62,6 +98,15 @@ const licences = JOINED.map((id) => id.split('/')[0]!).map(
   (name) => `${name}\n\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}`,
 )
 writeFileSync('dist/THIRD-PARTY-LICENSES', licences.join('\n\n'))
+
+/** What a file exports: each as it is called before and after. */
+function namesIn(code: string): [string, string][] {
+  const [, names] = /^export \{ (.+?) \}/m.exec(code)!
+  return names!.split(', ').map((both) => {
+    const [before, after = before] = both.split(' as ')
+    return [before!, after!]
+  })
+}
 
 /** All modules that are loaded with these, as a build has shared them out. */
 function modulesBehind(doors: readonly string[], chunks: readonly OutputChunk[]): Set<string> {

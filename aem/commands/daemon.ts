@@ -2,6 +2,7 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { splitElement, type JobEvent } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
+import { nowMs } from './clock.ts'
 import { readingHeaders } from './reading.ts'
 
 /**
@@ -55,7 +56,7 @@ export async function* jobEvents(
   let hasEnded = false
   const open = async function* (): AsyncGenerator<string, void, void> {
     const path = `http://roost/aem/jobs/${id}/events?from=${next}&follow=${follow}`
-    yield* linesOf((await context.fetch(path, { signal })).body)
+    yield* linesOf(chunksOf(await context.fetch(path, { signal })))
     if (follow && !hasEnded)
       throw new RoostError('CONNECTION_LOST', `the log of job ${id} broke off before its end`, {
         certain: false,
@@ -113,11 +114,11 @@ export async function* unitOutput(
   const open = async function* (): AsyncGenerator<Uint8Array, void, void> {
     const query = `stream=${stream}&from=${cursor.offset}&follow=${follow}${attempt === undefined ? '' : `&attempt=${attempt}`}`
     const headers = await readingHeaders(context, id)
-    const { body } = await context.fetch(`http://roost/aem/jobs/${id}/units/${index}/output?${query}`, {
+    const response = await context.fetch(`http://roost/aem/jobs/${id}/units/${index}/output?${query}`, {
       headers,
       signal,
     })
-    for await (const chunk of body ?? []) {
+    for await (const chunk of chunksOf(response) ?? []) {
       cursor.offset += chunk.length
       yield chunk
     }
@@ -148,15 +149,15 @@ async function* resuming<Item>(
   open: () => AsyncIterable<Item>,
   { follow, signal, onBreak, giveUp }: ResumeOptions,
 ): AsyncGenerator<Item, void, void> {
-  for (let lastProgressMs = performance.now(); ;) {
+  for (let lastProgressMs = nowMs(); ;) {
     try {
       for await (const item of open()) {
-        lastProgressMs = performance.now()
+        lastProgressMs = nowMs()
         yield item
       }
       return
     } catch (thrown) {
-      const isTooLong = performance.now() - lastProgressMs > RESUME_WITHIN_MS
+      const isTooLong = nowMs() - lastProgressMs > RESUME_WITHIN_MS
       if (!follow || signal.aborted || !isPassing(thrown)) throw thrown
       if (isTooLong) throw giveUp?.(thrown) ?? thrown
       onBreak?.()
@@ -199,6 +200,11 @@ export async function allEvents(context: CommandContext, id: string): Promise<Jo
   const events: JobEvent[] = []
   for await (const event of jobEvents(context, id, { from: 1, follow: false })) events.push(event)
   return events
+}
+
+/** What a daemon's socket gives can be read without `body`, which a short command is the quicker for. */
+function chunksOf(response: Response): AsyncIterable<Uint8Array> | null {
+  return Symbol.asyncIterator in response ? (response as AsyncIterable<Uint8Array>) : response.body
 }
 
 /** Whole lines. One that a break has cut is dropped with the stream: it comes again. */

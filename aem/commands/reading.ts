@@ -1,6 +1,7 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { READ_ACTION, submittedIdOf } from '../protocol/index.ts'
+import { nowMs } from './clock.ts'
 
 /** How long a signature is used again: well below the five minutes that nodes take it for. */
 const SIGNED_MS = 180_000
@@ -21,11 +22,10 @@ export function readingHeaders(context: CommandContext, jobId: string): Promise<
   const id = submittedIdOf(jobId)
   const signed = signatures.get(context.sign) ?? new Map<string, Signed>()
   signatures.set(context.sign, signed)
-  const nowMs = performance.now()
   const before = signed.get(id)
-  if (before !== undefined && nowMs - before.atMs < SIGNED_MS) return before.headers
+  if (before !== undefined && nowMs() - before.atMs < SIGNED_MS) return before.headers
   const headers = sign(context, id)
-  signed.set(id, { headers, atMs: nowMs })
+  signed.set(id, { headers, atMs: nowMs() })
   // What failed once may do better the next time.
   headers.catch(() => signed.delete(id))
   return headers

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { LEND_ACTION, loanOf, RoostError, type LentVolume, type PeerId, type Plain } from '../../overlay/index.ts'
+import { LEND_ACTION, loanOf, RoostError, type LentVolume, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { readDescription, SUBMIT_ACTION, volumesOf, type JobDescription } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
@@ -35,7 +35,8 @@ export async function submitDescription(
   const files = await readInputs(inputs)
   const loans = await lend(context, volumesOf(readDescription(raw)))
   const body = {
-    controller: await controllerOf(context),
+    // It will control the job, and the signature says so.
+    controller: await context.node(),
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),
@@ -78,11 +79,6 @@ export function tellOfFewCopies({ output }: CommandContext, { copies, copiesWant
       ? 'only this machine keeps the job: while it is away the job waits, and what runs elsewhere is stopped'
       : `${copies} machines keep the job`
   output.progress(`${now}; ${copiesWanted} keep it as soon as the grid has so many`)
-}
-
-/** The node that the daemon is: it will control the job, and the signature says so. */
-async function controllerOf(context: CommandContext): Promise<PeerId> {
-  return ((await (await context.fetch('http://roost/status')).json()) as { id: PeerId }).id
 }
 
 /** The files that a description names, below this directory. */

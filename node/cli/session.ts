@@ -58,9 +58,10 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
     const { keyringOf } = await import('../client/index.ts')
     return keyringOf((await place()).userDir, await daemonFetch())
   })
+  const status = once(async () => (await import('../client/index.ts')).askStatus(await daemonFetch()))
   const signer = once(async () => {
     const { signerFor } = await import('../client/index.ts')
-    return signerFor((await place()).userDir, await daemonFetch())
+    return signerFor((await place()).userDir, await status())
   })
   let last: Last | undefined
   return {
@@ -70,6 +71,7 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
     settings,
     place,
     fetch: async (input, init) => (await daemonFetch())(input, init),
+    node: async () => (await status()).id,
     sign: async (action, body) => (await signer())({ action, body }),
     keys: {
       get: async (name) => (await keyring()).get(name),
@@ -80,8 +82,8 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
       get: (kind) => (last ??= lastIds(lastFile(host.env))).get(kind),
       set: (kind, id) => (last ??= lastIds(lastFile(host.env))).set(kind, id),
     },
-    exit: (status) => {
-      throw new QuietExit(status)
+    exit: (exitStatus) => {
+      throw new QuietExit(exitStatus)
     },
     get signal() {
       return interruptSignal()

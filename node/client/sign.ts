@@ -6,20 +6,24 @@ type Unsigned = { readonly action: string; readonly body: Plain }
 
 /** Signs with the user's key, for the grid of the daemon behind `fetch`. `NOT_MEMBER` where the user is no member of it. */
 export async function signAsUser(userDir: string, fetch: Fetch, statement: Unsigned): Promise<SignedStatement> {
-  return (await signerFor(userDir, fetch))(statement)
+  // Asked first: where no daemon runs, no key is made either.
+  return (await signerFor(userDir, await askStatus(fetch)))(statement)
 }
 
-/** The same for who signs several times: the daemon is asked, and the key is read, once. */
+/** The same for who signs several times: the key is read once. */
 export async function signerFor(
   userDir: string,
-  fetch: Fetch,
+  { grid }: Status,
 ): Promise<(statement: Unsigned) => Promise<SignedStatement>> {
-  // Asked first: where no daemon runs, no key is made either.
-  const { grid } = (await (await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })).json()) as Status
   // Most commands sign nothing, and do without keys and their encoding.
   const { openUser, signStatement } = await import('../keys/index.ts')
   const user = await openUser(userDir)
   return (statement) => signStatement(user, grid.fingerprint, statement)
+}
+
+/** Which node the daemon behind `fetch` is, and of which grid. */
+export async function askStatus(fetch: Fetch): Promise<Status> {
+  return (await (await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })).json()) as Status
 }
 
 /** A signal of its own: after ctrl-c a command may still have a cancellation to sign. */

@@ -62,10 +62,8 @@ export class SocketResponse implements Response {
   }
 
   readonly bytes = async (): Promise<Uint8Array<ArrayBuffer>> => {
-    if (this.bodyUsed) throw new TypeError('the body was read already')
-    this.#isRead = true
     const chunks: Uint8Array[] = []
-    for await (const chunk of this.#body ?? this.#chunks()) chunks.push(chunk)
+    for await (const chunk of this) chunks.push(chunk)
     return new Uint8Array(Buffer.concat(chunks))
   }
 
@@ -79,6 +77,13 @@ export class SocketResponse implements Response {
     const [own, other] = this.body?.tee() ?? []
     this.#body = own
     return new Response(other, { status: this.status, headers: this.headers })
+  };
+
+  /** The body without a `ReadableStream` around it, which takes as long to load as a short job to run. */
+  [Symbol.asyncIterator](): AsyncIterator<Uint8Array<ArrayBuffer>> {
+    if (this.bodyUsed) throw new TypeError('the body was read already')
+    this.#isRead = true
+    return (this.#body ?? this.#chunks())[Symbol.asyncIterator]()
   }
 
   async *#chunks(): AsyncGenerator<Uint8Array<ArrayBuffer>, void, void> {

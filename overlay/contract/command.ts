@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Plain } from '../env/index.ts'
+import type { PeerId, Plain } from '../env/index.ts'
 import type { Fetch } from './fetch.ts'
 import type { SignedStatement } from './trust.ts'
 
@@ -12,6 +12,8 @@ export interface CommandModule {
 export interface CommandContext {
   /** HTTP to the daemon over its Unix socket; `DAEMON_UNREACHABLE` where none answers. A failed status is a thrown `RoostError`. */
   readonly fetch: Fetch
+  /** The node that the daemon is. It is asked once, for this and for `sign`. */
+  node(): Promise<PeerId>
   /** Signs for the user. `NOT_MEMBER` where the user has no key or certificate for the daemon's grid. */
   sign(action: string, body: Plain): Promise<SignedStatement>
   readonly keys: Keyring

@@ -84,6 +84,7 @@ export class LiveGrid {
     const fetch = this.fetchOf(number)
     await run({
       fetch,
+      node: async () => (await this.status(number)).id,
       sign: (action, body) => signAsUser(join(this.dir, 'user'), fetch, { action, body }),
       keys: keyringOf(join(this.dir, 'user'), fetch),
       output: createOutput({ stdout, stderr: stdout }, { json: true }),

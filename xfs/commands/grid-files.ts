@@ -146,7 +146,7 @@ export class GridFiles {
   }
 
   async #sign(volume: string): Promise<Headers> {
-    const { id: node } = (await (await this.#context.fetch('http://roost/status')).json()) as { id: string }
+    const node = await this.#context.node()
     const statement = encode(await this.#context.sign('fs.use', { volume, node }), {
       ...rfc8949EncodeOptions,
       ignoreUndefinedProperties: true,

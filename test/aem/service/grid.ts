@@ -247,6 +247,7 @@ export function terminalAt(node: Pick<MemberNode, 'fetch'>, user = USER): Termin
   const last = new Map<string, string>()
   const context: CommandContext = {
     fetch: node.fetch,
+    node: async () => ((await (await context.fetch('http://roost/status')).json()) as { id: string }).id,
     sign: async (action, body) => signed(user, action, body),
     output: {
       json: false,
