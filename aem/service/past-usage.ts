@@ -16,12 +16,14 @@ export interface PastUsageDependencies {
   readonly ledger: UsageLedger
   readonly controllers: Pick<Controllers, 'ask'>
   readonly crypto: Pick<Crypto, 'verify'>
-  readonly surroundings: Pick<Surroundings, 'wallMs'>
+  readonly surroundings: Pick<Surroundings, 'nowMs' | 'wallMs'>
   readonly log: Log
   readonly kept: () => readonly Kept[]
 }
 
 const LOOK_MS = 30_000
+/** Of a home that is new here it is asked for at once: what comes meanwhile would be fetched too, and checked a second time. */
+const NEW_HOME_LOOK_MS = 1_000
 /** Who is away for so long may have been replaced meanwhile, and come back later: then it has missed what others were told. */
 const AWAY_MS = 10 * 60_000
 /** A record may come long after its unit has ended, when the node that ran it is back. */
@@ -41,10 +43,11 @@ export class PastUsage {
   /** By home and node: up to when that one's records are here; without end where all are. */
   readonly #fetchedMs = new Map<string, number>()
   #isLooking = false
+  #lastLook = { atMs: -Infinity, homesCount: 0 }
 
   constructor(dependencies: PastUsageDependencies) {
     this.#dependencies = dependencies
-    this.#timer = setInterval(() => void this.look(), LOOK_MS).unref()
+    this.#timer = setInterval(() => this.#lookWhereDue(), NEW_HOME_LOOK_MS).unref()
   }
 
   stop(): void {
@@ -62,6 +65,15 @@ export class PastUsage {
     } finally {
       this.#isLooking = false
     }
+  }
+
+  #lookWhereDue(): void {
+    const { kept, surroundings } = this.#dependencies
+    const now = { atMs: surroundings.nowMs, homesCount: kept().length }
+    const isDue = now.homesCount > this.#lastLook.homesCount || now.atMs - this.#lastLook.atMs >= LOOK_MS
+    if (!isDue || this.#isLooking) return
+    this.#lastLook = now
+    void this.look()
   }
 
   async #lookAt({ home, holders }: Kept): Promise<void> {

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { recordToJson } from '../../../aem/accounting/json.ts'
 import type { UsageRecord } from '../../../aem/protocol/index.ts'
 import { PastUsage, type Kept } from '../../../aem/service/past-usage.ts'
@@ -35,7 +35,7 @@ test('who comes to keep the jobs of a node fetches what was used before, from al
       ),
     )
   }
-  const surroundings = { wallMs: 30 * 86_400_000 }
+  const surroundings = { nowMs: 0, wallMs: 30 * 86_400_000 }
   const kept: Kept[] = [{ home: NODE, holders: ['home', 'other', 'self'] }]
   const past = new PastUsage({
     self: 'self',
@@ -60,4 +60,33 @@ test('who comes to keep the jobs of a node fetches what was used before, from al
   surroundings.wallMs += 3_600_000
   await past.look()
   expect(asked.slice(3)).toEqual(['home', 'other'].map((node) => `${node} ${23 * 86_400_000}`))
+})
+
+test('it does so at once, before new records have come that it would fetch too; where that fails, not again for a while', async () => {
+  const database = await openDatabase(join(temporaryDirectory(), 'database'))
+  onTestFinished(() => database.close())
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const surroundings = { nowMs: 0, wallMs: 0 }
+  const kept: Kept[] = []
+  const past = new PastUsage({
+    self: 'self',
+    ledger: await UsageLedger.open(database),
+    controllers: { ask: () => Promise.reject(new Error('nobody is there')) },
+    crypto: { verify: () => true },
+    surroundings,
+    log: quiet,
+    kept: () => kept,
+  })
+  onTestFinished(() => past.stop())
+  const look = vi.spyOn(past, 'look')
+  const lookedAtS: number[] = []
+  for (let second = 1; second <= 40; second++) {
+    if (second === 5) kept.push({ home: NODE, holders: ['home', 'self'] })
+    surroundings.nowMs += 1_000
+    vi.advanceTimersByTime(1_000)
+    if (look.mock.calls.length > lookedAtS.length) lookedAtS.push(second)
+    await look.mock.results.at(-1)?.value
+  }
+  expect(lookedAtS).toEqual([1, 5, 35])
 })
