@@ -14,7 +14,8 @@ import { openUser, signStatement, type User } from '../node/keys/index.ts'
 import type { Fetch } from '../overlay/contract/index.ts'
 import type { Plain } from '../overlay/index.ts'
 import { makeUsers } from '../test/support/crowd-users.ts'
-import { metricsOf, withGrid, type BenchGrid } from './support/grid.ts'
+import { withGrid, type BenchGrid } from './support/grid.ts'
+import { peakResidentMib } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 
 const { values } = parseArgs({
@@ -30,7 +31,9 @@ const ROUND_COUNT = quick ? 3 : 50
 const JOB_COUNT = quick ? 20 : 1_000
 const USER_COUNT = quick ? 4 : 100
 const QUEUED_COUNT = quick ? 40 : 10_000
-/** The garbage of a rush is gone by then. */
+/** Of these so many are submitted one by one at first, and as many at last. */
+const SINGLE_COUNT = 2 * ROUND_COUNT
+/** Jobs that wait have come to their nodes again by then. */
 const REST_MS = quick ? 0 : 30_000
 const SUBMITTED_AT_ONCE = 16
 const TRUE = { name: 'true', run: ['true'] }
@@ -88,8 +91,12 @@ class Jobs {
   }
 }
 
-/** As many at a time as `SUBMITTED_AT_ONCE`. */
-async function submitAll(jobs: Jobs, submissions: readonly Submission[]): Promise<number[]> {
+/** How long each took. */
+async function submitAll(
+  jobs: Jobs,
+  submissions: readonly Submission[],
+  atOnceCount = SUBMITTED_AT_ONCE,
+): Promise<number[]> {
   const waiting = [...submissions]
   const tookMs: number[] = []
   const submitter = async (): Promise<void> => {
@@ -98,7 +105,7 @@ async function submitAll(jobs: Jobs, submissions: readonly Submission[]): Promis
       tookMs.push(await timeMs(() => jobs.submit(submission)))
     }
   }
-  await Promise.all(Array.from({ length: SUBMITTED_AT_ONCE }, submitter))
+  await Promise.all(Array.from({ length: atOnceCount }, submitter))
   return tookMs
 }
 
@@ -201,25 +208,26 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     row('an event, until it is read at another node', lateMs, 'ms')
   },
 
-  async 'a long queue'(jobs) {
+  async 'a long queue'(jobs, { daemons }) {
     // Of all users: one alone has no room for so many statements within minutes.
-    const prepared = Array.from({ length: QUEUED_COUNT }, (_, index) =>
-      jobs.prepare(LONG, { user: index % USER_COUNT }),
-    )
-    const submissions = await Promise.all(prepared)
+    const prepare = (count: number): Promise<Submission[]> =>
+      Promise.all(Array.from({ length: count }, (_, index) => jobs.prepare(LONG, { user: index % USER_COUNT })))
+    const oneByOne = async (): Promise<number[]> => submitAll(jobs, await prepare(SINGLE_COUNT), 1)
+    const emptyMs = await oneByOne()
+    const submissions = await prepare(QUEUED_COUNT - 2 * SINGLE_COUNT)
     const part = Math.ceil(QUEUED_COUNT / 10)
-    const first = await submitAll(jobs, submissions.slice(0, part))
+    const perSecond = async (some: readonly Submission[]): Promise<number[]> => [
+      (1_000 * some.length) / (await timeMs(() => submitAll(jobs, some))),
+    ]
+    const first = await perSecond(submissions.slice(0, part))
     await submitAll(jobs, submissions.slice(part, -part))
-    const last = await submitAll(jobs, submissions.slice(-part))
-    row(`submitted, ${SUBMITTED_AT_ONCE} at a time: the first ${part}`, first, 'ms')
-    row(`the last ${part} of ${QUEUED_COUNT} that wait`, last, 'ms')
-    const residentMb = async (): Promise<string> =>
-      ((await metricsOf(jobs.first)).get('roost_process_resident_memory_bytes')! / 1e6).toFixed(0)
-    const rushMb = await residentMb()
+    const last = await perSecond(submissions.slice(-part))
+    row(`submitted, ${SUBMITTED_AT_ONCE} at a time: the first ${part}`, first, '/s')
+    row(`the last ${part} of ${QUEUED_COUNT} that wait`, last, '/s', first[0])
+    row('submitted one by one, while none waits', emptyMs, 'ms')
+    row(`while ${QUEUED_COUNT} wait`, await oneByOne(), 'ms', summary(emptyMs).median)
     await sleep(REST_MS)
-    console.log(
-      `  their controller has ${rushMb} MB as the last comes, ${await residentMb()} MB ${REST_MS / 1_000} s later`,
-    )
+    row('most memory of their controller (bar 300)', [(peakResidentMib(daemons[0]!.process.pid) * 2 ** 20) / 1e6], 'MB')
   },
 }
 

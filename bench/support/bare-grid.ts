@@ -4,12 +4,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DAEMON_NODE_FLAGS } from '../../node/client/index.ts'
 import { isBuilt } from './report.ts'
 
 /** How many start at the same time, as in a dev grid. */
 const STARTS_AT_ONCE = 4
-/** As daemons are started. */
-const NODE_FLAGS = ['--max-semi-space-size=8', '--heap-growing-percent=50', '--single-threaded-gc']
 
 export interface BareNode {
   readonly pid: number
@@ -44,7 +43,7 @@ async function start(
   const script = join(import.meta.dirname, 'bare-stack.ts')
   // Beside what was built it does not carry the stripper of types either, which takes some megabytes.
   const stripped = isBuilt ? ['--input-type=module', '--eval', stripTypeScriptTypes(readFileSync(script, 'utf8'))] : []
-  const child = spawn(process.execPath, [...NODE_FLAGS, ...stripped, script, directory, ...contacts], {
+  const child = spawn(process.execPath, [...DAEMON_NODE_FLAGS, ...stripped, script, directory, ...contacts], {
     cwd: import.meta.dirname,
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
   })

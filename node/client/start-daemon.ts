@@ -39,7 +39,21 @@ const POLL_MS = 25
 const YOUNG_HALF_MIB_MAX = 8
 
 /** How much garbage gathers beside what lives until it is collected. Left to itself V8 allows 300 on a large machine, whose memory is meant for jobs. */
-const HEAP_GROWTH_PERCENT = 50
+const HEAP_GROWTH_PERCENT = 30
+
+/** The script `roost` has the same for a daemon in the foreground. */
+export const DAEMON_NODE_FLAGS = [
+  `--max-semi-space-size=${YOUNG_HALF_MIB_MAX}`,
+  `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
+  // Helper threads save a small young generation nothing, and where many processes share few cores they are waited for. They do help to mark the
+  // old one: no young garbage is collected meanwhile, and a busy daemon that marks alone gathers 100 MB of it.
+  '--no-parallel-scavenge',
+  // Without it V8 keeps the pages that it has emptied, a third of its heap after a rush of jobs.
+  '--memory-saver-mode',
+]
+
+/** glibc gives each thread memory of its own, and keeps what that has freed for it: 25 MB after a rush. */
+const DAEMON_ENV = { MALLOC_ARENA_MAX: '2' }
 
 /**
  * Starts a daemon in a session of its own, so that it outlives this process and its terminal, and resolves when it answers.
@@ -50,21 +64,8 @@ export async function startDaemon(options: StartOptions): Promise<StartedDaemon>
   const log = openLog(options.dataDir, logFile)
   const child = spawn(
     process.execPath,
-    [
-      ...process.execArgv,
-      `--max-semi-space-size=${YOUNG_HALF_MIB_MAX}`,
-      `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
-      // The collector's helper threads save a small heap nothing, and where many processes share few cores they are waited for.
-      '--single-threaded-gc',
-      // Without it V8 keeps the pages that it has emptied, a third of its heap after a rush of jobs.
-      '--memory-saver-mode',
-      options.entry,
-      'up',
-      '--data',
-      options.dataDir,
-      ...options.args,
-    ],
-    { detached: true, stdio: ['ignore', log, log, 'ipc'], env: options.env, cwd: '/' },
+    [...process.execArgv, ...DAEMON_NODE_FLAGS, options.entry, 'up', '--data', options.dataDir, ...options.args],
+    { detached: true, stdio: ['ignore', log, log, 'ipc'], env: { ...DAEMON_ENV, ...options.env }, cwd: '/' },
   )
   closeSync(log)
   try {
