@@ -16,6 +16,7 @@ import {
   restarted,
 } from './checkpoint-wishes.ts'
 import { hasSavedItself } from './checkpoints/index.ts'
+import { EndedJobs } from './ended-jobs.ts'
 import { isFinal, type JobEvent, type JobHappening } from './events.ts'
 import { Follower } from './following.ts'
 import { jobIdOf, parseElementId, parseUnitId, submittedIdOf, type JobId } from './ids.ts'
@@ -114,6 +115,7 @@ export class Controller {
   readonly #waiting = new Map<JobRecord, number>()
   /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
   readonly #unplaced = new Set<JobId>()
+  readonly #ended = new EndedJobs()
   readonly #looks: Backoff
   #isLooking = false
   #isNodesChangeNoted = false
@@ -434,6 +436,7 @@ export class Controller {
     const view = this.view(jobId)
     if (!view || !isFinal(view.state)) return
     this.#jobs.delete(jobId)
+    this.#ended.delete(jobId)
     this.#keys.forget(jobId)
     await this.#ports.jobs.remove(jobId)
   }
@@ -572,12 +575,10 @@ export class Controller {
 
   #makeRoom(): void {
     if (this.#jobs.size + this.#accepting.size < JOBS_COUNT_MAX) return
-    let oldest: JobView | undefined
-    for (const { view } of this.#jobs.values())
-      if (isFinal(view.state) && view.endedAtMs! < (oldest?.endedAtMs ?? Infinity)) oldest = view
+    const { oldest } = this.#ended
     if (!oldest) throw new RoostError('BUSY', `this node controls ${JOBS_COUNT_MAX} unfinished jobs already`)
     // Here it is gone at once; nobody has to wait until it is from the disk.
-    inBackground(this.#world, oldest.id, this.forget(oldest.id))
+    inBackground(this.#world, oldest, this.forget(oldest))
   }
 
   #keep(events: readonly JobEvent[]): JobRecord {
@@ -601,6 +602,7 @@ export class Controller {
   #count(view: JobView): void {
     if (isUnplaced(view)) this.#unplaced.add(view.id)
     else this.#unplaced.delete(view.id)
+    if (isFinal(view.state)) this.#ended.add(view.id, view.endedAtMs!)
   }
 
   async #pastElement(jobId: JobId): Promise<JobView> {
