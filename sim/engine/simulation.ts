@@ -256,8 +256,8 @@ export class Simulation {
     const kernel = this.#kernel
     const watch = this.#watch(done)
     try {
-      for (;;) {
-        await settle()
+      for (let count = 0; ; count++) {
+        await (count % SETTLES_PER_TURN === 0 ? nextTurn() : settle())
         kernel.unsettled = false
         if (done?.()) return true
         const pace = kernel.run(untilTicks, watch)
@@ -346,10 +346,15 @@ const WALL_START_MS = 1_893_456_000_000
 /** What happened to a node, in traces. */
 const FAULT = { start: 1, end: 2, pause: 3, resume: 4, jump: 5 } as const
 
-/**
- * Resolves when no promise has a continuation left to run: the next turn of the event loop begins only when the queue of
- * continuations is empty. So it is exact, whatever the length of their chains, and costs about a microsecond.
- */
-function settle(): Promise<void> {
+/** So often the event loop goes round, and hears of ctrl-c. */
+const SETTLES_PER_TURN = 256
+
+/** Resolves when no promise has a continuation left to run, whatever the length of their chains: a turn of the event loop begins only then. */
+function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
+}
+
+/** The same without a system call, for who is a continuation itself: a tick that it asks for comes after all others. */
+function settle(): Promise<void> {
+  return new Promise((resolve) => process.nextTick(resolve))
 }

@@ -38,62 +38,48 @@ export interface JobsGrid {
   logOf(jobId: JobId): readonly JobEvent[] | undefined
 }
 
-/** How many of a machine's processes were looked at when they had just started. */
-const looked = new WeakMap<Machine, number>()
-
-/** Orders of units that their job has taken: its log only grows. */
-const taken = new WeakSet<UnitOrder>()
+type Check = (grid: JobsGrid) => string | undefined
 
 /** What must hold of jobs at every moment; each gives the words of what is broken, or nothing. */
-export const ALWAYS: Readonly<Record<string, (grid: JobsGrid) => string | undefined>> = {
-  'no unit runs twice': (grid) => {
+export const ALWAYS: Readonly<Record<string, Check>> = {
+  'no unit runs twice': ofEachStart(() => {
     const seen = new Set<UnitId>()
-    for (const { order } of startedOn(grid)) {
-      if (seen.has(order.unitId)) return `${order.unitId} was started again`
-      seen.add(order.unitId)
-    }
-    return undefined
-  },
-  'an attempt begins when nothing of the one before runs': (grid) => {
-    const attempts = new Map<string, Process[]>()
-    for (const process of startedOn(grid)) {
-      const { jobId, attempt } = process.order
-      const before = attempts.get(jobId) ?? []
+    return ({ order: { unitId } }) => (seen.has(unitId) ? `${unitId} was started again` : void seen.add(unitId))
+  }),
+  'an attempt begins when nothing of the one before runs': ofEachStart(() => {
+    const byJob = new Map<JobId, Process[]>()
+    return (process) => {
+      const { jobId, unitId, attempt } = process.order
+      const before = byJob.get(jobId) ?? []
       const other = before.find(
         ({ order, beganMs, endedMs }) =>
           order.attempt !== attempt && beganMs < process.endedMs && process.beganMs < endedMs,
       )
-      if (other) return `${process.order.unitId} and ${other.order.unitId} ran at the same time`
-      attempts.set(jobId, [...before, process])
+      before.push(process)
+      byJob.set(jobId, before)
+      return other && `${unitId} and ${other.order.unitId} ran at the same time`
+    }
+  }),
+  'what is submitted under one key runs once': (grid) => {
+    const ran = new Map<string, JobId>()
+    for (const id of ranJobs(grid)) {
+      const key = grid.keys.get(id)
+      if (key === undefined) continue
+      if (ran.has(key)) return `${id} and ${ran.get(key)} run under the key ${key}`
+      ran.set(key, id)
     }
     return undefined
   },
-  'what is submitted under one key runs once': (grid) => {
-    const ran = new Map<string, JobId>()
-    for (const machine of grid.machines.values())
-      for (const { order } of machine.started) {
-        const id = submittedIdOf(order.jobId)
-        const key = grid.keys.get(id)
-        if (key === undefined) continue
-        if ((ran.get(key) ?? id) !== id) return `${id} and ${ran.get(key)} run under the key ${key}`
-        ran.set(key, id)
-      }
+  'a job starts after those that it comes after': ofEachStart((grid) => ({ order }) => {
+    const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
+    for (const { job, on } of (submitted && viewOf([submitted])?.description.after) ?? []) {
+      const end = grid.logOf(job)?.at(-1)
+      if (end?.type !== 'ended') return `${order.unitId} was started before ${job} had ended`
+      if (on !== 'any' && (on === 'done') !== (end.state === 'done'))
+        return `${order.unitId} was started though ${job} ended as ${end.state}`
+    }
     return undefined
-  },
-  'a job starts after those that it comes after': (grid) => {
-    for (const machine of grid.machines.values())
-      for (const { order } of machine.started.slice(looked.get(machine))) {
-        looked.set(machine, (looked.get(machine) ?? 0) + 1)
-        const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
-        for (const { job, on } of (submitted && viewOf([submitted])?.description.after) ?? []) {
-          const end = grid.logOf(job)?.at(-1)
-          if (end?.type !== 'ended') return `${order.unitId} was started before ${job} had ended`
-          if (on !== 'any' && (on === 'done') !== (end.state === 'done'))
-            return `${order.unitId} was started though ${job} ended as ${end.state}`
-        }
-      }
-    return undefined
-  },
+  }),
   'no core is promised twice': (grid) => {
     for (const [id, machine] of grid.machines) {
       const cores = promisedOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
@@ -138,33 +124,24 @@ export const ALWAYS: Readonly<Record<string, (grid: JobsGrid) => string | undefi
             return `${id} took ${unitId} during its maintenance`
     return undefined
   },
-  'a gang starts only when all have confirmed': (grid) => {
-    for (const machine of grid.machines.values())
-      for (const { order } of machine.started) {
-        const missing = order.peers.findIndex(
-          (peer, index) => !grid.machines.get(peer)!.unitLogs.has(`${order.jobId}.${order.attempt}.${index}` as UnitId),
-        )
-        if (missing !== -1 && missing < gangSize(grid, order))
-          return `${order.unitId} was started, unit ${missing} never confirmed`
-      }
-    return undefined
-  },
-  'more units start only once their job has taken them': (grid) => {
-    for (const { order } of startedOn(grid)) {
-      if (order.array || taken.has(order)) continue
-      const hasJoined = (): boolean =>
-        logOf(grid, order.jobId).some(
-          (event) => event.type === 'joined' && event.attempt === order.attempt && event.units.includes(order.index),
-        )
-      if (order.index >= gangSize(grid, order) && !hasJoined()) return `${order.unitId} was started and has not joined`
-      taken.add(order)
-    }
-    return undefined
-  },
+  'a gang starts only when all have confirmed': ofEachStart((grid) => ({ order }) => {
+    const missing = order.peers.findIndex(
+      (peer, index) => !grid.machines.get(peer)!.unitLogs.has(`${order.jobId}.${order.attempt}.${index}` as UnitId),
+    )
+    if (missing === -1 || missing >= gangSize(grid, order)) return undefined
+    return `${order.unitId} was started, unit ${missing} never confirmed`
+  }),
+  'more units start only once their job has taken them': ofEachStart((grid) => ({ order }) => {
+    if (order.array || order.index < gangSize(grid, order)) return undefined
+    const hasJoined = logOf(grid, order.jobId).some(
+      (event) => event.type === 'joined' && event.attempt === order.attempt && event.units.includes(order.index),
+    )
+    return hasJoined ? undefined : `${order.unitId} was started and has not joined`
+  }),
 }
 
 /** What must hold once the faults are over and everything has had time to end. */
-export const FINALLY: Readonly<Record<string, (grid: JobsGrid) => string | undefined>> = {
+export const FINALLY: Readonly<Record<string, Check>> = {
   'an acknowledged job is never lost and ends': (grid) => {
     for (const jobId of grid.acknowledged.keys()) {
       const log = grid.logOf(jobId)
@@ -218,10 +195,10 @@ export const FINALLY: Readonly<Record<string, (grid: JobsGrid) => string | undef
     return undefined
   },
   'a placed gang starts whole': (grid) => {
+    const ran = new Set(startedOn(grid).map(({ order }) => order.unitId))
     for (const [jobId, log] of allPlacedLogs(grid)) {
       const view = viewOf(log)
       if (!view || view.placement !== 'placed' || view.cancelling || view.state === 'lost') continue
-      const ran = new Set(startedOn(grid).map(({ order }) => order.unitId))
       const idle = ownUnits(view).find(({ unitId }) => !ran.has(unitId!))
       if (idle) return `unit ${idle.index} of ${view.units.length} of ${jobId} never ran`
     }
@@ -276,6 +253,36 @@ export const FINALLY: Readonly<Record<string, (grid: JobsGrid) => string | undef
     }
     return undefined
   },
+}
+
+/**
+ * A check that looks at each process once, when it has just started: a large grid starts a hundred thousand, and is looked at every second. `make`
+ * is called once for a grid. What was broken stays so.
+ */
+function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
+  const begin = (grid: JobsGrid): (() => string | undefined) => {
+    const check = make(grid)
+    const seenCounts = new Map<Machine, number>()
+    let broken: string | undefined
+    return () => {
+      for (const machine of grid.machines.values()) {
+        for (const process of machine.started.slice(seenCounts.get(machine))) broken ??= check(process)
+        seenCounts.set(machine, machine.started.length)
+      }
+      return broken
+    }
+  }
+  const looks = new WeakMap<JobsGrid, () => string | undefined>()
+  return (grid) => {
+    if (!looks.has(grid)) looks.set(grid, begin(grid))
+    return looks.get(grid)!()
+  }
+}
+
+/** Jobs, as they were submitted, of which something was started. */
+function ranJobs(grid: JobsGrid): ReadonlySet<JobId> {
+  const placed = new Set(startedOn(grid).map(({ order }) => order.jobId))
+  return new Set([...placed].map(submittedIdOf))
 }
 
 /** What is placed as one: the job itself, or each element of an array, with its log. */

@@ -7,7 +7,7 @@ export const CYCLE_MS = SAMPLING_DEFAULTS.cycleMs
 /** A cycle is run in so many pieces: what is spread over it happens between two, and so is an interrupt heard. */
 export const PIECE_COUNT = 20
 /** A line of progress is written so often at most, in real time. */
-const TELL_MS = 2_000
+export const TELL_MS = 2_000
 
 export interface CyclesOptions {
   readonly count: number

@@ -1,4 +1,4 @@
-import { isFinal, viewOf } from '../../aem/protocol/index.ts'
+import type { JobId } from '../../aem/protocol/index.ts'
 import { ALWAYS, FINALLY, JobNodes } from '../jobs/index.ts'
 import {
   fitWorkload,
@@ -8,7 +8,7 @@ import {
   type Scheduled,
   type WorkloadJob,
 } from '../workload/index.ts'
-import { CYCLE_MS, runCycles } from './cycles.ts'
+import { CYCLE_MS, runCycles, TELL_MS } from './cycles.ts'
 import { DiscoveryGrid } from './grid.ts'
 import { grow } from './growth.ts'
 import { Misfortunes } from './misfortunes.ts'
@@ -83,10 +83,9 @@ export const jobs: Scenario = {
       },
     })
     misfortunes.end()
-    const areOver = (): boolean =>
-      nodes.acknowledged.size === workload.length &&
-      [...nodes.acknowledged.keys()].every((id) => isFinal(viewOf(nodes.logOf(id) ?? [])?.state ?? 'submitted'))
-    await passUntil(stage, areOver, CALM_MS + CALM_FACTOR * cycles * CYCLE_MS)
+    const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
+    const unendedCount = (): number => workload.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
+    await passUntilEnded(stage, unendedCount, CALM_MS + CALM_FACTOR * cycles * CYCLE_MS)
     const openCount = workload.length - nodes.acknowledged.size
     simulation.demand('who submits is answered', openCount === 0, `${openCount} jobs were never acknowledged`)
     await simulation.run(TIDY_MS)
@@ -140,10 +139,19 @@ function userId(user: number): string {
 const RETRY_COUNT = 100
 
 /** Looks once a cycle: to look at every job after every event would cost more than the jobs. */
-async function passUntil({ simulation, progress }: Stage, isOver: () => boolean, boundMs: number): Promise<void> {
-  const endMs = simulation.nowMs + boundMs
-  while (!isOver() && simulation.nowMs < endMs) await simulation.run(CYCLE_MS)
-  progress(`calm for ${Math.round((simulation.nowMs - endMs + boundMs) / 1_000)} s`)
+async function passUntilEnded(stage: Stage, openCount: () => number, boundMs: number): Promise<void> {
+  const { simulation, progress } = stage
+  const beganMs = simulation.nowMs
+  let toldMs = performance.now()
+  const tell = (): void =>
+    progress(`calm for ${Math.round((simulation.nowMs - beganMs) / 1_000)} s: ${openCount()} jobs have not ended`)
+  while (openCount() > 0 && simulation.nowMs < beganMs + boundMs) {
+    await simulation.run(CYCLE_MS)
+    if (performance.now() - toldMs < TELL_MS) continue
+    tell()
+    toldMs = performance.now()
+  }
+  tell()
 }
 
 function ranAs(workload: readonly WorkloadJob[], nodes: JobNodes, beganMs: number): Scheduled[] {
