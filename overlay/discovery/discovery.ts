@@ -176,6 +176,8 @@ class MountedDiscovery implements Discovery {
   readonly #past: readonly Contact[]
   /** As given, without what is announced of dynamic names. */
   #attributes: Attributes
+  /** The dynamic ones, when it was last looked whether there is something to announce of them. */
+  #measured: Attributes | undefined
 
   constructor(dependencies: DiscoveryDependencies, options: DiscoveryOptions) {
     const { host } = dependencies
@@ -373,8 +375,11 @@ class MountedDiscovery implements Discovery {
   /** What this node is now. Names that nobody expects to be dynamic are announced in the descriptor. */
   #measure(): { static: Attributes; dynamic: Attributes } {
     const dynamic = this.#offers.measure()
-    const toSign = this.#attributesToSign(dynamic)
-    if (!equalAttributes(toSign, this.#owner.current().attributes)) this.#owner.update({ attributes: toSign })
+    if (dynamic !== this.#measured) {
+      const toSign = this.#attributesToSign(dynamic)
+      if (!equalAttributes(toSign, this.#owner.current().attributes)) this.#owner.update({ attributes: toSign })
+      this.#measured = dynamic
+    }
     return { static: this.#owner.current().attributes, dynamic }
   }
 

@@ -1,4 +1,4 @@
-import { checkAttributes, knownAttribute, type Attributes } from '../attributes/index.ts'
+import { checkAttributes, equalAttributes, knownAttribute, type Attributes } from '../attributes/index.ts'
 
 /** Sources of dynamic attributes at once: the host's own, and one or two for each plugin. */
 const SOURCE_COUNT_MAX = 64
@@ -6,7 +6,11 @@ const SOURCE_COUNT_MAX = 64
 interface Source {
   readonly name: string
   readonly read: () => Attributes
+  /** What it gave last, with all that those before it gave. */
+  last: Attributes
 }
+
+const NONE: Attributes = {}
 
 /**
  * Where this node's dynamic attributes come from. A source that fails, or gives what is no attribute, is left out of that
@@ -22,18 +26,20 @@ export class Offers {
 
   /** Returns how to take it back. */
   add(name: string, read: () => Attributes): () => void {
-    const source = { name, read }
+    const source = { name, read, last: NONE }
     if (this.#sources.size >= SOURCE_COUNT_MAX) this.#sources.delete(this.#sources.values().next().value!)
     this.#sources.add(source)
     return () => void this.#sources.delete(source)
   }
 
-  /** All of them as they are now; of two sources with one name the later wins. */
+  /** All of them as they are now; of two sources with one name the later wins. The same table as the last time where nothing has changed. */
   measure(): Attributes {
-    let all: Attributes = {}
+    let all = NONE
     for (const source of this.#sources) {
       try {
-        all = checkAttributes({ ...all, ...source.read() })
+        const unchecked = { ...all, ...source.read() }
+        if (!equalAttributes(unchecked, source.last)) source.last = checkAttributes(unchecked)
+        all = source.last
       } catch (cause) {
         this.#onFailed(source.name, cause)
       }

@@ -35,6 +35,8 @@ export class Live implements Service<LiveRequest, LiveReply> {
   readonly #measure: () => LiveAttributes
   readonly #expressions = new ExpressionCache()
   readonly #rateLimit = new RateLimit({ intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_COUNT })
+  /** What is worked out of a table of attributes stays with it: the same one is used until something changes. */
+  #last: (LiveAttributes & { readonly all: Attributes }) | undefined
 
   constructor(dependencies: LiveDependencies) {
     this.#surroundings = dependencies.surroundings
@@ -47,7 +49,9 @@ export class Live implements Service<LiveRequest, LiveReply> {
     const where = this.#expressions.parse(request.where)
     const rank = request.rank === undefined ? undefined : this.#expressions.parse(request.rank)
     const { static: attributes, dynamic } = this.#measure()
-    const all = mergeAttributes(attributes, dynamic)
+    if (this.#last?.static !== attributes || this.#last.dynamic !== dynamic)
+      this.#last = { static: attributes, dynamic, all: mergeAttributes(attributes, dynamic) }
+    const { all } = this.#last
     if (!matches(where, all, this.#surroundings)) return { type: 'no-match' }
     return { type: 'match', attributes, dynamic, rank: rank === undefined ? 0 : rankOf(rank, all, this.#surroundings) }
   }
