@@ -147,7 +147,11 @@ export class Placer {
           { party, nodes: [node] },
           (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
           (view) => decided(view, { ...confirmed, reason: undefined }),
-        ).finally(() => (alone.node = undefined))
+        ).finally(() => {
+          alone.node = undefined
+          // Unless it was written the node is told to let go, and that word could end the same attempt made anew.
+          alone.attempt = attempt + 1
+        })
         return undefined
       }
       alone.node = undefined
