@@ -27,6 +27,8 @@ export class UnitLeases {
   readonly #actions: LeaseActions
   /** Homes whose leases are looked after. */
   readonly #homes = new Map<PeerId, Waker>()
+  /** Of those, the ones whose leases are due and not yet renewed. */
+  readonly #overdue = new Set<Waker>()
 
   constructor(world: JobWorld, launcher: Launcher, actions: LeaseActions) {
     this.#world = world
@@ -58,15 +60,17 @@ export class UnitLeases {
 
   /** The node of a controller is back, or another controls the jobs now. */
   poke(): void {
-    for (const waker of this.#homes.values()) waker.poke()
+    for (const waker of this.#overdue) waker.poke()
   }
 
   async #keepAll(home: PeerId, waker: Waker): Promise<void> {
     const backoff = new Backoff(this.#world.surroundings.rng, LEASE_BACKOFF)
     for (;;) {
       const units = this.#actions.leasedOf(home)
+      this.#overdue.delete(waker)
       if (units.length === 0) return
       const dueInMs = Math.min(...units.map(renewalDueMs)) - this.#launcher.uptimeMs
+      if (dueInMs <= 0) this.#overdue.add(waker)
       if (dueInMs > 0) await waker.wait(dueInMs)
       else if (await this.#renew(units)) backoff.reset()
       else await waker.wait(backoff.next())
