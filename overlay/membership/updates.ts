@@ -20,10 +20,11 @@ export class UpdateQueue {
 
   put(update: Update): void {
     const peer = aboutWhom(update)
-    const others = this.#waiting.filter((waiting) => aboutWhom(waiting.update) !== peer)
-    if (others.length >= this.#countMax) others.splice(firstOf(others, others.at(-1)!.repeats), 1)
-    others.splice(firstOf(others, 1), 0, { update, repeats: 0 })
-    this.#waiting = others
+    const waiting = this.#waiting === NOTHING ? (this.#waiting = []) : this.#waiting
+    const earlier = waiting.findIndex((one) => one.peer === peer)
+    if (earlier >= 0) waiting.splice(earlier, 1)
+    else if (waiting.length >= this.#countMax) waiting.splice(firstOf(waiting, waiting.at(-1)!.repeats), 1)
+    waiting.splice(firstOf(waiting, 1), 0, { peer, update, repeats: 0 })
   }
 
   /** The next updates to send, within a message's bounds. Each counts as repeated once more, and goes after `repeatsMax`. */
@@ -54,6 +55,8 @@ export function aboutWhom(update: Update): PeerId {
 }
 
 interface Waiting {
+  /** About whom it is: after a partition hundreds wait, and each that comes is compared with all. */
+  readonly peer: PeerId
   readonly update: Update
   repeats: number
 }
