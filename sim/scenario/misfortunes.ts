@@ -8,6 +8,8 @@ const AWAY_MS_MAX = 45_000
 const PAUSE_MS_MAX = 15_000
 const SPLIT_MS_MAX = 15_000
 const JUMP_MS_MAX = 3_600_000
+/** A split strikes all nodes, so a larger grid has no more of them than one of so many: one of a thousand would never be whole. */
+const SPLIT_NODES_COUNT = 50
 
 /** What went wrong how often. */
 type Counts = Record<'crashes' | 'powerCuts' | 'pauses' | 'clockJumps' | 'partitions', number>
@@ -50,7 +52,7 @@ export class Misfortunes {
     if (kind < 7) this.#crash(victim, { withPower: kind === 0 })
     else if (kind < 9) this.#pause(victim)
     else if (kind < 11) this.#jump(victim)
-    else this.#split()
+    else if (victim < SPLIT_NODES_COUNT) this.#split()
   }
 
   #crash(victim: number, how: { readonly withPower: boolean }): void {
