@@ -329,10 +329,10 @@ class CellSeeking implements Seeking {
     try {
       const limits = { timeoutMs: Math.min(leftMs, SILENT_MS), signal: this.#options.signal }
       const answer = await callEnv.call(peer, question, limits)
-      if (answer.type === 'answer') {
-        if (isSignedAnswer(peer, question, answer, callEnv)) return { contact, question, answer }
-        onRefused(peer, 'forged')
-      }
+      // Who cannot speak for its cell yet is there all the same, and may be all of it.
+      if (answer.type === 'not-ready') this.#give(peer, [contact])
+      else if (isSignedAnswer(peer, question, answer, callEnv)) return { contact, question, answer }
+      else onRefused(peer, 'forged')
     } catch {
       if (!this.#options.signal.aborted) onSilent(peer)
     }

@@ -7,6 +7,7 @@ import { Grouping } from './grouping.ts'
 import {
   CLAIM_COUNT_MAX,
   CONTACT_AGE_MAX,
+  DESCRIPTOR_COUNT_MAX,
   HASH_COUNT_MAX,
   WANT_COUNT_MAX,
   EVERYONE,
@@ -166,7 +167,12 @@ export class CellGossip {
    */
   tellOfSplit(env: SelectionEnv): void {
     const parted = this.grouping.takeParted()
-    if (parted.length > 0) for (const { peer } of sample(parted, SPLIT_TOLD_COUNT, env.rng)) this.showTo(peer, env)
+    if (parted.length === 0) return
+    // They share the others out among themselves; and each tells one more, for those who split later or see the cell otherwise.
+    const { cell } = this.grouping
+    const rank = cell.rankOf(env.self)
+    const own = parted.filter((_, index) => index % cell.count === rank).slice(0, SPLIT_TOLD_COUNT_MAX)
+    for (const { peer } of new Set([...own, ...sample(parted, 1, env.rng)])) this.showTo(peer, env)
   }
 
   #tookSiblingIn(): void {
@@ -293,7 +299,8 @@ export class CellGossip {
   // Levelling what two members hold.
 
   #sendSummary(to: PeerId, withOwn: boolean, env: SelectionEnv, isWhole = false): void {
-    const { ownKey, depth, cell } = this.grouping
+    const { ownKey, depth, cell, contacts } = this.grouping
+    const vacant = contacts.vacantBelow(depth)
     const asked = this.name.grouping === 0 && depth > 0 ? this.#dependencies.asked() : undefined
     env.send(to, {
       type: 'summary',
@@ -302,6 +309,7 @@ export class CellGossip {
       key: ownKey,
       depth,
       digests: cell.summary(),
+      ...(vacant !== 0 && { vacant }),
       ...(withOwn && { own: this.#dependencies.own() }),
       ...(asked !== undefined && { asked }),
       ...(isWhole && { isWhole }),
@@ -329,7 +337,7 @@ export class CellGossip {
         this.#knownDepth = grouping.depth
       if (buckets.length <= LEVEL_COUNT) grouping.noteLevel(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
-      this.#giveContacts(from, env)
+      this.#giveContacts(from, env, message.vacant)
     } else if (depth < grouping.depth && prefixMatches(grouping.ownKey, key, depth)) this.#sendSummary(from, true, env)
     else this.#giveNearer(from, key, env)
   }
@@ -388,12 +396,19 @@ export class CellGossip {
 
   // What is known of other cells.
 
-  #giveContacts(to: PeerId, env: SelectionEnv): void {
-    if (this.grouping.contacts.levelCount === 0) return
+  /**
+   * Some by chance, and one for each level at which the other knows nobody. It would answer as if nobody were there; and a level with a single node, as
+   * real machines leave them, is seldom drawn.
+   */
+  #giveContacts(to: PeerId, env: SelectionEnv, vacant = 0): void {
+    const { contacts } = this.grouping
+    if (contacts.levelCount === 0) return
     const cycle = this.#dependencies.cycle(env)
     const { contactCount, contactAgeMax } = this.#options
-    const { descriptors, heardAt } = this.grouping.contacts.pickFresh(contactCount, cycle - contactAgeMax, env.rng)
-    const ages = heardAt.map((at) => Math.min(Math.max(cycle - at, 0), CONTACT_AGE_MAX))
+    const some = contacts.pickFresh(contactCount, cycle - contactAgeMax, env.rng)
+    const lacking = contacts.oneOfEach(vacant, DESCRIPTOR_COUNT_MAX - contactCount, cycle - contactAgeMax)
+    const descriptors = [...some.descriptors, ...lacking.descriptors]
+    const ages = [...some.heardAt, ...lacking.heardAt].map((at) => Math.min(Math.max(cycle - at, 0), CONTACT_AGE_MAX))
     if (descriptors.length > 0) env.send(to, { type: 'contacts', ...this.name, descriptors, ages })
   }
 
@@ -494,5 +509,5 @@ const NEARLY_LEVEL_COUNT = 8
 const LEVEL_COUNT = 2
 /** Whom a node tells when it leaves its cell. */
 const LEAVE_COUNT = 2
-/** Whom of the other half a node tells when it splits its cell. All of its own half do so, and miss few. */
-const SPLIT_TOLD_COUNT = 2
+/** A node's share of the other half, when it splits its cell, is so many at most. */
+const SPLIT_TOLD_COUNT_MAX = 4

@@ -105,9 +105,19 @@ export class Cell {
     return part
   }
 
+  /** How many members stand before the peer, or would. */
+  rankOf(peer: PeerId): number {
+    const place = placeOf(peerKey(peer))
+    const own = bucketOf(place)
+    const index = this.#blocks[own]!.seek(peer, place)
+    let rank = index < 0 ? ~index : index
+    for (let bucket = 0; bucket < own; bucket++) rank += this.#blocks[bucket]!.count
+    return rank
+  }
+
   /** How many members stand between the two, in the order of the cell taken as a ring; either may be missing. */
   distance(one: PeerId, other: PeerId): number {
-    const apart = Math.abs(this.#rankOf(one) - this.#rankOf(other))
+    const apart = Math.abs(this.rankOf(one) - this.rankOf(other))
     return Math.min(apart, this.#count - apart)
   }
 
@@ -184,16 +194,6 @@ export class Cell {
     if (block === before) return
     this.#blocks[bucket] = this.#pool?.one(block) ?? block
     this.#count += block.count - before.count
-  }
-
-  /** How many members stand before the peer, or would. */
-  #rankOf(peer: PeerId): number {
-    const place = placeOf(peerKey(peer))
-    const own = bucketOf(place)
-    const index = this.#blocks[own]!.seek(peer, place)
-    let rank = index < 0 ? ~index : index
-    for (let bucket = 0; bucket < own; bucket++) rank += this.#blocks[bucket]!.count
-    return rank
   }
 }
 

@@ -7,6 +7,12 @@ export const SLOT_COUNT = 1 << SLOT_BITS
 /** Contacts in one slot: one to ask, and one to ask when it is silent. */
 export const SLOT_SIZE = 2
 
+/** Contacts, and the cycle in which each was last known to live. */
+export interface Heard {
+  readonly descriptors: Descriptor[]
+  readonly heardAt: number[]
+}
+
 export interface Slots {
   readonly first: number
   readonly slotCount: number
@@ -92,7 +98,7 @@ export class Contacts {
   }
 
   /** A few by chance that were heard of since `sinceCycle`, with the cycle of each. */
-  pickFresh(count: number, sinceCycle: number, rng: Rng): { descriptors: Descriptor[]; heardAt: number[] } {
+  pickFresh(count: number, sinceCycle: number, rng: Rng): Heard {
     const descriptors: Descriptor[] = []
     const heardAt: number[] = []
     const { length } = this.#held
@@ -106,6 +112,25 @@ export class Contacts {
       heardAt.push(this.#heardAt[index]!)
     }
     return { descriptors, heardAt }
+  }
+
+  /** The levels below `depth` at which nobody stands, a bit for each, the lowest for level 0. */
+  vacantBelow(depth: number): number {
+    let vacant = 0
+    for (let level = 0; level < depth; level++) if (this.#firstAt(level) < 0) vacant |= 1 << level
+    return vacant
+  }
+
+  /** One for each of these levels that has any who was heard of since `sinceCycle`, up to `count`, the nearest first. */
+  oneOfEach(levels: number, count: number, sinceCycle: number): Heard {
+    const heard: Heard = { descriptors: [], heardAt: [] }
+    for (let level = this.levelCount - 1; level >= 0 && heard.descriptors.length < count; level--) {
+      const index = levels & (1 << level) ? this.#firstAt(level, sinceCycle) : -1
+      if (index < 0) continue
+      heard.descriptors.push(this.#held[index]!)
+      heard.heardAt.push(this.#heardAt[index]!)
+    }
+    return heard
   }
 
   /** Everyone from this level on goes, and is returned: the cell grew to take them in. */
@@ -122,6 +147,13 @@ export class Contacts {
     this.#heardAt = heardAt
     // An array that grows by itself takes room to grow further.
     this.#held = Array.from({ length: heardAt.length }, (_, index) => this.#held[index])
+  }
+
+  /** Where the first of a level stands that was heard of since then; -1 where none does. */
+  #firstAt(level: number, sinceCycle = -Infinity): number {
+    for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++)
+      if (this.#held[index] !== undefined && this.#heardAt[index]! >= sinceCycle) return index
+    return -1
   }
 
   #indexFor(start: number, peer: PeerId): number {

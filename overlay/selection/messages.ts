@@ -49,6 +49,8 @@ export type SelectionMessage =
       readonly isWhole?: boolean | undefined
       /** A digest of 32 bits, with sign, for each bucket. */
       readonly digests: readonly number[]
+      /** The levels at which the sender knows nobody, a bit for each, the lowest for level 0. */
+      readonly vacant?: number | undefined
       /** For whoever is outside of the cell. */
       readonly own?: Descriptor | undefined
       /** What people ask for, as far as the sender heard of it. */
@@ -113,6 +115,7 @@ const readMessage = shape.union({
     depth,
     isWhole: shape.optional(shape.boolean),
     digests: shape.list(int32, BUCKET_COUNT),
+    vacant: shape.optional(int32),
     own: shape.optional(readDescriptor),
     asked: shape.optional(readPopularity),
   }),
