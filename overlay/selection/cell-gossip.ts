@@ -271,7 +271,7 @@ export class CellGossip {
    * coarse splits by itself.
    */
   #settle(env: SelectionEnv): void {
-    const members = [...this.#foundBy.keys()]
+    const member = this.#eldestOf([...this.#foundBy.keys()])
     const depth = Math.min(...this.#foundBy.values())
     this.#isSeeking = false
     this.#asked = []
@@ -281,8 +281,14 @@ export class CellGossip {
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
     this.#helloCount = HELLO_COUNT - 1
-    this.#sayHello(members[0]!, env)
-    this.#sendSummary(members[0]!, false, env)
+    this.#sayHello(member, env)
+    this.#sendSummary(member, false, env)
+  }
+
+  /** Who has just come itself knows only some of the cell, and would make this node known to those alone. */
+  #eldestOf(members: readonly PeerId[]): PeerId {
+    const expiryOf = (peer: PeerId): number => this.grouping.cell.get(peer)?.expiresMs ?? Number.POSITIVE_INFINITY
+    return members.reduce((eldest, peer) => (expiryOf(peer) < expiryOf(eldest) ? peer : eldest))
   }
 
   /** An exchange brought so much news, or somebody nearer was heard of while we seek. */
