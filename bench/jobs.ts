@@ -27,10 +27,11 @@ const { values } = parseArgs({
 })
 const DAEMON_COUNT = quick ? 3 : 5
 const CORES = 13
+const RUNNING_COUNT = DAEMON_COUNT * CORES
 const ROUND_COUNT = quick ? 3 : 50
 const JOB_COUNT = quick ? 20 : 1_000
 const USER_COUNT = quick ? 4 : 100
-const QUEUED_COUNT = quick ? 40 : 10_000
+const QUEUED_COUNT = quick ? 80 : 10_000
 /** Of these so many are submitted one by one at first, and as many at last. */
 const SINGLE_COUNT = 2 * ROUND_COUNT
 /** Jobs that wait have come to their nodes again by then. */
@@ -213,8 +214,11 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     const prepare = (count: number): Promise<Submission[]> =>
       Promise.all(Array.from({ length: count }, (_, index) => jobs.prepare(LONG, { user: index % USER_COUNT })))
     const oneByOne = async (): Promise<number[]> => submitAll(jobs, await prepare(SINGLE_COUNT), 1)
+    // These take all cores; to start them is no part of what is compared.
+    await submitAll(jobs, await prepare(RUNNING_COUNT))
+    while ((await jobs.list('?state=running')).length < RUNNING_COUNT) await sleep(100)
     const emptyMs = await oneByOne()
-    const submissions = await prepare(QUEUED_COUNT - 2 * SINGLE_COUNT)
+    const submissions = await prepare(QUEUED_COUNT - RUNNING_COUNT - 2 * SINGLE_COUNT)
     const part = Math.ceil(QUEUED_COUNT / 10)
     const perSecond = async (some: readonly Submission[]): Promise<number[]> => [
       (1_000 * some.length) / (await timeMs(() => submitAll(jobs, some))),
@@ -224,7 +228,7 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     const last = await perSecond(submissions.slice(-part))
     row(`submitted, ${SUBMITTED_AT_ONCE} at a time: the first ${part}`, first, '/s')
     row(`the last ${part} of ${QUEUED_COUNT} that wait`, last, '/s', first[0])
-    row('submitted one by one, while none waits', emptyMs, 'ms')
+    row('submitted one by one, to an empty queue', emptyMs, 'ms')
     row(`while ${QUEUED_COUNT} wait`, await oneByOne(), 'ms', summary(emptyMs).median)
     await sleep(REST_MS)
     row('most memory of their controller (bar 300)', [(peakResidentMib(daemons[0]!.process.pid) * 2 ** 20) / 1e6], 'MB')
