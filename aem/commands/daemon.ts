@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { splitElement, type JobEvent } from '../protocol/index.ts'
+import { splitElement, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { nowMs } from './clock.ts'
 import { readingHeaders } from './reading.ts'
@@ -98,7 +98,7 @@ export interface UnitName {
 }
 
 export interface UnitOutputOptions {
-  readonly stream: 'stdout' | 'stderr'
+  readonly stream: OutputStream
   readonly follow: boolean
   readonly signal?: AbortSignal
   /** Where to begin; moved along, so that somebody else can go on from there. */

@@ -1,6 +1,6 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { EXEC_ACTION } from '../protocol/index.ts'
+import { EXEC_ACTION, OUTPUT_STREAMS } from '../protocol/index.ts'
 import { ask, findJob, linesOf } from './daemon.ts'
 import { encodeStatement } from './statement.ts'
 
@@ -50,7 +50,7 @@ export async function exec(
         session = told.session
         input.begin(hasTerminal)
       }
-      for (const stream of ['stdout', 'stderr'] as const)
+      for (const stream of OUTPUT_STREAMS)
         if (told[stream] !== undefined) context.output.write(stream, Buffer.from(told[stream], 'base64'))
       if (told.exitCode === undefined) continue
       input.end()

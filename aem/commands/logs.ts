@@ -1,5 +1,6 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { OUTPUT_STREAMS } from '../protocol/index.ts'
 import { findJob, unitOutput, type UnitName } from './daemon.ts'
 import { placedOf, unitName } from './elements.ts'
 import { OutputWriter } from './output-writer.ts'
@@ -48,7 +49,7 @@ interface PrintOptions {
 }
 
 async function printUnit(context: CommandContext, unit: UnitName, { mayFail, ...shown }: PrintOptions): Promise<void> {
-  for (const stream of ['stdout', 'stderr'] as const) {
+  for (const stream of OUTPUT_STREAMS) {
     const writer = new OutputWriter(context.output, { ...shown, stream, unit: unit.index, record: true })
     try {
       for await (const chunk of unitOutput(context, unit, { stream, follow: false })) {

@@ -1,8 +1,9 @@
 import type { Output } from '../../overlay/contract/index.ts'
+import type { OutputStream } from '../protocol/index.ts'
 import { unitName } from './elements.ts'
 
 export interface WriterOptions {
-  readonly stream: 'stdout' | 'stderr'
+  readonly stream: OutputStream
   readonly unit: number
   /** Of an array's element, where those of others are shown too. */
   readonly element?: number | undefined

@@ -1,3 +1,4 @@
+import { setImmediate as turn } from 'node:timers/promises'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { elementIdOf, OUTPUT_STREAMS, Places, type JobEvent, type OutputStream } from '../protocol/index.ts'
@@ -20,7 +21,7 @@ type Ended = Extract<JobEvent, { type: 'ended' }>
 /** Follows a job to its end: what happens on stderr, what its units write as they write it. Gives the last event. */
 export async function watchJob(context: CommandContext, id: string, options: WatchOptions): Promise<Ended> {
   const followers = new UnitFollowers(context, options)
-  // Signed while the job is on its way; who cannot sign is told so where output is asked for.
+  // Signed while the job is on its way, once its events are asked for; who cannot sign is told so where output is asked for.
   setImmediate(() => readingHeaders(context, id).catch(() => {}))
   let lastReason = ''
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
@@ -122,7 +123,7 @@ class UnitFollower {
     const signal = AbortSignal.any([this.#options.signal, this.#following.signal])
     const printing = this.#places.with(async () => {
       // The end of a quick unit comes with its beginning.
-      await nextTurn()
+      await turn()
       const streams = OUTPUT_STREAMS.filter((stream) => !this.#empty.includes(stream))
       await Promise.all(streams.map((stream) => this.#print(stream, signal)))
     })
@@ -155,8 +156,4 @@ class UnitFollower {
       writer.end()
     }
   }
-}
-
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve))
 }

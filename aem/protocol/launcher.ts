@@ -152,7 +152,7 @@ export interface Launcher {
   signal(unitId: UnitId, signal: string): Promise<void>
   /** What a unit has used so far, or until its end; undefined where nobody knows it. */
   usageOf?(unitId: UnitId): UnitUsage | undefined
-  /** Those to which a unit that has ended wrote nothing, as far as that is known. */
+  /** The streams to which a unit that has ended wrote nothing, as far as that is known. */
   emptyStreamsOf?(unitId: UnitId): readonly OutputStream[]
   /** Once, after construction: what an earlier life of this daemon left. Units that still run are watched from here on. */
   recover(): Promise<readonly RecoveredUnit[]>

@@ -22,7 +22,7 @@ export interface PastUsageDependencies {
 }
 
 const LOOK_MS = 30_000
-/** Of a home that is new here it is asked for at once: what comes meanwhile would be fetched too, and checked a second time. */
+/** How soon a home that is new here is noticed: records that come before its past is fetched are fetched with it, and checked a second time. */
 const NEW_HOME_LOOK_MS = 1_000
 /** Who is away for so long may have been replaced meanwhile, and come back later: then it has missed what others were told. */
 const AWAY_MS = 10 * 60_000

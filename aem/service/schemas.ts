@@ -1,5 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import {
+  OUTPUT_STREAMS,
   EVENT_DATA_CHARS_MAX,
   FINAL_STATES,
   isEventName,
@@ -514,7 +515,7 @@ export const attemptQuerySchema = z.object({
 })
 
 export const outputQuerySchema = attemptQuerySchema.extend({
-  stream: z.enum(['stdout', 'stderr']).default('stdout'),
+  stream: z.enum(OUTPUT_STREAMS).default('stdout'),
   from: offset.default(0).openapi({ description: 'The first byte wanted.' }),
   follow: z.stringbool().default(false).openapi({ description: 'Goes on until the unit has ended.' }),
 })

@@ -10,7 +10,10 @@ export interface CommandModule {
 
 /** What a command works with. Nothing here loads the daemon's code. */
 export interface CommandContext {
-  /** HTTP to the daemon over its Unix socket; `DAEMON_UNREACHABLE` where none answers. A failed status is a thrown `RoostError`. */
+  /**
+   * HTTP to the daemon over its Unix socket; `DAEMON_UNREACHABLE` where none answers. A failed status is a thrown `RoostError`. A response that is
+   * itself async iterable gives the chunks of its `body` so, without loading web streams.
+   */
   readonly fetch: Fetch
   /** The node that the daemon is. It is asked once, for this and for `sign`. */
   node(): Promise<PeerId>

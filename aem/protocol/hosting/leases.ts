@@ -58,7 +58,7 @@ export class UnitLeases {
     )
   }
 
-  /** The node of a controller is back, or another controls the jobs now. */
+  /** The node of a controller is back, or another controls the jobs now: what is overdue is asked for at once. */
   poke(): void {
     for (const waker of this.#overdue) waker.poke()
   }
@@ -70,9 +70,12 @@ export class UnitLeases {
       this.#overdue.delete(waker)
       if (units.length === 0) return
       const dueInMs = Math.min(...units.map(renewalDueMs)) - this.#launcher.uptimeMs
-      if (dueInMs <= 0) this.#overdue.add(waker)
-      if (dueInMs > 0) await waker.wait(dueInMs)
-      else if (await this.#renew(units)) backoff.reset()
+      if (dueInMs > 0) {
+        await waker.wait(dueInMs)
+        continue
+      }
+      this.#overdue.add(waker)
+      if (await this.#renew(units)) backoff.reset()
       else await waker.wait(backoff.next())
     }
   }
