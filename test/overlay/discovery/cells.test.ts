@@ -113,11 +113,8 @@ test('the half that did not hear what made its cell split does not go on answeri
   expect(found).toEqual(there)
 })
 
-test.each([
-  ['who has joined after it is told of it', 1_014],
-  ['it is found before it is ready to answer', 1_125],
-])('where a newcomer is alone in its cell, %s', async (_how, seed) => {
-  const grid = await joinedGrid(seed)
+test('where a newcomer is alone in its cell, who has joined after it is told of it', async () => {
+  const grid = await joinedGrid(1_014)
   for (let asked = 0; asked < 4; asked++) {
     const { found, there } = await compare(grid, 'Cores == 48', ({ Cores }) => Cores === 48)
     expect(found).toEqual(there)

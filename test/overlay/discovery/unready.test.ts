@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createDiscovery, DescriptorChecker, peerKey, type Discovery } from '../../../overlay/index.ts'
+import { createDiscovery, DescriptorChecker, peerKey, type Discovery, type PeerId } from '../../../overlay/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { answeringOtherwise } from './answering-otherwise.ts'
 
@@ -7,17 +7,19 @@ const NODE_COUNT = 150
 /** Of the eight parts of the grid by the first bits of ids, the one where nobody is. */
 const UNREADY_PART = 5
 
-test('where nobody of a cell is ready to answer, each of them is asked once, and the search ends without them', async () => {
+test('where nobody of a cell is ready to answer, each of them is asked once, is found itself, and the search ends without the rest', async () => {
   const simulation = new Simulation({ seed: 3 })
   const checker = new DescriptorChecker({ countMax: 10_000 })
   const discoveries: Discovery[] = []
   const asked: string[] = []
+  const matchesAsked = new Set<PeerId>()
   for (let index = 0; index < NODE_COUNT; index++) {
     const first = simulation.ids[0]
     simulation.addNode({
       mount: (node) => {
         const unready = answeringOtherwise(node, ({ where, key, depth, skip }) => {
           asked.push([node.self, where, key, depth, skip].join())
+          if (index % 16 > 0) matchesAsked.add(node.self)
           return { type: 'not-ready' }
         })
         discoveries.push(
@@ -39,8 +41,10 @@ test('where nobody of a cell is ready to answer, each of them is asked once, and
   await simulation.run(60_000)
   for (const [index, asker] of discoveries.entries()) {
     const query = { where: `Cores > 1 && Cores < ${100 + index}`, count: 2_000 }
-    const { explanation } = await simulation.converse(() => asker.find(query, { timeoutMs: 9_000 }), 20_000)
+    matchesAsked.clear()
+    const { candidates, explanation } = await simulation.converse(() => asker.find(query, { timeoutMs: 9_000 }), 20_000)
     expect(explanation.reason).toBe('nobody-left')
+    expect([...matchesAsked.difference(new Set(candidates.map(({ id }) => id)))]).toEqual([])
   }
   expect(asked.length).toBeGreaterThan(NODE_COUNT / 2)
   expect(new Set(asked).size).toBe(asked.length)
