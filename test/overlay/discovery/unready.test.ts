@@ -44,7 +44,7 @@ test('where nobody of a cell is ready to answer, each of them is asked once, is 
     matchesAsked.clear()
     const { candidates, explanation } = await simulation.converse(() => asker.find(query, { timeoutMs: 9_000 }), 20_000)
     expect(explanation.reason).toBe('nobody-left')
-    expect([...matchesAsked.difference(new Set(candidates.map(({ id }) => id)))]).toEqual([])
+    expect(candidates.map(({ id }) => id)).toEqual(expect.arrayContaining([...matchesAsked]))
   }
   expect(asked.length).toBeGreaterThan(NODE_COUNT / 2)
   expect(new Set(asked).size).toBe(asked.length)
