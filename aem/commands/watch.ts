@@ -56,7 +56,7 @@ class UnitFollowers {
     const { output } = this.#context
     if (event.type === 'retrying') {
       const whose = element === undefined ? '' : ` of element ${element}`
-      output.progress(`attempt ${event.attempt}${whose} failed, another follows: ${event.reason}`)
+      output.progress(`attempt ${event.attempt}${whose} is given up, another follows: ${event.reason}`)
     }
     if (!('unit' in event)) return
     const unit = this.#unitOf({ id, index: event.unit, attempt: event.attempt, element })

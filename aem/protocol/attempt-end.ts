@@ -20,7 +20,7 @@ export function afterUnits(view: JobView): JobHappening | undefined {
   if (!view.units.every(isUnitOver)) return undefined
   if (view.retrying && !view.cancelling && view.units.every(isSurelyOver)) {
     const { cause, reason } = view.retrying
-    const how = cause === 'checkpoint' ? 'is over' : 'failed'
+    const how = cause === 'node-loss' || cause === 'exit' ? 'failed' : 'is over'
     return { type: 'queued', reason: shorten(`attempt ${view.attempt} ${how}: ${reason}`) }
   }
   if (isLeftToBeSaved(view)) return lastCheckpoint(view)

@@ -7,7 +7,7 @@ export interface Attempt {
   /** From 1. */
   readonly attempt: number
   readonly atMs: number
-  /** `asking`: its nodes are to confirm; `placed`: all have, and it starts; `given-up`: not all did; `retried`: it failed, and another follows; `continued`: another goes on with what was saved of it. */
+  /** `asking`: its nodes are to confirm; `placed`: all have, and it starts; `given-up`: not all did; `retried`: it failed or was preempted, and another follows; `continued`: another goes on with what was saved of it. */
   readonly outcome: 'asking' | 'placed' | 'given-up' | 'retried' | 'continued'
   /** Why it was given up, or is followed by another. */
   readonly reason?: string

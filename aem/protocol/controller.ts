@@ -19,7 +19,7 @@ import { hasSavedItself } from './checkpoints/index.ts'
 import { EndedJobs } from './ended-jobs.ts'
 import { isFinal, type JobEvent, type JobHappening } from './events.ts'
 import { Follower } from './following.ts'
-import { jobIdOf, parseElementId, parseUnitId, submittedIdOf, type JobId } from './ids.ts'
+import { jobIdOf, parseElementId, parseUnitId, submittedIdOf, type JobId, type UnitId } from './ids.ts'
 import { JobRecord, type Decision } from './job-record.ts'
 import { isGoingOn, isRunning, isUnitOver, isUnitWanted, type JobView, type UnitView } from './job-view.ts'
 import { isGrowing, lackOf } from './lack.ts'
@@ -29,6 +29,7 @@ import { ArrayRun, Gate, PastElements, keyOf, Keys, type Ends } from './orchestr
 import { EXIT_CODES, outcomeOf } from './outcome.ts'
 import { Placer } from './placing.ts'
 import type { JobPorts, JobWorld } from './ports.ts'
+import { preempted } from './preemption.ts'
 import { readSize, RESIZE_ACTION, resized, type Asker, type Size } from './resize.ts'
 import { afterReserved } from './reservation-end.ts'
 import type { ReservedNodesPorts } from './reserved-nodes.ts'
@@ -309,12 +310,9 @@ export class Controller {
 
   /** The same for a program that runs in one of its units. */
   async unitResize(from: PeerId, { unitId, size, wish }: JobRequest & { type: 'unit-resize' }): Promise<JobReply> {
-    const { jobId, index } = parseUnitId(unitId)!
-    const job = this.#record(jobId)
-    const unit = job?.view.units[index]
-    if (!job || unit?.unitId !== unitId || unit.node !== from)
-      return { type: 'refused', reason: 'that attempt to place the job was given up' }
-    return this.#answering(() => this.#resize(job, size, { fromUnit: index, wish }))
+    const job = this.#withUnit(unitId, from)
+    if (!job) return GIVEN_UP
+    return this.#answering(() => this.#resize(job, size, { fromUnit: parseUnitId(unitId)!.index, wish }))
   }
 
   /** Has the units of a running job saved, for its owner. */
@@ -345,14 +343,29 @@ export class Controller {
 
   /** A node that is to be empty asks to have a job go on elsewhere. */
   async unitMove(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-move' }): Promise<JobReply> {
-    const { jobId, index } = parseUnitId(unitId)!
-    const job = this.#record(jobId)
-    const unit = job?.view.units[index]
-    if (!job || unit?.unitId !== unitId || unit.node !== from)
-      return { type: 'refused', reason: 'that attempt to place the job was given up' }
+    const job = this.#withUnit(unitId, from)
+    if (!job) return GIVEN_UP
     return this.#answering(async () => {
       if (await job.append((view) => nextCheckpoint(view, { reason, sequel: 'elsewhere' }))) job.wakeAll()
     })
+  }
+
+  /** A node wants the room of a unit for a job of a higher priority. */
+  async unitPreempt(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-preempt' }): Promise<JobReply> {
+    const job = this.#withUnit(unitId, from)
+    if (!job) return GIVEN_UP
+    const isWanted = (view: JobView): boolean =>
+      view.units.some((unit) => unit.unitId === unitId && isUnitWanted(view, unit))
+    if (await job.append((view) => (isWanted(view) ? preempted(view, { by: from, reason }) : undefined))) job.wakeAll()
+    return { type: 'noted' }
+  }
+
+  /** The job whose attempt has this unit on that node. */
+  #withUnit(unitId: UnitId, node: PeerId): JobRecord | undefined {
+    const { jobId, index } = parseUnitId(unitId)!
+    const job = this.#record(jobId)
+    const unit = job?.view.units[index]
+    return unit?.unitId === unitId && unit.node === node ? job : undefined
   }
 
   /** `refused` where the job cannot do what is asked of it. */
@@ -401,13 +414,10 @@ export class Controller {
 
   /** The same of a program that runs in one of its units. */
   async unitEvent(from: PeerId, { unitId, name, data, wish }: JobRequest & { type: 'unit-event' }): Promise<JobReply> {
-    const { jobId, index } = parseUnitId(unitId)!
-    const job = this.#record(jobId)
-    const unit = job?.view.units[index]
-    if (!job || unit?.unitId !== unitId || unit.node !== from)
-      return { type: 'refused', reason: 'that attempt to place the job was given up' }
+    const job = this.#withUnit(unitId, from)
+    if (!job) return GIVEN_UP
     if (!job.sent.isNew(wish)) return { type: 'noted' }
-    const reason = await this.#send(job, { type: 'sent', fromUnit: index, name, data })
+    const reason = await this.#send(job, { type: 'sent', fromUnit: parseUnitId(unitId)!.index, name, data })
     return reason === undefined ? { type: 'noted' } : { type: 'refused', reason }
   }
 
@@ -454,6 +464,13 @@ export class Controller {
       return { type: 'given-up', reason: 'it does not wait there any more' }
     if (this.#placer.hasOffers(job)) job.placing.poke()
     return { type: 'noted' }
+  }
+
+  /** The same where it would have to stop others for that. */
+  couldPreempt(from: PeerId, { jobId }: JobRequest & { type: 'could-preempt' }): JobReply {
+    const job = this.#record(jobId)
+    if (!job || !isLooking(job.view)) return { type: 'given-up', reason: 'it does not wait there any more' }
+    return this.#placer.couldPreempt(job, from) ? { type: 'noted' } : { type: 'refused', reason: 'not there, for now' }
   }
 
   /** A node tells what became of a unit. */
@@ -900,6 +917,8 @@ export class Controller {
 function isGettingOn({ attempt, checkpoints }: JobView): boolean {
   return checkpoints?.kept.at(-1)?.attempt === attempt
 }
+
+const GIVEN_UP: JobReply = { type: 'refused', reason: 'that attempt to place the job was given up' }
 
 /** What its owner may want of a reservation. */
 const RESERVATION_ACTIONS: ReadonlySet<string> = new Set([CANCEL_ACTION, RESIZE_ACTION, MODIFY_ACTION])

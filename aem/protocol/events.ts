@@ -180,9 +180,9 @@ export const ELEMENT_EVENTS_COUNT_MAX = 100
 
 /**
  * `node-loss`: a machine, or the way to it, was lost. `exit`: a unit failed by itself. `checkpoint`: nothing has failed; it goes on with what was
- * saved.
+ * saved. `preemption`: a node wants its room for a job of a higher priority.
  */
-export const RETRY_CAUSES = ['node-loss', 'exit', 'checkpoint'] as const
+export const RETRY_CAUSES = ['node-loss', 'exit', 'checkpoint', 'preemption'] as const
 export type RetryCause = (typeof RETRY_CAUSES)[number]
 
 export const FINAL_STATES = ['done', 'failed', 'cancelled', 'timeout', 'lost'] as const

@@ -18,6 +18,7 @@ import type { UnitExit, UnitOrder } from './launcher.ts'
 import type { JobReply, JobRequest, QueuePlace } from './messages.ts'
 import { Ends, keyOf } from './orchestration/index.ts'
 import type { JobPorts, JobWorld } from './ports.ts'
+import { PREEMPTS_ATTRIBUTE } from './preemption.ts'
 import type { ReservationView } from './reserved-nodes.ts'
 import type { Size } from './resize.ts'
 import { BOARD_STATEMENT_BYTES_MAX, plainBytes, STATEMENT_BYTES_MAX } from './shapes.ts'
@@ -138,9 +139,11 @@ export class JobService implements Service<JobRequest, JobReply> {
         return host.wait(from, request)
       case 'leave':
         return host.leave(from, request)
-      case 'offer': {
+      case 'offer':
+      case 'could-preempt': {
         const controller = this.#controllers().find((one) => one.view(request.jobId))
-        return controller?.offer(from, request) ?? { type: 'given-up', reason: 'no such job is controlled here' }
+        if (!controller) return { type: 'given-up', reason: 'no such job is controlled here' }
+        return request.type === 'offer' ? controller.offer(from, request) : controller.couldPreempt(from, request)
       }
       case 'confirm':
         return host.confirm(from, request)
@@ -174,6 +177,8 @@ export class JobService implements Service<JobRequest, JobReply> {
         return this.#demandTenure(request.home).controller.unitResize(from, request)
       case 'unit-move':
         return this.#demandTenure(request.home).controller.unitMove(from, request)
+      case 'unit-preempt':
+        return this.#demandTenure(request.home).controller.unitPreempt(from, request)
       case 'renew':
         return this.#demandTenure(request.home).controller.renew(from, request)
       case 'who-controls': {
@@ -425,10 +430,12 @@ export class JobService implements Service<JobRequest, JobReply> {
   attributes(): Readonly<Record<string, number>> {
     const free = this.#host?.free ?? { cores: 0, memoryBytes: 0 }
     const freeMs = this.#host?.freeMs ?? 0
+    const preemptsAbove = this.#host?.preemptsAbove
     return {
       FreeCores: free.cores,
       FreeMemory: free.memoryBytes,
       ...(freeMs < Infinity && { FreeTime: Math.floor(freeMs / 1_000) }),
+      ...(preemptsAbove !== undefined && { [PREEMPTS_ATTRIBUTE]: preemptsAbove }),
       RunningJobs: this.#host?.running.length ?? 0,
       QueuedJobs: this.#controllers().reduce((sum, controller) => sum + controller.queuedCount, 0),
     }

@@ -48,7 +48,7 @@ export interface JobView extends Resizing {
   readonly held?: { readonly by: string; readonly reason: string }
   /** The attempt has failed and is being ended, to begin anew. */
   readonly retrying?: { readonly cause: RetryCause; readonly reason: string }
-  /** How often it has begun anew, but with a checkpoint that was made for that. */
+  /** How often it has begun anew because something failed. */
   readonly retried: RetryCounts
   /** Absent where none was ever begun. */
   readonly checkpoints?: Checkpoints
@@ -315,8 +315,7 @@ function queuedAnew(view: JobView, atMs: number): JobView {
 }
 
 function retriedOnce({ nodeLoss, exit }: RetryCounts, cause: RetryCause): RetryCounts {
-  if (cause === 'checkpoint') return { nodeLoss, exit }
-  return cause === 'exit' ? { nodeLoss, exit: exit + 1 } : { nodeLoss: nodeLoss + 1, exit }
+  return { nodeLoss: nodeLoss + Number(cause === 'node-loss'), exit: exit + Number(cause === 'exit') }
 }
 
 function unplaced(index: number): UnitView {

@@ -47,6 +47,8 @@ export interface UnitOrder {
   readonly env: Readonly<Record<string, string>>
   readonly cores: number
   readonly memoryBytes?: number
+  /** 0 where absent. */
+  readonly priority?: number
   readonly limits: UnitLimits
   /** Where present it sees only the system, read-only, and its own sandbox; the network only where `network` is true. */
   readonly isolate?: Isolation

@@ -116,6 +116,8 @@ const request = shape.union({
   leave: shape.record({ jobId: placedJobId }),
   /** To who had the job wait: there is room for a unit of it. Answered `noted`, or `given-up` where it does not wait there any more. */
   offer: shape.record({ jobId: placedJobId }),
+  /** To the same: room could be made for it, by stopping others. Answered `noted` where that is wanted here, else `refused`, or `given-up`. */
+  'could-preempt': shape.record({ jobId: placedJobId }),
   /**
    * Answered `confirmed` or `refused`; only a unit that is held is confirmed. With `room` that is held first, and let go where it is not; `given-up` where the unit
    * was confirmed before, and is over.
@@ -159,6 +161,8 @@ const request = shape.union({
   'unit-resize': shape.record({ unitId, home: shape.peerId, size: readSize, wish: jobId }),
   /** The same by the node of a unit that drains: its job is to go on elsewhere, with what is saved of it. */
   'unit-move': shape.record({ unitId, home: shape.peerId, reason }),
+  /** The same by a node that wants its room for a job of a higher priority. */
+  'unit-preempt': shape.record({ unitId, home: shape.peerId, reason }),
   /** To who controls the home's jobs, by a node that runs these units. Answered `renewed`: their leases begin anew when this was sent. */
   renew: shape.record({ home: shape.peerId, units: shape.list(unitId, RENEWED_COUNT_MAX) }),
   /** To a node, by who controls the jobs of a home from now on. Answered `noted` once it is on the node's disk. */

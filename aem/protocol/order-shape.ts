@@ -7,6 +7,7 @@ import {
   ENV_COUNT_MAX,
   NAME_CHARS_MAX,
   PATH_CHARS_MAX,
+  PRIORITY_MAX,
   RUN_CHARS_MAX,
   STAGE_COUNT_MAX,
 } from './description.ts'
@@ -63,6 +64,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   env: shape.table(shape.text(ENV_CHARS_MAX), { countMax: ENV_COUNT_MAX, keyCharsMax: ENV_CHARS_MAX }),
   cores: shape.integer(1, CORES_MAX),
   memoryBytes: shape.optional(shape.integer()),
+  priority: shape.optional(shape.integer(-PRIORITY_MAX, PRIORITY_MAX)),
   limits: shape.record({
     timeMs: shape.optional(shape.integer()),
     memoryBytes: shape.optional(shape.integer()),

@@ -13,6 +13,7 @@ import { isGrowing, lackOf } from './lack.ts'
 import type { JobReply, JobRequest, QueuePlace } from './messages.ts'
 import { EXIT_CODES, outcomeOf } from './outcome.ts'
 import type { FindAnswer, JobWorld } from './ports.ts'
+import { preemptingFirst } from './preemption.ts'
 import { claimOf, QueuePlaces } from './queue-places.ts'
 import { isFound, placedAmong, ReservedNodes, type Found, type ReservedNodesPorts } from './reserved-nodes.ts'
 import type { Modification } from './modification.ts'
@@ -262,6 +263,11 @@ export class Placer {
     return this.#queues.offered(job, node)
   }
 
+  /** A node could make room for a job that waits there; whether it is to. */
+  couldPreempt(job: JobRecord, node: PeerId): boolean {
+    return !this.#isAvoided(job, node) && this.#queues.couldPreempt(job, node)
+  }
+
   /**
    * A node has come, gone, or restarted, and then has forgotten who waits there: of these jobs those that wait there come again, or have too few places
    * left and are to look for others.
@@ -324,7 +330,7 @@ export class Placer {
       ...(rank !== undefined && { rank }),
     }
     const { candidates } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
-    const inOrder = rank === undefined ? shuffle([...candidates], rng) : candidates
+    const inOrder = preemptingFirst(rank === undefined ? shuffle([...candidates], rng) : candidates, description)
     const nodes = candidates.length < count ? [] : this.#arranged(job, inOrder, count).map(({ id }) => id)
     if (isLikeOthers) this.#vacancies.note(where, nodes)
     return nodes

@@ -33,6 +33,8 @@ export interface JobPorts {
   readonly reservationElsewhere?: (jobId: JobId) => Promise<ReservationView>
   /** What this node has to promise. */
   readonly capacity: Capacity
+  /** Whether units are stopped for those of a higher priority. */
+  readonly preempts?: boolean
   /** When it takes no units, as its owner says at this moment; without it always. */
   readonly maintenance?: () => readonly MaintenanceWindow[]
   /** Told of every event once it is durable, in order within a job; a hint for watchers. Must not throw. */

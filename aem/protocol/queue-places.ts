@@ -5,6 +5,7 @@ import type { JobRecord } from './job-record.ts'
 import { lackOf } from './lack.ts'
 import { WAIT_MS_MAX, type Claim, type JobReply, type QueuePlace } from './messages.ts'
 import type { JobWorld } from './ports.ts'
+import { PREEMPT_WORD_MS } from './timing.ts'
 import { Places } from './waiting.ts'
 
 /** Nodes at which a job waits beyond those that it needs. More find room sooner, and make more messages when it starts. */
@@ -75,6 +76,30 @@ export class QueuePlaces {
     return true
   }
 
+  /**
+   * A node says that it could make room by stopping others; whether it is to. As many are to as the job lacks, those that said so first, and none where all
+   * together are too few: nothing is stopped for half of a gang.
+   */
+  couldPreempt(job: JobRecord, node: PeerId): boolean {
+    const place = this.#places.get(job)?.get(node)
+    if (!place) return false
+    const { nowMs } = this.#world.surroundings
+    const sinceMs = place.preempting && place.preempting.untilMs > nowMs ? place.preempting.sinceMs : nowMs
+    place.preempting = { sinceMs, untilMs: nowMs + PREEMPT_WORD_MS }
+    place.isOffered = false
+    inBackground(this.#world, job.id, this.#agree(job))
+    return this.#makingRoom(job).includes(place)
+  }
+
+  #makingRoom(job: JobRecord): readonly Place[] {
+    const { nowMs } = this.#world.surroundings
+    const places = [...this.get(job).values()]
+    const lackCount = lackOf(job.view).countMin - places.filter(({ isOffered }) => isOffered).length
+    const willing = places.filter(({ isOffered, preempting }) => !isOffered && preempting && preempting.untilMs > nowMs)
+    if (lackCount <= 0 || willing.length < lackCount) return []
+    return willing.toSorted((one, other) => one.preempting!.sinceMs - other.preempting!.sinceMs).slice(0, lackCount)
+  }
+
   /** Has it wait at these nodes too, as long as it has not enough, and come again after `restMs`. Where it stands already it keeps its place. */
   async join(job: JobRecord, nodes: readonly PeerId[], restMs: number): Promise<void> {
     const places = this.#places.get(job) ?? new Map<PeerId, Place>()
@@ -111,8 +136,9 @@ export class QueuePlaces {
     const { countMin: count } = lackOf(job.view)
     if (count === 1 || !this.isStanding(job)) return
     const { nowMs } = this.#world.surroundings
-    const readyMs = ({ isOffered, roomAtMs = Infinity }: Place): number =>
-      isOffered ? nowMs : Math.max(nowMs, roomAtMs)
+    const makingRoom = new Set(this.#makingRoom(job))
+    const readyMs = (place: Place): number =>
+      place.isOffered || makingRoom.has(place) ? nowMs : Math.max(nowMs, place.roomAtMs ?? Infinity)
     const ready = this.#at(job)
       .map(([, place]) => readyMs(place))
       .toSorted((one, other) => one - other)
@@ -189,4 +215,6 @@ export interface Place {
   /** When the node will have room for its unit, and when it was told that enough of the others will. Monotonic time. */
   roomAtMs?: number
   notBeforeMs?: number
+  /** Since when the node says that it could make room by stopping others, and how long that holds. */
+  preempting?: { readonly sinceMs: number; readonly untilMs: number }
 }

@@ -144,6 +144,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     env: description.env,
     cores: description.cores,
     ...(memoryBytes > 0 && { memoryBytes }),
+    ...(description.priority !== undefined && { priority: description.priority }),
     limits: description.limits,
     ...(description.isolate !== undefined && { isolate: description.isolate }),
     ...(description.container !== undefined && { container: description.container }),

@@ -48,6 +48,12 @@ export const OFFER_SILENCE_MS = 15_000
 /** How often a node looks whether time alone has made room for those who wait. */
 export const QUEUE_LOOK_MS = 5_000
 
+/** Between two looks of a node at whom it could make room for: many that come at once are one reason. */
+export const PREEMPT_GAP_MS = 250
+
+/** How long it holds that a node would make room, or a unit leave. It is said again with every look at the queue; one or two may be lost. */
+export const PREEMPT_WORD_MS = 3 * QUEUE_LOOK_MS
+
 /** Between attempts of a job that fails: one that can never succeed must not keep the grid busy with beginning anew. */
 export const RETRY_BACKOFF = { firstMs: 1_000, lastMs: 60_000 } as const
 

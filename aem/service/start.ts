@@ -118,6 +118,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     endElsewhere: (jobId) => elsewhere.end(jobId),
     reservationElsewhere: (jobId) => elsewhere.reservation(jobId),
     capacity: capacityOf(host, launcher),
+    preempts: preemptsOf(host),
     maintenance: () => host.maintenance.windows(),
     onJobEvent: (event, view) => {
       growth.grew(view.id)
@@ -221,6 +222,12 @@ function leaseOf({ config: { lease } }: Host): { readonly leaseMs?: number } {
   if (leaseMs !== undefined && leaseMs >= CONFIGURED_LEASE_MS_MIN && leaseMs <= CONFIGURED_LEASE_MS_MAX)
     return { leaseMs }
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.lease is a duration from 5s to 7d')
+}
+
+/** Whether units are stopped here for those of a higher priority. */
+function preemptsOf({ config: { preempt = false } }: Host): boolean {
+  if (typeof preempt === 'boolean') return preempt
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.preempt is true or false')
 }
 
 /** How much this node keeps for jobs that are checkpointed. */

@@ -45,7 +45,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'real', 'bit/s', 'Bandwidth'),
   // The names of the labels that this node answers live, so that nobody takes their absence from its descriptor for an answer.
   ...known(false, 'set', undefined, 'Dynamic'),
-  ...known(true, 'integer', undefined, 'FreeCores', 'RunningJobs', 'QueuedJobs'),
+  ...known(true, 'integer', undefined, 'FreeCores', 'RunningJobs', 'QueuedJobs', 'PreemptsAbove'),
   ...known(true, 'integer', 'bytes', 'FreeMemory', 'FreeDisk'),
   // How long what starts now may run; without it for as long as it likes.
   ...known(true, 'integer', 's', 'FreeTime'),

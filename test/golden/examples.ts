@@ -289,6 +289,8 @@ const jobRequest: Examples<JobRequest> = {
   },
   save: { type: 'save', unitId, checkpoint: 4, place: 0, keepers: [peer, other] },
   'unit-move': { type: 'unit-move', unitId, home: peer, reason: 'its node drains' },
+  'could-preempt': { type: 'could-preempt', jobId },
+  'unit-preempt': { type: 'unit-preempt', unitId, home: peer, reason },
   regroup: { type: 'regroup', unitId, asOf: 9, peers: [peer, other], absent: [1] },
   'unit-resize': { type: 'unit-resize', unitId, home: peer, size: { change: -2 }, wish: jobId },
   start: { type: 'start', unitId },

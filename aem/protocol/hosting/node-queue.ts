@@ -10,12 +10,14 @@ import {
   type Estimate,
   type NodeState,
   type Plan,
+  type Preemptible,
   type QueueNode,
   type UnitRequest,
 } from '../scheduling/index.ts'
 import { shorten } from '../shapes.ts'
 import { OFFER_BACKOFF, OFFER_MS_MAX, OFFER_SILENCE_MS, QUEUE_LOOK_MS } from '../timing.ts'
 import { Places, Waker } from '../waiting.ts'
+import type { PlannedPreemption } from './preemptor.ts'
 
 /**
  * Whose turn it is at a node. Jobs for which there was no room wait here, and in the queues of a few other nodes; the controller takes whichever has room first, as
@@ -72,6 +74,7 @@ export class NodeQueue {
       this.#entries.set(id, { id, request, jobId: asked.jobId, controller: from, waker, untilMs, isTold: false })
     }
     this.#settleSoon()
+    this.#node.onWaiting()
     this.#look()
     const place = this.#placeOf(id)
     return { type: 'waiting', isNew: !entry, ...(place && { place }) }
@@ -114,6 +117,15 @@ export class NodeQueue {
       if (entry.isTold) entry.waker.poke()
       else inBackground(this.#world, entry.jobId, this.#tell(entry))
     }
+    this.#node.onWaiting()
+  }
+
+  /** For whom room could be made by stopping some of these units, first come first. */
+  preemptions(preemptible: readonly Preemptible[]): PlannedPreemption[] {
+    return this.#queue.preemptions(this.#node.state(), preemptible).map((preemption) => {
+      const { jobId, controller } = this.#entries.get(preemption.request.unitId)!
+      return { ...preemption, jobId, controller }
+    })
   }
 
   /** At once where few wait, else for all who come and go within a moment: a plan goes through the whole queue. */
@@ -269,6 +281,8 @@ export interface QueuedNode extends QueueNode {
   state(): NodeState
   /** Why such a unit would wait here in vain. */
   keepsFromWaiting(request: UnitRequest): string | undefined
+  /** Some wait, and it may be others than before, or beside others that run. */
+  onWaiting(): void
 }
 
 const SETTLED_AT_ONCE_MAX = 100

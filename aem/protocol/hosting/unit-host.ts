@@ -12,10 +12,11 @@ import { HOLD_MS_MAX, type Claim, type JobReply, type JobRequest } from '../mess
 import { MODIFY_ACTION, modifiedSpan } from '../modification.ts'
 import { NodeQueue } from './node-queue.ts'
 import type { Capacity, JobPorts, JobWorld } from '../ports.ts'
+import { Preemptor } from './preemptor.ts'
 import { reservedBy, ReservedUnits } from './reserved-units.ts'
 import { RESERVED_COUNT_MAX, type Present } from '../reserving/index.ts'
 import { EVENTS_COUNT_MAX, shorten } from '../shapes.ts'
-import { orderOf, readSubmission, SUBMIT_ACTION, type Submission } from '../submission.ts'
+import { orderOf, readSubmission, SUBMIT_ACTION } from '../submission.ts'
 import { fits, type NodeState } from '../scheduling/index.ts'
 import { KILL_AFTER_MS } from '../timing.ts'
 import { sampleUnit } from './sampler.ts'
@@ -54,6 +55,8 @@ export class UnitHost {
   /** What is promised for times to come. */
   readonly #reserved: ReservedUnits
   readonly #queue: NodeQueue
+  /** Only where the node's owner wants that. */
+  readonly #preemptor: Preemptor | undefined
   #usage: Usage
   readonly #governors: Governors
   readonly #reporter: UnitReporter
@@ -85,6 +88,7 @@ export class UnitHost {
       state: () => this.#nodeState(),
       factorOf: (owner, nowMs) => this.#usage.factorOf(owner, nowMs),
       keepsFromWaiting: (request) => this.#maintenance.keepsFromWaiting(request),
+      onWaiting: () => this.#preemptor?.look(),
     })
     this.#governors = new Governors(ports.governors, world.surroundings.crypto, (home) => this.#isOf(home))
     const governed: Governed = (from, home, right) => this.#governors.govern(from, { home, ...right })
@@ -104,6 +108,13 @@ export class UnitHost {
       controllerOf,
       movesOut: () => this.#maintenance.movesOut,
     })
+    if (ports.preempts)
+      this.#preemptor = new Preemptor(world, {
+        present: () => this.#present(),
+        unit: (unitId) => this.#units.get(unitId),
+        plan: (preemptible) => this.#queue.preemptions(preemptible),
+        controllerOf,
+      })
   }
 
   /** What a newcomer may have: neither promised, nor reserved, nor somebody's whose turn it is. Nothing while the node drains. */
@@ -120,6 +131,11 @@ export class UnitHost {
   /** How long a unit may run that starts now. */
   get freeMs(): number {
     return this.#maintenance.freeMs
+  }
+
+  /** Units of a higher priority than this can have room made here. */
+  get preemptsAbove(): number | undefined {
+    return this.#preemptor?.lowestPriority
   }
 
   /** What is promised to whom, and until when. */
@@ -245,9 +261,9 @@ export class UnitHost {
       this.#demand(known, from)
       return known.status.phase === 'released' ? refused('it was stopped') : confirmed(known.order)
     }
-    const { order, submission } = this.#orderFor(from, assignment)
+    const order = this.#orderFor(from, assignment)
     const claim = this.#calendar.claimOf(unitId)
-    if (claim && !isTrue(claim, order, submission)) return refused('it did not wait here as what was signed')
+    if (claim && !isTrue(claim, order)) return refused('it did not wait here as what was signed')
     if (this.#units.size >= UNITS_COUNT_MAX) return refused('the node keeps too many units already')
     const { uptimeMs } = this.#ports.launcher
     const reason = order.reserved
@@ -356,7 +372,7 @@ export class UnitHost {
   }
 
   /** What the user signed, made into an order; every refusal is an error that says why. */
-  #orderFor(from: PeerId, assignment: Assignment): { order: UnitOrder; submission: Submission } {
+  #orderFor(from: PeerId, assignment: Assignment): UnitOrder {
     const { self, crypto } = this.#world.surroundings
     const { index, peers, absent, controller, jobId, statement } = assignment
     this.#governors.demand(controller, from)
@@ -372,9 +388,9 @@ export class UnitHost {
     const { leaseMs, modified, ...unleased } = assignment
     const isLeased = leaseMs !== undefined && this.#ports.launcher.holdsLeases
     const order = orderOf(submission, owner, isLeased ? assignment : unleased)
-    if (modified === undefined || !order.reserved) return { order, submission }
+    if (modified === undefined || !order.reserved) return order
     const reserved = modifiedSpan(this.#ports.check(modified, MODIFY_ACTION, { fresh: false }), order)
-    return { order: { ...order, reserved }, submission }
+    return { ...order, reserved }
   }
 
   async #admit(order: UnitOrder, askedMs: number): Promise<JobReply> {
@@ -545,15 +561,16 @@ export class UnitHost {
 
   /** Whoever has room now, and until when at the latest. */
   #present(): readonly Present[] {
-    return this.#calendar
-      .promised(this.#world.surroundings.nowMs)
-      .map(([unitId, { cores, memoryBytes, claim, within }]) => {
-        const unit = this.#units.get(unitId)
-        const startedAtMs = this.#steadyMs(unit && startOf(unit))
-        const limitMs = unit ? unit.order.limits.timeMs : claim?.limitMs
-        const endsByMs = limitMs === undefined ? undefined : startedAtMs + limitMs
-        return { unitId, cores, memoryBytes, startedAtMs, within, ...(endsByMs !== undefined && { endsByMs }) }
-      })
+    const { nowMs } = this.#world.surroundings
+    return this.#calendar.promised(nowMs).map(([unitId, { cores, memoryBytes, claim, within }]) => {
+      const unit = this.#units.get(unitId)
+      const startedAtMs = this.#steadyMs(unit && startOf(unit))
+      const limitMs = unit ? unit.order.limits.timeMs : claim?.limitMs
+      const limitedMs = limitMs === undefined ? undefined : startedAtMs + limitMs
+      // So that nobody slips into the room that is being made.
+      const endsByMs = unit && this.#preemptor?.isLeaving(unit) ? nowMs : limitedMs
+      return { unitId, cores, memoryBytes, startedAtMs, within, ...(endsByMs !== undefined && { endsByMs }) }
+    })
   }
 
   #pastUse(): PastUse[] {
@@ -618,8 +635,8 @@ export class UnitHost {
 }
 
 /** Whether who waited for a unit said of it what its owner signed. */
-function isTrue(claim: Claim, { owner, limits }: UnitOrder, { description }: Submission): boolean {
-  return claim.owner === owner && claim.limitMs === limits.timeMs && claim.priority === (description.priority ?? 0)
+function isTrue(claim: Claim, { owner, limits, priority = 0 }: UnitOrder): boolean {
+  return claim.owner === owner && claim.limitMs === limits.timeMs && claim.priority === priority
 }
 
 /** What a unit is that may start. */

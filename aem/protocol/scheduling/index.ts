@@ -6,3 +6,4 @@ export { FairShare, USAGE_HALF_LIFE_MS, type FairShareOptions } from './fair-sha
 export { AGE_MS, compareGangs, listed, type Order } from './queue-order.ts'
 export { fits, minus, plus, type Gang, type Occupied, type Room, type UnitRequest } from './request.ts'
 export { QUEUE_COUNT_MAX, UnitQueue, type Added, type QueueNode } from './unit-queue.ts'
+export { type Preemptible, type Preemption } from './victims.ts'

@@ -2,6 +2,7 @@ import { planStarts, type NodeState, type Plan } from './backfill.ts'
 import { estimateStarts, type Estimate } from './estimate.ts'
 import { inOrder, QueueOrder } from './queue-order.ts'
 import { fits, type Room, type UnitRequest } from './request.ts'
+import { planPreemptions, type Preemptible, type Preemption } from './victims.ts'
 
 /**
  * What waits at one node, and what of it starts now. It knows neither what runs nor what time it is: who keeps the node's calendar says
@@ -83,14 +84,22 @@ export class UnitQueue {
     return isWaitedFor ? this.#planOf(requests, node) : undefined
   }
 
+  /** For whom room could be made by stopping some of these units, first come first. */
+  preemptions(node: NodeState, preemptible: readonly Preemptible[]): Preemption[] {
+    return planPreemptions(this.#orderOf([...this.#waiting.values()], node), node, preemptible)
+  }
+
   /** When each would start, first come first. */
   estimate(node: NodeState): Estimate[] {
     return estimateStarts(this.order(node.nowMs), node)
   }
 
   #planOf(requests: readonly UnitRequest[], node: NodeState): Plan {
-    const order = new QueueOrder(requests, (owner) => this.#node.factorOf(owner, node.nowMs))
-    return planStarts(order, node)
+    return planStarts(this.#orderOf(requests, node), node)
+  }
+
+  #orderOf(requests: readonly UnitRequest[], { nowMs }: NodeState): QueueOrder {
+    return new QueueOrder(requests, (owner) => this.#node.factorOf(owner, nowMs))
   }
 
   /** Makes room for one of `owner`: the unit that lost its place, or why there is none. */

@@ -1,4 +1,4 @@
-import { JobGrid, type Bugs } from './job-grid.ts'
+import { JobGrid, type GridOptions } from './job-grid.ts'
 import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
 
 /** Short, so that many are over before the faults are. */
@@ -8,7 +8,7 @@ const LEASE_MS = 4_000
 export const CALM_MS = 180_000
 
 /** Five machines on a network that loses and doubles, whose promises are looked at all the time. */
-export function stormyGrid(seed: number, options: { bugs?: Bugs; boards?: boolean }): JobGrid {
+export function stormyGrid(seed: number, options: Partial<GridOptions>): JobGrid {
   const grid = new JobGrid({
     seed,
     machineCount: 5,

@@ -2,6 +2,7 @@ import {
   RoostError,
   seededRng,
   shape,
+  type Attributes,
   type CallEnv,
   type CallWire,
   type PeerId,
@@ -77,6 +78,8 @@ export interface GridOptions {
   /** Jobs are kept by replica groups of three, not by one node's disk. */
   readonly boards?: boolean
   readonly leaseMs?: number
+  /** So many machines, the last ones, stop units for those of a higher priority. */
+  readonly preemptingCount?: number
   /** Each machine speaks for a cluster. */
   readonly clusters?: boolean
   /** Puts the outputs of a machine's units into volumes. */
@@ -368,6 +371,7 @@ export class JobGrid {
       endElsewhere: (jobId) => this.#endOf(jobId, env),
       reservationElsewhere: (jobId) => this.#reservationOf(jobId, env),
       capacity: { cores: this.#options.cores * (this.#bugs.boast ?? 1), memoryBytes: 2 ** 34 },
+      preempts: this.ids.indexOf(self) >= this.#options.machineCount - (this.#options.preemptingCount ?? 0),
       ...(!this.#bugs.deafNodes && { maintenance: () => machine.maintenance }),
       onJobEvent: (event, view) => this.#publish(self, view.id, event),
       onTrouble: ({ about, error }) => this.troubles.push(`${about}: ${String(error)}`),
@@ -453,7 +457,11 @@ export class JobGrid {
         const rejections = asked.filter((id) => !found.includes(id)).map((id) => ({ id, reason: 'dynamic' as const }))
         const start = env.rng.below(found.length || 1)
         const turned = [...found.slice(start), ...found.slice(0, start)].slice(0, count)
-        return { candidates: turned.map((id) => ({ id, attributes: this.#siteOf(id), rank: 0 })), rejections }
+        const attributesOf = (id: PeerId): Attributes => ({
+          ...this.services.get(id)!.attributes(),
+          ...this.#siteOf(id),
+        })
+        return { candidates: turned.map((id) => ({ id, attributes: attributesOf(id), rank: 0 })), rejections }
       },
     }
   }

@@ -1,0 +1,41 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { fits, listed, minus, plus, type Room } from '../../../../aem/protocol/scheduling/index.ts'
+import { planPreemptions } from '../../../../aem/protocol/scheduling/victims.ts'
+
+const room = { cores: fc.integer({ min: 1, max: 6 }), memoryBytes: fc.nat(6) }
+const priority = fc.integer({ min: -2, max: 2 })
+const NOTHING: Room = { cores: 0, memoryBytes: 0 }
+
+test('room is made exactly where lower priorities have it, and none of the victims could be spared', () => {
+  const running = fc.array(fc.record({ ...room, priority, startedAtMs: fc.nat(9), isLeaving: fc.boolean() }))
+  fc.assert(
+    fc.property(running, fc.record({ ...room, priority }), fc.record(room), (units, wanted, free) => {
+      const preemptible = units.map((unit, index) => ({ ...unit, unitId: `${index}` }))
+      const request = { ...wanted, unitId: 'urgent', owner: 'ada', queuedAtMs: 0 }
+      const [planned] = planPreemptions(listed([request]), { nowMs: 10, free, running: preemptible }, preemptible)
+      const lesser = preemptible.filter((unit) => unit.isLeaving || unit.priority < request.priority)
+      const isWorthIt = !fits(request, free) && fits(request, lesser.reduce<Room>(plus, free))
+      expect(planned !== undefined).toBe(isWorthIt)
+      const { victims = [] } = planned ?? {}
+      const freed = victims.reduce<Room>(plus, free)
+      expect(lesser).toEqual(expect.arrayContaining([...victims]))
+      expect(fits(request, freed)).toBe(isWorthIt || fits(request, free))
+      expect(victims.filter((victim) => fits(request, minus(freed, victim)))).toEqual([])
+    }),
+  )
+})
+
+const low = { unitId: 'low', cores: 4, memoryBytes: 0, priority: 0, startedAtMs: 0, isLeaving: false }
+const node = { nowMs: 10, free: NOTHING, running: [low] }
+const urgent = { unitId: 'urgent', owner: 'ada', cores: 2, memoryBytes: 0, priority: 1, queuedAtMs: 0 }
+
+test('what one victim frees beyond the need is for the next', () => {
+  const planned = planPreemptions(listed([urgent, urgent, urgent]), node, [low, { ...low, priority: 1 }])
+  expect(planned.map(({ victims }) => victims)).toEqual([[low], []])
+})
+
+test('nothing is stopped behind one for whom no room can be made, nor for one that may not start', () => {
+  expect(planPreemptions(listed([{ ...urgent, cores: 5 }, urgent]), node, [low])).toEqual([])
+  expect(planPreemptions(listed([urgent]), { ...node, closures: [{ fromMs: 20, untilMs: 30 }] }, [low])).toEqual([])
+})
