@@ -1,0 +1,48 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { until, type Machine } from '../../support/machine.ts'
+import { gridOf, type Member } from '../../support/machines.ts'
+
+/** Longer than a lease, and than what is waited after it. */
+const STILL_MS = 60_000
+
+test('a daemon that stands still for a minute under jobs loses none, runs none twice, and works on', async () => {
+  const machines: Machine[] = []
+  onTestFinished(async () => void (await Promise.all(machines.map((machine) => machine.end()))))
+  const [still, other] = (await gridOf(3, machines)) as [Member, Member]
+  const path = (name: string): string => join(still.machine.home, name)
+  const submit = async ({ machine }: Member, name: string, fields: object): Promise<string> => {
+    // The kernel gives the lock back when the last process of the unit is gone, however it went.
+    const run = `exec 9>>${path(name)}.lock; flock -n 9 || exit 111; echo >>${path(name)}.begun
+      until [ -e ${path('gate')} ]; do sleep 0.2; done; exit 7`
+    writeFileSync(path('job.json'), JSON.stringify({ run, ...fields }))
+    const { id } = await machine.json('submit', path('job.json'))
+    await until(`${name} runs`, () => existsSync(path(`${name}.begun`)))
+    return id
+  }
+  const begunCount = (name: string): number => readFileSync(path(`${name}.begun`), 'utf8').length
+  const ids = {
+    controlled: await submit(still, 'controlled', { where: 'Name == "n2"' }),
+    hosted: await submit(other, 'hosted', { rank: 'Name == "n1" ? 1 : 0' }),
+    patient: await submit(other, 'patient', { where: 'Name == "n1"', 'on-node-loss': 'wait' }),
+  }
+
+  still.daemon.kill('SIGSTOP')
+  try {
+    await Promise.all([
+      sleep(STILL_MS),
+      until('its unit runs elsewhere', () => begunCount('hosted') === 2, 2 * STILL_MS),
+    ])
+  } finally {
+    still.daemon.kill('SIGCONT')
+  }
+  writeFileSync(path('gate'), '')
+
+  for (const id of Object.values(ids))
+    for (const { machine } of [still, other]) expect(await machine.run('wait', id)).toMatchObject({ status: 7 })
+  expect(Object.keys(ids).map(begunCount)).toEqual([1, 2, 1])
+  expect(await still.machine.run('run', '--where', 'Name == "n1"', '--', 'true')).toMatchObject({ status: 0 })
+  expect(machines.map(({ uncaughtCount }) => uncaughtCount)).toEqual([0, 0, 0])
+}, 300_000)
