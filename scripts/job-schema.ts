@@ -43,6 +43,7 @@ const job = table({
   limits: table({
     time: duration('How long a unit may run'),
     memory: size('What a unit may use'),
+    disk: size('What the sandbox of a unit may take'),
     processes: count(PROCESSES_MAX).describe('Processes and threads of a unit at one time.'),
   }),
   isolate: either(z.boolean(), table({ network: z.boolean() })).describe(

@@ -62,6 +62,7 @@ function registerRun(program: Command, context: CommandContext): void {
     .option('--memory <size>', 'memory promised to each unit: 8GiB')
     .option('--memory-limit <size>', 'the most memory that each unit may take')
     .option('--time <duration>', 'the most time that each unit may take: 90s, 2h')
+    .option('--disk-limit <size>', 'the most that the sandbox of each unit may take on the disk')
     .option('--processes <count>', 'the most processes and threads that each unit may have', wholeNumber)
     .option('--isolate', 'see only the system, read-only, and the sandbox; no network')
     .option('--network', 'with --isolate: keep the network')

@@ -17,6 +17,7 @@ export interface RunOptions {
   readonly cores?: number
   readonly memory?: string
   readonly memoryLimit?: string
+  readonly diskLimit?: string
   readonly time?: string
   readonly processes?: number
   readonly isolate?: true
@@ -75,6 +76,7 @@ export function descriptionFrom(words: readonly string[], options: RunOptions, i
   const limits = {
     ...given('time', options.time),
     ...given('memory', options.memoryLimit),
+    ...given('disk', options.diskLimit),
     ...given('processes', options.processes),
   }
   const retry = {

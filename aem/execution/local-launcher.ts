@@ -23,6 +23,7 @@ import {
 } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
+import { DiskQuotas } from './disk-quotas.ts'
 import { unitEnvironment } from './environment.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { confinementBefore } from './confinement.ts'
@@ -54,6 +55,8 @@ export interface LauncherOptions {
    * writer gets somewhat further; while the daemon is down it is not held.
    */
   readonly outputBytesMax: number
+  /** What the sandbox of any unit may take on the disk; without it as much as its job says. */
+  readonly diskBytesMax?: number | undefined
 }
 
 export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMax: 1024 ** 3 }
@@ -71,12 +74,13 @@ const GROUP_POLL_MS = 10
 /**
  * The `local` back end: units as processes of this machine, each in a sandbox, a session and a process group of its own,
  * behind a shim that outlives the daemon (shim.ts), and in a control group where it needs one and the machine gives one. Limits: time by the shim; memory and
- * processes by the group; without one, memory by RLIMIT_DATA for each process of the unit, and processes not at all.
+ * processes by the group; without one, memory by RLIMIT_DATA for each process of the unit, and processes not at all; disk by looking (disk-quotas.ts).
  */
 export class LocalLauncher implements BackEnd {
   readonly #dependencies: LauncherDependencies
   readonly #options: LauncherOptions
   readonly #setup: UnitSetup
+  readonly #quotas: DiskQuotas
   readonly #units = new Map<UnitId, Unit>()
   #timer: NodeJS.Timeout | undefined
   #nextLookMs = 0
@@ -86,6 +90,7 @@ export class LocalLauncher implements BackEnd {
     this.#dependencies = dependencies
     this.#options = options
     this.#setup = new UnitSetup(dependencies, options.graceMs, () => this.#units.values())
+    this.#quotas = new DiskQuotas(options.diskBytesMax)
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
   }
 
@@ -378,16 +383,19 @@ export class LocalLauncher implements BackEnd {
   }
 
   async #check(): Promise<void> {
-    let runningCount = 0
+    const running: Unit[] = []
     for (const unit of this.#units.values()) {
       if (unit.state !== 'running') continue
-      runningCount++
+      running.push(unit)
       const { shim } = unit.directory!
       if (!unit.isAnnounced && !(shim && isRunning(shim))) await this.#settle(unit)
       else unit.bounding ??= this.#boundOutput(unit).finally(() => (unit.bounding = undefined))
     }
     this.#look()
-    if (runningCount === 0) {
+    this.#quotas
+      .look(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
+      .catch((cause: unknown) => this.#dependencies.log.warn({ cause }, 'what sandboxes take on the disk is not known'))
+    if (running.length === 0) {
       clearInterval(this.#timer)
       this.#timer = undefined
     }
@@ -406,6 +414,16 @@ export class LocalLauncher implements BackEnd {
     for (const unit of due) unit.meter!.look(table, nowMs)
     const { user, system } = process.cpuUsage(before)
     this.#nextLookMs = nowMs + (user + system) / 1_000 / LOOK_SHARE_MAX
+  }
+
+  /** Without a grace, in which it would write on. */
+  #killOverQuota({ order, state, directory }: Unit, quotaBytes: number): void {
+    if (state !== 'running' || this.#isClosed) return
+    try {
+      directory!.markOverQuota(quotaBytes)
+    } finally {
+      this.signal(order.unitId, 'KILL').catch(() => {})
+    }
   }
 
   async #boundOutput(unit: Unit): Promise<void> {

@@ -32,7 +32,7 @@ import { EXIT_RECORD_BLANK } from './shim.ts'
 /**
  * What is on disk of one unit: `work` (its sandbox), `tmp`, `stdout`, `stderr`, the `order`, and the files through which
  * the shim speaks (shim.ts); `grid`, which says where the other units are; `view`, where an isolated unit's view of the machine is put together;
- * `cgroup`, where its control group is; `confinement`, how it is kept apart; and `checkpoint-N`, copies of the sandbox, with `packing` while one is made. Every start has a directory with a name of its own, so that a shim that comes too late finds
+ * `cgroup`, where its control group is; `confinement`, how it is kept apart; `over-quota`, where it was killed for that; and `checkpoint-N`, copies of the sandbox, with `packing` while one is made. Every start has a directory with a name of its own, so that a shim that comes too late finds
  * the path of its life gone and not somebody else's.
  */
 export class UnitDirectory {
@@ -156,10 +156,17 @@ export class UnitDirectory {
   /** How the unit ended, as its shim wrote it; undefined before. */
   readExit(): UnitExit | undefined {
     try {
-      return parseExit(readFileSync(this.#file('exit'), 'utf8'))
+      const exit = parseExit(readFileSync(this.#file('exit'), 'utf8'))
+      const quotaBytes = exit?.kind === 'signalled' ? readNumber(this.#file('over-quota')) : undefined
+      return quotaBytes === undefined ? exit : { kind: 'over-quota', quotaBytes }
     } catch {
       return undefined
     }
+  }
+
+  /** Says why it is about to be killed. */
+  markOverQuota(quotaBytes: number): void {
+    writeFileSync(this.#file('over-quota'), `${quotaBytes}\n`, PRIVATE)
   }
 
   /** What it has used, as its shim wrote it when it was over; nothing before. */

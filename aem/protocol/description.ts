@@ -294,12 +294,15 @@ function readLimits(job: FieldReader): JobDescription['limits'] {
   const timeMs = readTime(limits, 'time')
   const memoryBytes = limits.quantity('memory', parseBytes, 'a size such as `8GiB`')
   const processesCount = limits.count('processes', PROCESSES_MAX)
-  limits.refuseOthers({ cpu: 'CPU time limits', disk: 'disk limits' })
+  const diskBytes = limits.quantity('disk', parseBytes, 'a size such as `20GiB`')
+  limits.refuseOthers({ cpu: 'CPU time limits' })
   if (memoryBytes === 0) throw malformedJob(['limits', 'memory'], 'a memory limit is more than nothing')
+  if (diskBytes === 0) throw malformedJob(['limits', 'disk'], 'a disk limit is more than nothing')
   return {
     ...(timeMs !== undefined && { timeMs }),
     ...(memoryBytes !== undefined && { memoryBytes }),
     ...(processesCount !== undefined && { processesCount }),
+    ...(diskBytes !== undefined && { diskBytes }),
   }
 }
 

@@ -1,4 +1,5 @@
 import type { UnitExit } from './launcher.ts'
+import { bytesText } from './why/index.ts'
 
 /** How a unit ended, in words for people. */
 export function describeExit(exit: UnitExit): string {
@@ -11,6 +12,8 @@ export function describeExit(exit: UnitExit): string {
       return 'stopped at its time limit'
     case 'oom':
       return 'killed by the kernel: it had used up the memory that it may have'
+    case 'over-quota':
+      return `killed: its sandbox took more than the ${bytesText(exit.quotaBytes)} of disk that it may have`
     case 'unstartable':
       return `could not be started: ${exit.reason}`
     case 'vanished':

@@ -22,6 +22,8 @@ export interface UnitLimits {
   readonly memoryBytes?: number
   /** Processes at one time, threads counted each. */
   readonly processesCount?: number
+  /** What its sandbox and its `tmp` take on the disk. */
+  readonly diskBytes?: number
 }
 
 export interface Isolation {
@@ -102,7 +104,7 @@ export interface Lineup extends Pick<UnitOrder, 'peers' | 'absent'> {
 /**
  * How a unit ended. `timeout`: stopped at its time limit. `oom`: the kernel killed what it ran for want of memory. `unstartable`: no process of it ever ran. `vanished`: its process is gone and
  * left no exit record (power loss).
- * `unleased`: stopped because its lease was over. `unpublished`: it has exited with 0, and its outputs could not be put where they were to be.
+ * `over-quota`: killed, since its sandbox took more of the disk than that. `unleased`: stopped because its lease was over. `unpublished`: it has exited with 0, and its outputs could not be put where they were to be.
  */
 export type UnitExit =
   /** `publishedTo` is where its outputs are, too. */
@@ -110,6 +112,7 @@ export type UnitExit =
   | { readonly kind: 'signalled'; readonly signal: string }
   | { readonly kind: 'timeout' }
   | { readonly kind: 'oom' }
+  | { readonly kind: 'over-quota'; readonly quotaBytes: number }
   | { readonly kind: 'unstartable'; readonly reason: string }
   | { readonly kind: 'vanished'; readonly reason: string }
   | { readonly kind: 'unleased' }

@@ -69,6 +69,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
     timeMs: shape.optional(shape.integer()),
     memoryBytes: shape.optional(shape.integer()),
     processesCount: shape.optional(shape.integer()),
+    diskBytes: shape.optional(shape.integer()),
   }),
   isolate: shape.optional(shape.record({ network: shape.boolean })),
   container: shape.optional(path),

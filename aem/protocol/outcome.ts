@@ -16,8 +16,8 @@ export interface Outcome {
 }
 
 /**
- * As shells and `timeout` have them: a program that cannot be run, a time limit, 128 and the number of a signal. Out of memory is that of
- * KILL, which is what the kernel sends. `unpublished`: as `sysexits.h` has what cannot be created. `neverStarted`: it waited in vain, for nodes or for a job
+ * As shells and `timeout` have them: a program that cannot be run, a time limit, 128 and the number of a signal. Out of memory, or beyond its disk, is that of
+ * KILL, which is what it gets. `unpublished`: as `sysexits.h` has what cannot be created. `neverStarted`: it waited in vain, for nodes or for a job
  * that it was to come after.
  */
 export const EXIT_CODES = {
@@ -27,7 +27,7 @@ export const EXIT_CODES = {
   unstartable: 126,
   unpublished: 73,
   cancelled: 130,
-  oom: 137,
+  killed: 137,
   signalled: 128,
 } as const
 
@@ -75,7 +75,8 @@ export function exitCodeOf(unit: Pick<UnitView, 'state' | 'exit'>): number {
     case 'timeout':
       return EXIT_CODES.timeout
     case 'oom':
-      return EXIT_CODES.oom
+    case 'over-quota':
+      return EXIT_CODES.killed
     case 'unstartable':
       return EXIT_CODES.unstartable
     case 'unpublished':

@@ -100,6 +100,7 @@ export const publishedTo = shape.text(2_048)
 const exitShape = (kind: string): Shape<object> => {
   if (kind === 'exited') return shape.record({ code: shape.integer(0, 255), publishedTo: shape.optional(publishedTo) })
   if (kind === 'signalled') return shape.record({ signal: signalName })
+  if (kind === 'over-quota') return shape.record({ quotaBytes: shape.integer() })
   if (kind === 'unstartable' || kind === 'vanished' || kind === 'unpublished') return shape.record({ reason })
   return shape.record({})
 }
@@ -125,7 +126,17 @@ export const EVENT_DATA_CHARS_MAX = 4_096
 export const eventData = shape.text(EVENT_DATA_CHARS_MAX)
 
 const exitKind = shape.record({
-  kind: shape.oneOf('exited', 'signalled', 'timeout', 'oom', 'unstartable', 'vanished', 'unleased', 'unpublished'),
+  kind: shape.oneOf(
+    'exited',
+    'signalled',
+    'timeout',
+    'oom',
+    'over-quota',
+    'unstartable',
+    'vanished',
+    'unleased',
+    'unpublished',
+  ),
 })
 
 export const unitExit: Shape<UnitExit> = (value, path) => {

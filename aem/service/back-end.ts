@@ -1,12 +1,13 @@
 import { isAbsolute, join } from 'node:path'
 import { z } from 'zod'
 import type { Host } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { parseBytes, RoostError } from '../../overlay/index.ts'
 import {
   BATCH_SYSTEMS,
   BatchLauncher,
   BatchQueue,
   findMeans,
+  LAUNCHER_OPTIONS,
   LocalLauncher,
   parseUserIds,
   recogniseBatchSystem,
@@ -40,7 +41,17 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
   const serveJob: Host['serveJob'] = (path, job) => host.serveJob(path, job)
   const { user } = host.trust
   const held = { ...means, users: usersOf(host) }
-  return new LocalLauncher({ self, user, log, root, means: held, serveJob, ...dependencies })
+  return new LocalLauncher(
+    { self, user, log, root, means: held, serveJob, ...dependencies },
+    { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },
+  )
+}
+
+/** What the sandbox of any unit may take. */
+function diskOf({ config: { disk } }: Host): number | undefined {
+  const bytes = disk === undefined ? undefined : parseBytes(disk)
+  if (disk === undefined || bytes) return bytes
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk is a size such as 20GiB')
 }
 
 /** Whom the units of other members run as, where the daemon is root. */

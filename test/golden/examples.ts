@@ -208,6 +208,7 @@ const exits: { readonly [Kind in UnitExit['kind']]: Extract<UnitExit, { readonly
   signalled: { kind: 'signalled', signal: 'KILL' },
   timeout: { kind: 'timeout' },
   oom: { kind: 'oom' },
+  'over-quota': { kind: 'over-quota', quotaBytes: 2 ** 30 },
   unstartable: { kind: 'unstartable', reason: 'no shell' },
   vanished: { kind: 'vanished', reason: 'no power' },
   unleased: { kind: 'unleased' },

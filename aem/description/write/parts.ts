@@ -25,7 +25,7 @@ export function loopOf({ array }: JobDescription): Loop | undefined {
 
 /**
  * The fields that a format has no words for, as they are written. `known` are those that it has words for, but for an array that is no loop,
- * patterns of files, where they are to be, and files from elsewhere of which it cannot say all.
+ * a limit of the disk, patterns of files, where they are to be, and files from elsewhere of which it cannot say all.
  */
 export function fieldsBeyond(
   { raw, description }: JobText,
@@ -43,7 +43,12 @@ export function fieldsBeyond(
     ...(to !== undefined && { to }),
     ...(!from.every(isSayable) && { from: ((raw as Fields)['stage'] as Fields)['from']! }),
   }
-  return { ...Object.fromEntries(left), ...(Object.keys(stage).length > 0 && { stage }) }
+  const disk = isKnown('limits') ? description.limits.diskBytes : undefined
+  return {
+    ...Object.fromEntries(left),
+    ...(disk !== undefined && { limits: { disk } }),
+    ...(Object.keys(stage).length > 0 && { stage }),
+  }
 }
 
 export function isPattern(name: string): boolean {

@@ -33,7 +33,7 @@ const jobs = fc.record(
     memory: fc.constantFrom(1, '2GiB'),
     array: fc.constantFrom('1-9', '2-8:3', '1,5,9-12', '1-100%5'),
     limits: fc.record(
-      { time: fc.constant('90s'), memory: fc.constant('1GiB'), processes: fc.constant(9) },
+      { time: fc.constant('90s'), memory: fc.constant('1GiB'), processes: fc.constant(9), disk: fc.constant('2GB') },
       { requiredKeys: [] },
     ),
     stage: fc.record(

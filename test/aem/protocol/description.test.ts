@@ -41,7 +41,7 @@ describe('a description', () => {
       memory: '2GiB',
       env: { THREADS: 2, QUIET: true, NAME: 'x' },
       labels: { team: 'film', take: 7 },
-      limits: { time: '1h30m', memory: '8GiB', processes: 64 },
+      limits: { time: '1h30m', memory: '8GiB', processes: 64, disk: '1GiB' },
       isolate: { network: true },
       stage: {
         in: ['./data//scene.blend'],
@@ -70,7 +70,7 @@ describe('a description', () => {
       memoryBytes: 2 * 2 ** 30,
       env: { THREADS: '2', QUIET: 'true', NAME: 'x' },
       labels: { team: 'film', take: '7' },
-      limits: { timeMs: 5_400_000, memoryBytes: 8 * 2 ** 30, processesCount: 64 },
+      limits: { timeMs: 5_400_000, memoryBytes: 8 * 2 ** 30, processesCount: 64, diskBytes: 2 ** 30 },
       isolate: { network: true },
       stage: {
         in: ['data/scene.blend'],
@@ -110,6 +110,7 @@ describe('a description', () => {
     [{ run: 'a', limits: [] }, ['limits']],
     [{ run: 'a', limits: { time: 'soon' } }, ['limits', 'time']],
     [{ run: 'a', limits: { time: 0 } }, ['limits', 'time']],
+    [{ run: 'a', limits: { disk: 0 } }, ['limits', 'disk']],
     [{ run: 'a', limits: { processes: 0 } }, ['limits', 'processes']],
     [{ run: 'a', isolate: 'yes' }, ['isolate']],
     [{ run: 'a', isolate: { network: 'no' } }, ['isolate', 'network']],

@@ -1,0 +1,59 @@
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
+import { spawnApart } from './spawn-apart.ts'
+import type { Unit } from './unit.ts'
+
+/**
+ * Looks what the sandboxes of units take on the disk, with their `tmp`. Quotas of the kernel need root and a file system that was made for them; du(1)
+ * needs nothing, and is late. So a unit is looked at again when it could have filled what it has left, one unit at a time.
+ */
+export class DiskQuotas {
+  readonly #nodeBytesMax: number
+  readonly #dueMs = new WeakMap<Unit, number>()
+  #isLooking = false
+
+  /** `nodeBytesMax`: what the node gives to any unit, whatever its job says. */
+  constructor(nodeBytesMax = Infinity) {
+    this.#nodeBytesMax = nodeBytesMax
+  }
+
+  /** Looks at those whose time has come, and tells of each that is beyond its quota. Nothing where a look is under way. */
+  async look(running: readonly Unit[], onBeyond: (unit: Unit, quotaBytes: number) => void): Promise<void> {
+    if (this.#isLooking) return
+    this.#isLooking = true
+    try {
+      for (const unit of running) {
+        const quotaBytes = Math.min(unit.order.limits.diskBytes ?? Infinity, this.#nodeBytesMax)
+        if (quotaBytes < Infinity && !unit.order.attached && (await this.#isBeyond(unit, quotaBytes)))
+          onBeyond(unit, quotaBytes)
+      }
+    } finally {
+      this.#isLooking = false
+    }
+  }
+
+  async #isBeyond(unit: Unit, quotaBytes: number): Promise<boolean> {
+    const beganMs = performance.now()
+    if (unit.state !== 'running' || beganMs < (this.#dueMs.get(unit) ?? 0)) return false
+    const leftBytes = quotaBytes - (await bytesIn([unit.directory!.work, unit.directory!.tmp]))
+    const tookMs = performance.now() - beganMs
+    const fullInMs = Math.min(leftBytes / WRITTEN_BYTES_PER_MS, LOOK_GAP_MS_MAX)
+    this.#dueMs.set(unit, beganMs + Math.max(fullInMs, tookMs / LOOK_SHARE_MAX))
+    return leftBytes < 0
+  }
+}
+
+/** As fast as a program writes into the kernel's cache. */
+const WRITTEN_BYTES_PER_MS = 2_000_000
+const LOOK_GAP_MS_MAX = 60_000
+/** The share of the time in which one sandbox is gone through: that takes seconds where it has a million files. */
+const LOOK_SHARE_MAX = 0.05
+/** After that the others have their turn, and what was counted counts. */
+const LOOK_MS_MAX = 60_000
+
+/** Blocks, each once: holes take none, links are not followed, and what cannot be read, or goes meanwhile, is left out. */
+async function bytesIn(directories: readonly string[]): Promise<number> {
+  const du = spawnApart('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'], timeout: LOOK_MS_MAX })
+  const [said] = await Promise.all([text(du.stdout), once(du, 'close')])
+  return 1_024 * [...said.matchAll(/^\d+/gm)].reduce((sum, [kibibytes]) => sum + Number(kibibytes), 0)
+}
