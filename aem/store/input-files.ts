@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
+import { createReadStream, existsSync } from 'node:fs'
 import { mkdir, open, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -45,8 +45,10 @@ export class InputFiles {
     return Readable.toWeb(createReadStream(file)) as ReadableStream<Uint8Array>
   }
 
+  /** Most jobs have none, and `rm` takes ten times as long to find that out. */
   async remove(jobId: JobId): Promise<void> {
-    await rm(this.#directory(jobId), { recursive: true, force: true })
+    const directory = this.#directory(jobId)
+    if (existsSync(directory)) await rm(directory, { recursive: true, force: true })
   }
 
   /** Removes what a crash left of jobs that were never acknowledged or were forgotten since. */

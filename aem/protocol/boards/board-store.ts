@@ -2,7 +2,7 @@ import { asRoostError, RoostError, type AskOptions } from '../../../overlay/inde
 import type { JobEvent } from '../events.ts'
 import type { JobId } from '../ids.ts'
 import type { JobStore } from '../stores.ts'
-import type { BoardCommand, BoardReply, JobBoard } from './board.ts'
+import { REMOVED_COUNT_MAX, type BoardCommand, type BoardReply, type JobBoard } from './board.ts'
 import { CALL_MS } from '../timing.ts'
 
 /** How long one word to the group may take: a takeover among its members fits in. */
@@ -24,6 +24,10 @@ export class BoardStore implements JobStore {
   readonly #epoch: number
   readonly #onSuperseded: () => void
   #serial = 0
+  /** The removal that was asked for last, and its jobs as long as more can join it. */
+  #removal: Promise<void> = Promise.resolve()
+  #gathered: JobId[] | undefined
+  readonly #removing = new Set<JobId>()
 
   constructor(board: JobBoard, asker: BoardAsker, holding: { epoch: number; onSuperseded: () => void }) {
     this.#board = board
@@ -33,6 +37,7 @@ export class BoardStore implements JobStore {
   }
 
   async append(jobId: JobId, events: readonly JobEvent[]): Promise<void> {
+    if (this.#removing.has(jobId)) await this.#removal
     await this.#execute({ type: 'append', epoch: this.#epoch, serial: ++this.#serial, jobId, events })
   }
 
@@ -48,8 +53,18 @@ export class BoardStore implements JobStore {
     return this.#board.jobs()
   }
 
+  /** A full controller forgets a job with each submission: those that come while one removal is under way go together with the next. */
   async remove(jobId: JobId): Promise<void> {
-    await this.#execute({ type: 'remove', epoch: this.#epoch, jobId })
+    if (this.#gathered && this.#gathered.length < REMOVED_COUNT_MAX) this.#gathered.push(jobId)
+    else this.#removal = this.#removeAfter(this.#removal, (this.#gathered = [jobId]))
+    this.#removing.add(jobId)
+    await this.#removal.finally(() => this.#removing.delete(jobId))
+  }
+
+  async #removeAfter(before: Promise<void>, jobIds: readonly JobId[]): Promise<void> {
+    await before.catch(() => {})
+    if (this.#gathered === jobIds) this.#gathered = undefined
+    await this.#execute({ type: 'remove', epoch: this.#epoch, jobId: jobIds[0]!, others: jobIds.slice(1) })
   }
 
   async demandHeld(): Promise<void> {

@@ -127,12 +127,14 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     }
   }
 
-  #remove({ epoch, jobId: id }: BoardCommand & { type: 'remove' }, peer: PeerId): BoardReply {
+  #remove({ epoch, jobId: first, others = [] }: BoardCommand & { type: 'remove' }, peer: PeerId): BoardReply {
     this.#demandHolder(epoch, peer)
     const lengths = this.#lengthsNow()
-    for (let number = lengths.get(id) ?? 0; number > 0; number--) this.#rows.delete(keyOf(id, number))
-    lengths.delete(id)
-    this.#hears.onRemoved?.(id)
+    for (const id of [first, ...others]) {
+      for (let number = lengths.get(id) ?? 0; number > 0; number--) this.#rows.delete(keyOf(id, number))
+      lengths.delete(id)
+      this.#hears.onRemoved?.(id)
+    }
     return this.read()
   }
 
@@ -166,6 +168,9 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     return (this.#lengths = lengths)
   }
 }
+
+/** Jobs that are removed by one command. */
+export const REMOVED_COUNT_MAX = 256
 
 /** Events of one append. */
 const APPENDED_COUNT_MAX = 16
@@ -225,7 +230,7 @@ const boardCommand = shape.union({
   /** From now on the sender holds the board. */
   lead: shape.record({}),
   append: shape.record({ epoch, serial, jobId, events: shape.list(event, APPENDED_COUNT_MAX) }),
-  remove: shape.record({ epoch, jobId }),
+  remove: shape.record({ epoch, jobId, others: shape.optional(shape.list(jobId, REMOVED_COUNT_MAX)) }),
 })
 export type BoardCommand = ReturnType<typeof boardCommand>
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { inAppends, JobBoard, type BoardCommand, type JobEvent } from '../../../aem/protocol/index.ts'
+import { BoardStore } from '../../../aem/protocol/boards/board-store.ts'
 
 const HOME = '12D3KooWJ2sZ9LSRm3Hnkhome11111111111111111111111111'
 const OTHER = '12D3KooWJ2sZ9LSRm3Hnkother1111111111111111111111111'
@@ -108,4 +109,20 @@ test('a whole log goes onto a board in few pieces, each small enough for one com
   for (const [index, piece] of pieces.entries()) apply(HOME, append(epoch, index + 1, ...piece))
   expect(board.log(JOB, 1)).toEqual(log)
   expect([...inAppends([])]).toEqual([])
+})
+
+test('many jobs are removed by few commands, and one that comes again meanwhile stays', async () => {
+  const { board, apply } = founded()
+  const epoch = apply(HOME, { type: 'lead' })
+  let removalsCount = 0
+  const execute = async (command: BoardCommand): Promise<{ epoch: number }> => {
+    if (command.type === 'remove') removalsCount++
+    return { epoch: apply(HOME, command) }
+  }
+  const store = new BoardStore(board, { execute, read: async () => board.read() }, { epoch, onSuperseded() {} })
+  const ids = Array.from({ length: 300 }, (_, index) => `${JOB.slice(3)}${100 + index}`)
+  for (const id of ids) await store.append(id, [event(1), event(2)])
+  await Promise.all([...ids.map((id) => store.remove(id)), store.append(ids.at(-1)!, [event(1, 'again')])])
+  expect(removalsCount).toBe(2)
+  expect(board.jobs().map((id) => board.log(id, 1))).toEqual([[event(1, 'again')]])
 })
