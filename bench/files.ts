@@ -16,6 +16,7 @@ import { until } from '../test/support/machine.ts'
 import { hasSshd, startSshd } from '../test/support/sshd.ts'
 import { copyBySsh, copyByTcp, copyDurably, MIB, noise, run } from './support/copies.ts'
 import { withGrid, type BenchGrid } from './support/grid.ts'
+import { withPlainLog } from './support/plain-log.ts'
 import { peakResidentMib } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 
@@ -97,10 +98,10 @@ async function small(grid: BenchGrid): Promise<void> {
 
 /** Directories are made over HTTP, on connections that stay open. */
 async function names({ daemons }: BenchGrid): Promise<void> {
-  const pool = new Pool('http://roost', { socketPath: join(daemons[0]!.dataDir, SOCKET_NAME) })
+  const daemon = new Pool('http://roost', { socketPath: join(daemons[0]!.dataDir, SOCKET_NAME) })
   let madeCount = 0
   const change = (): object => ({ type: 'make-directory', path: `/directory-${madeCount++}` })
-  const perSecond = async (route: string, bodyOf: () => object, count: number, askersCount: number) => {
+  const perSecond = async (route: string, bodyOf: () => object, count: number, askersCount: number, pool = daemon) => {
     const before = madeCount
     const ask = async (): Promise<void> => {
       const request = { method: 'POST', headers: { 'content-type': 'application/json' } }
@@ -114,7 +115,13 @@ async function names({ daemons }: BenchGrid): Promise<void> {
     return (1_000 * (madeCount - before)) / tookMs
   }
   const { namesCount } = sizes
-  row('names, one by one (bar 500)', await rounds(() => perSecond('changes', change, namesCount, 1)), '/s')
+  const plain = await withPlainLog(scratch, async (socketPath) => {
+    const log = new Pool('http://log', { socketPath })
+    return rounds(() => perSecond('changes', change, namesCount, 1, log)).finally(() => log.close())
+  })
+  row('a plain log of two processes', plain, '/s')
+  const oneByOne = await rounds(() => perSecond('changes', change, namesCount, 1))
+  row('names, one by one (bar 500)', oneByOne, '/s', summary(plain).median)
   const batch = (): object => ({ changes: Array.from({ length: GROUPED_COUNT }, change) })
   row(
     `in batches of ${GROUPED_COUNT} (bar 5,000)`,
@@ -126,7 +133,7 @@ async function names({ daemons }: BenchGrid): Promise<void> {
     await rounds(() => perSecond('changes', change, 5 * namesCount, GROUPED_COUNT)),
     '/s',
   )
-  await pool.close()
+  await daemon.close()
 }
 
 async function rounds(measure: () => Promise<number>): Promise<number[]> {
