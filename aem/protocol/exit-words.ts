@@ -13,7 +13,7 @@ export function describeExit(exit: UnitExit): string {
     case 'oom':
       return 'killed by the kernel: it had used up the memory that it may have'
     case 'over-quota':
-      return `killed: its sandbox took more than the ${bytesText(exit.quotaBytes)} of disk that it may have`
+      return `killed: its sandbox took more of the disk than its quota of ${bytesText(exit.quotaBytes)}`
     case 'unstartable':
       return `could not be started: ${exit.reason}`
     case 'vanished':
