@@ -125,8 +125,11 @@ const request = shape.union({
   confirm: shape.record({ ...assignmentFields, room: shape.optional(shape.record(room)) }),
   /** Answered `noted`, or `refused` where the unit is not confirmed here or was stopped. */
   start: shape.record({ unitId }),
-  /** Answered `noted`, whatever the unit is doing: held or confirmed, it is let go; running, it is told to end. */
-  stop: shape.record({ unitId, reason }),
+  /**
+   * Answered `noted`, whatever the unit is doing: held or confirmed, it is let go; running, it is told to end. With `isOnlyHeld` it is about a hold alone: where
+   * the unit is confirmed this word is late, and of an earlier try.
+   */
+  stop: shape.record({ unitId, reason, isOnlyHeld: shape.optional(shape.boolean) }),
   /** To a running unit: which units its job has now, and where. Answered `noted` once its programs can read it, `refused` as long as it only starts. */
   regroup: shape.record({ unitId, asOf: eventNumber, ...lineupFields }),
   /** A running unit is to stand still, or to go on. Answered `noted` once it does, or has ended; `refused` as long as it only starts. */

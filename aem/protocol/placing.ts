@@ -48,6 +48,9 @@ const NAMESAKES_COUNT_MAX = 16
 /** How often a confirmation is asked for when no answer comes; after that the attempt is given up. */
 const CONFIRM_TRIES = 2
 
+/** In place of a reason to let go: nobody was asked to confirm, and the same units may be held again. */
+const ONLY_HELD = Symbol('only held')
+
 /**
  * Puts a job on nodes, whole or not at all.
  *
@@ -71,8 +74,8 @@ export class Placer {
   readonly #reserved: ReservedNodes
   readonly #inputs: InputPlaces
   readonly #vacancies: Vacancies
-  /** Of jobs of one unit: the attempt that comes next at the earliest, and the node that may have confirmed it already. */
-  readonly #alone = new WeakMap<JobRecord, { attempt: number; node: PeerId | undefined }>()
+  /** Of jobs of one unit: the attempt that comes next at the earliest, the one that is being made, and the node that may have confirmed that already. */
+  readonly #alone = new WeakMap<JobRecord, { next: number; readonly attempt: number; node: PeerId | undefined }>()
   /** Nodes that would not confirm a job, for reasons that stay, and until when they are not asked again. */
   readonly #avoided = new WeakMap<JobRecord, Map<PeerId, number>>()
 
@@ -128,12 +131,12 @@ export class Placer {
 
   /**
    * At the first of these nodes that takes it. One may have confirmed this attempt already for a controller that was gone before it wrote that down: there the number is
-   * used up, and the next attempt has another.
+   * used up, and the next attempt has another. So it is wherever a node was told to let go: that word may be late, and would end the same attempt made anew.
    */
   async #placeAlone(job: JobRecord, found: readonly PeerId[]): Promise<string | undefined> {
-    const earliest = this.#alone.get(job)?.attempt ?? 0
+    const earliest = this.#alone.get(job)?.next ?? 0
     const party: Party = { attempt: Math.max(job.view.attempt + 1, earliest), first: 0 }
-    const alone = { attempt: party.attempt, node: undefined as PeerId | undefined }
+    const alone = { next: party.attempt, attempt: party.attempt, node: undefined as PeerId | undefined }
     this.#alone.set(job, alone)
     const refusals: string[] = []
     for (const node of found) {
@@ -145,18 +148,17 @@ export class Placer {
         const { attempt } = party
         await this.#write(
           job,
-          { party, nodes: [node] },
+          { party, nodes: [node], areConfirmed: true },
           (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
           (view) => decided(view, { ...confirmed, reason: undefined }),
         ).finally(() => {
           alone.node = undefined
-          // Unless it was written the node is told to let go, and that word could end the same attempt made anew.
-          alone.attempt = attempt + 1
+          alone.next = attempt + 1
         })
         return undefined
       }
       alone.node = undefined
-      if (refusal.isOver) alone.attempt = party.attempt + 1
+      if (refusal.isOver || !refusal.isAnswer) alone.next = party.attempt + 1
       if (refusal.isLasting) this.#avoid(job, node)
       if (!refusal.isAnswer) this.#letGo(job, party, [node], 'it did not say whether it takes the unit')
       refusals.push(`${node}: ${refusal.reason}`)
@@ -174,7 +176,7 @@ export class Placer {
     const party: Party = { attempt: job.view.attempt + 1, first: 0 }
     const { nodes, missing, reason } = await this.#holdAll(job, party, found)
     if (missing.length > 0) {
-      this.#letGo(job, party, nodes, 'the gang could not be gathered')
+      this.#letGo(job, party, nodes, ONLY_HELD)
       return reason
     }
     const isMatched = await this.#write(job, { party, nodes }, (view) =>
@@ -194,7 +196,7 @@ export class Placer {
     // Indexes have no gaps, but where a node breaks its word.
     const [count = held.nodes.length] = held.missing.toSorted((one, other) => one - other)
     const nodes = held.nodes.slice(0, count)
-    this.#letGo(job, { ...party, first: party.first + count }, held.nodes.slice(count), 'others had no room')
+    this.#letGo(job, { ...party, first: party.first + count }, held.nodes.slice(count), ONLY_HELD)
     if (count === 0) return held.reason ?? `an attempt has at most ${NODES_MAX} units, with those that never began`
     const isJoining = await this.#write(job, { party, nodes }, (view) =>
       isGrowing(view) ? { type: 'joining', attempt: party.attempt, nodes } : undefined,
@@ -219,7 +221,7 @@ export class Placer {
     const refusals = await Promise.all(nodes.map((node, place) => this.#hold(job, party, { node, place })))
     const refusal = refusals.find((one) => one !== undefined)
     if (refusal || nodes.length === 0 || party.first + nodes.length > NODES_MAX) {
-      this.#letGo(job, party, nodes, 'the reservation stays as it is')
+      this.#letGo(job, party, nodes, ONLY_HELD)
       return refusal?.reason ?? 'it has no nodes at the moment, or was modified too often'
     }
     const isJoining = await this.#write(job, { party, nodes }, (view) =>
@@ -238,15 +240,15 @@ export class Placer {
   /** Writes down who is asked to confirm, or lets them go. */
   async #write(
     job: JobRecord,
-    { party, nodes }: { readonly party: Party; readonly nodes: readonly PeerId[] },
+    { party, nodes, areConfirmed }: { party: Party; nodes: readonly PeerId[]; areConfirmed?: true },
     ...decisions: readonly Decision[]
   ): Promise<boolean> {
     let isWritten = false
     try {
       isWritten = await job.append(...decisions)
     } finally {
-      if (!isWritten)
-        this.#letGo(job, party, nodes, 'the job was cancelled or is held, or its log could not be written')
+      const reason = areConfirmed ? 'the job was cancelled or is held, or its log could not be written' : ONLY_HELD
+      if (!isWritten) this.#letGo(job, party, nodes, reason)
     }
     return isWritten
   }
@@ -541,10 +543,12 @@ export class Placer {
   }
 
   /** Best effort: a hold ends by itself, and a node that has confirmed asks. */
-  #letGo(job: JobRecord, { attempt, first }: Party, nodes: readonly PeerId[], reason: string): void {
+  #letGo(job: JobRecord, { attempt, first }: Party, nodes: readonly PeerId[], reason: string | typeof ONLY_HELD): void {
+    const word =
+      reason === ONLY_HELD ? { reason: 'it is not asked to confirm', isOnlyHeld: true } : { reason: shorten(reason) }
     const stopping = this.#each([...nodes.keys()], async (place) => {
       const unitId = unitIdOf(job.id, attempt, first + place)
-      await this.#ask(nodes[place]!, { type: 'stop', unitId, reason: shorten(reason) })
+      await this.#ask(nodes[place]!, { type: 'stop', unitId, ...word })
     })
     inBackground(this.#world, job.id, stopping)
   }

@@ -295,7 +295,7 @@ const jobRequest: Examples<JobRequest> = {
   regroup: { type: 'regroup', unitId, asOf: 9, peers: [peer, other], absent: [1] },
   'unit-resize': { type: 'unit-resize', unitId, home: peer, size: { change: -2 }, wish: jobId },
   start: { type: 'start', unitId },
-  stop: { type: 'stop', unitId, reason },
+  stop: { type: 'stop', unitId, reason, isOnlyHeld: false },
   suspend: { type: 'suspend', unitId, isOn: true },
   signal: { type: 'signal', unitId, signal: 'USR1', wish: jobId },
   'unit-events': { type: 'unit-events', unitId, from: 3 },

@@ -291,15 +291,16 @@ export class UnitHost {
     return unit.status.phase === 'released' ? refused('it was stopped') : { type: 'noted' }
   }
 
-  async stop(from: PeerId, { unitId, reason }: Asked<'stop'>): Promise<JobReply> {
-    await this.#confirming.get(unitId)?.catch(() => undefined)
+  async stop(from: PeerId, { unitId, reason, isOnlyHeld }: Asked<'stop'>): Promise<JobReply> {
+    // Not even a moment where there is nothing to wait for: a confirmation could begin in it, and would lose its room.
+    while (this.#confirming.has(unitId)) await this.#confirming.get(unitId)!.catch(() => undefined)
     const unit = this.#units.get(unitId)
     if (!unit) {
       this.#release(unitId)
       return { type: 'noted' }
     }
     this.#demand(unit, from)
-    await this.#end(unit, reason)
+    if (!isOnlyHeld) await this.#end(unit, reason)
     return { type: 'noted' }
   }
 

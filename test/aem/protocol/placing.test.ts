@@ -13,6 +13,7 @@ import { readDescription } from '../../../aem/protocol/description.ts'
 import { JobRecord } from '../../../aem/protocol/job-record.ts'
 import { Placer, whereOf } from '../../../aem/protocol/placing.ts'
 import { VACANCY_MS } from '../../../aem/protocol/timing.ts'
+import { JobGrid } from './job-grid.ts'
 
 const nodeOf = (letter: string): PeerId => `12D3KooWJ2sZ9LSRm3Hnknode${letter.repeat(27)}`
 const [A, B, C, SELF] = ['a', 'b', 'c', 'd'].map(nodeOf) as [PeerId, PeerId, PeerId, PeerId]
@@ -192,6 +193,36 @@ describe('an attempt to place a job', () => {
     expect(log).toEqual([])
     expect(await placer.attempt(job)).toBeUndefined()
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 3 })
+  })
+
+  test('has another number once a node was told to let go of what it may have confirmed', async () => {
+    let isSilent = true
+    const { job, placer } = scene(1, {
+      [A]: (request) => {
+        if (isSilent) throw new RoostError('CALL_TIMEOUT', 'no answer')
+        return willing(request)
+      },
+    })
+    await placer.attempt(job)
+    isSilent = false
+    await placer.attempt(job)
+    expect(job.view).toMatchObject({ placement: 'placed', attempt: 2 })
+  })
+
+  test('of a gang lets go of holds in words that end nothing, should they come after the next try', async () => {
+    const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 1 })
+    await grid.sim.run(100)
+    const [home, other] = grid.ids as [PeerId, PeerId]
+    const id = grid.submit(home, { run: 'exit 0 in 5000', nodes: 2 })
+    await grid.sim.run(1_000)
+    const { unitId } = grid.view(id)!.units.find(({ node }) => node === other)!
+    const late: JobRequest[] = []
+    const { job, placer } = scene(2, { [A]: (request) => (late.push(request), willing(request)), [B]: full })
+    await placer.attempt(job)
+    const stop = late.find((request) => request.type === 'stop')!
+    grid.sim.act(0, () => void grid.services.get(other)!.answer(home, { ...stop, unitId: unitId! }))
+    await grid.sim.run(10_000)
+    expect(grid.view(id)).toMatchObject({ state: 'done' })
   })
 
   test('is not begun for a job that was cancelled meanwhile, and is not decided for one', async () => {
