@@ -146,15 +146,16 @@ export class Placer {
       if (refusal === undefined) {
         const confirmed = { units: [0], leased: new Set(isLeased ? [0] : []), leaseMs: this.#leaseMsOf(job) }
         const { attempt } = party
-        await this.#write(
-          job,
-          { party, nodes: [node], areConfirmed: true },
-          (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
-          (view) => decided(view, { ...confirmed, reason: undefined }),
-        ).finally(() => {
-          alone.node = undefined
-          alone.next = attempt + 1
-        })
+        // A write that seems to fail may have landed, and would count after a restart: so the node is kept until that is sure.
+        const isPlaced = await surely(this.#world, job.id, () =>
+          job.append(
+            (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
+            (view) => decided(view, { ...confirmed, reason: undefined }),
+          ),
+        )
+        alone.node = undefined
+        alone.next = attempt + 1
+        if (!isPlaced) this.#letGo(job, party, [node], 'the job was cancelled, or is held')
         return undefined
       }
       alone.node = undefined
@@ -240,15 +241,14 @@ export class Placer {
   /** Writes down who is asked to confirm, or lets them go. */
   async #write(
     job: JobRecord,
-    { party, nodes, areConfirmed }: { party: Party; nodes: readonly PeerId[]; areConfirmed?: true },
-    ...decisions: readonly Decision[]
+    { party, nodes }: { readonly party: Party; readonly nodes: readonly PeerId[] },
+    decision: Decision,
   ): Promise<boolean> {
     let isWritten = false
     try {
-      isWritten = await job.append(...decisions)
+      isWritten = await job.append(decision)
     } finally {
-      const reason = areConfirmed ? 'the job was cancelled or is held, or its log could not be written' : ONLY_HELD
-      if (!isWritten) this.#letGo(job, party, nodes, reason)
+      if (!isWritten) this.#letGo(job, party, nodes, ONLY_HELD)
     }
     return isWritten
   }

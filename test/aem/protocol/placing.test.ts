@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   evaluate,
   isTrue,
@@ -82,7 +82,7 @@ function scene(
     },
     { home: SELF, epoch: 1 },
   )
-  return { job: newJob(), newJob, surroundings, placer, asked, log, excepted }
+  return { job: newJob(), newJob, surroundings, placer, asked, log, excepted, store }
 }
 
 describe('jobs of one kind', () => {
@@ -193,6 +193,14 @@ describe('an attempt to place a job', () => {
     expect(log).toEqual([])
     expect(await placer.attempt(job)).toBeUndefined()
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 3 })
+  })
+
+  test('of a single unit keeps its node while nobody knows whether that was written down', async () => {
+    const { job, placer, asked, store } = scene(1, { [A]: willing })
+    vi.spyOn(store, 'append').mockRejectedValueOnce(new RoostError('STORE_FAILED', 'written, but nobody knows'))
+    await placer.attempt(job)
+    expect(asked).toEqual(['confirm a'])
+    expect(job.view).toMatchObject({ placement: 'placed', attempt: 1 })
   })
 
   test('has another number once a node was told to let go of what it may have confirmed', async () => {
