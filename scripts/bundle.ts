@@ -69,6 +69,29 @@ const withoutEmptyDoors: Plugin = {
   },
 }
 
+/**
+ * Node.js keeps what V8 has compiled of a file when it is loaded, which is its top level: each function is parsed again by each command that calls it. So
+ * the command's file is compiled whole, and turns that off as the first thing it does. Not in a daemon, which is known by its flags and would keep it all.
+ */
+const compiledWhole: Plugin = {
+  name: 'compiled whole',
+  generateBundle(_options, bundle) {
+    const named = (wanted: string): OutputChunk =>
+      Object.values(bundle).find((file): file is OutputChunk => file.type === 'chunk' && file.name === wanted)!
+    const [entry, command] = [named('roost'), named('command')]
+    const caching = 'module.enableCompileCache();'
+    if (!entry.code.includes(caching)) throw new Error(`roost.ts does not say \`${caching}\` any more`)
+    const loaded = 'globalThis[Symbol.for("roost.loaded")]'
+    const eagerly = `if (process.execArgv.length === 0) {
+\t\tconst { setFlagsFromString } = process.getBuiltinModule("node:v8");
+\t\tsetFlagsFromString("--no-lazy");
+\t\t${loaded} = () => setFlagsFromString("--lazy");
+\t}`
+    entry.code = entry.code.replace(caching, `${caching}\n\t${eagerly}`)
+    command.code = `${loaded}?.();\n${command.code}`
+  },
+}
+
 const OPTIONS = {
   input: { roost: 'roost.ts', client: 'client.ts', contract: 'overlay/contract/index.ts' },
   platform: 'node',
@@ -89,7 +112,7 @@ const ofCommands = modulesBehind(
 const group = { name: 'command', test: (id: string) => ofCommands.has(id), includeDependenciesRecursively: false }
 await build({
   ...OPTIONS,
-  plugins: [...OPTIONS.plugins, withoutEmptyDoors],
+  plugins: [...OPTIONS.plugins, withoutEmptyDoors, compiledWhole],
   preserveEntrySignatures: 'allow-extension',
   output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
 })
