@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { EXIT_CODES } from '../../../aem/protocol/outcome.ts'
 import { CALM_MS, refuseBroken, stormyGrid, weather } from './faults.ts'
 import { JobGrid, type Bugs } from './job-grid.ts'
 import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
@@ -25,6 +26,12 @@ describe.each([
     const hashes = [(await turmoil(7, options)).sim.traceHash, (await turmoil(7, options)).sim.traceHash]
     expect(hashes[0]).toBe(hashes[1])
   })
+})
+
+test('no unit fails as unstartable because its placing could not be written at once', async () => {
+  const grid = await turmoil(500_919, { boards: false })
+  const ends = [...grid.acknowledged.keys()].map((id) => grid.view(id)!.exitCode)
+  expect(ends).not.toContain(EXIT_CODES.unstartable)
 })
 
 describe('a gang of two whose nodes are killed once, at every moment of its life', () => {
