@@ -311,7 +311,7 @@ export class Controller {
   /** The same for a program that runs in one of its units. */
   async unitResize(from: PeerId, { unitId, size, wish }: JobRequest & { type: 'unit-resize' }): Promise<JobReply> {
     const job = this.#withUnit(unitId, from)
-    if (!job) return GIVEN_UP
+    if (!job) return NO_SUCH_UNIT
     return this.#answering(() => this.#resize(job, size, { fromUnit: parseUnitId(unitId)!.index, wish }))
   }
 
@@ -344,7 +344,7 @@ export class Controller {
   /** A node that is to be empty asks to have a job go on elsewhere. */
   async unitMove(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-move' }): Promise<JobReply> {
     const job = this.#withUnit(unitId, from)
-    if (!job) return GIVEN_UP
+    if (!job) return NO_SUCH_UNIT
     return this.#answering(async () => {
       if (await job.append((view) => nextCheckpoint(view, { reason, sequel: 'elsewhere' }))) job.wakeAll()
     })
@@ -353,7 +353,7 @@ export class Controller {
   /** A node wants the room of a unit for a job of a higher priority. */
   async unitPreempt(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-preempt' }): Promise<JobReply> {
     const job = this.#withUnit(unitId, from)
-    if (!job) return GIVEN_UP
+    if (!job) return NO_SUCH_UNIT
     const isWanted = (view: JobView): boolean =>
       view.units.some((unit) => unit.unitId === unitId && isUnitWanted(view, unit))
     if (await job.append((view) => (isWanted(view) ? preempted(view, { by: from, reason }) : undefined))) job.wakeAll()
@@ -415,7 +415,7 @@ export class Controller {
   /** The same of a program that runs in one of its units. */
   async unitEvent(from: PeerId, { unitId, name, data, wish }: JobRequest & { type: 'unit-event' }): Promise<JobReply> {
     const job = this.#withUnit(unitId, from)
-    if (!job) return GIVEN_UP
+    if (!job) return NO_SUCH_UNIT
     if (!job.sent.isNew(wish)) return { type: 'noted' }
     const reason = await this.#send(job, { type: 'sent', fromUnit: parseUnitId(unitId)!.index, name, data })
     return reason === undefined ? { type: 'noted' } : { type: 'refused', reason }
@@ -918,7 +918,7 @@ function isGettingOn({ attempt, checkpoints }: JobView): boolean {
   return checkpoints?.kept.at(-1)?.attempt === attempt
 }
 
-const GIVEN_UP: JobReply = { type: 'refused', reason: 'that attempt to place the job was given up' }
+const NO_SUCH_UNIT: JobReply = { type: 'refused', reason: 'that attempt to place the job was given up' }
 
 /** What its owner may want of a reservation. */
 const RESERVATION_ACTIONS: ReadonlySet<string> = new Set([CANCEL_ACTION, RESIZE_ACTION, MODIFY_ACTION])

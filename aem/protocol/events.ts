@@ -87,7 +87,7 @@ export type JobHappening =
       readonly reason: string
     }
   /**
-   * The attempt has failed, and the job is to begin anew: what still runs of it is stopped. When all is over it is `queued`. With `checkpoint` its owner wants that,
+   * The attempt is given up, and the job is to begin anew: what still runs of it is stopped. When all is over it is `queued`. With `checkpoint` its owner wants that,
    * and it begins with that one.
    */
   | {

@@ -46,7 +46,7 @@ export interface JobView extends Resizing {
   /** How jobs ended that this one comes after, as far as is known. */
   readonly awaited?: Readonly<Record<JobId, FinalState>>
   readonly held?: { readonly by: string; readonly reason: string }
-  /** The attempt has failed and is being ended, to begin anew. */
+  /** The attempt is being ended, to begin anew. */
   readonly retrying?: { readonly cause: RetryCause; readonly reason: string }
   /** How often it has begun anew because something failed. */
   readonly retried: RetryCounts
