@@ -90,6 +90,11 @@ describe('round trip', () => {
     expect(decode(encode([undefined, 1]), LIMITS)).toEqual([undefined, 1])
   })
 
+  test('a text that begins with a byte order mark keeps it', () => {
+    const names = ['\ufeffa', `\ufeff${'a'.repeat(100)}`]
+    expect(decode(encode(names), LIMITS)).toEqual(names)
+  })
+
   test('Buffers are bytes, and bytes come back as a copy', () => {
     const bytes = encode({ data: Buffer.from('abc') })
     const { data } = decode(bytes, LIMITS) as { data: Uint8Array }
