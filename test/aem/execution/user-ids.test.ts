@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -75,7 +75,8 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
     await expect(started.launcher.start(next)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
     await started.launcher.forget(first.unitId)
     const left = `ps -o pid= -u 300000; find ${places.slice(1).join(' ')} -maxdepth 2 -user 300000`
-    expect(execFileSync('/bin/sh', ['-c', left], { encoding: 'utf8', stdio: 'pipe' })).toBe('')
+    // Whatever its status: `find` fails when a directory of another test goes while it looks.
+    expect(spawnSync('/bin/sh', ['-c', left], { encoding: 'utf8' }).stdout).toBe('')
     await run(started, next)
     expect(text(started, next)).toBe('300000\n')
   })
