@@ -22,6 +22,7 @@ import { EVENT_BYTES_MAX, TOPICS } from './topics.ts'
 import { compareAddresses } from './dial-order.ts'
 import type { Gate } from './gate.ts'
 import { lazyTls } from './lazy-tls.ts'
+import { noiseCrypto } from './noise-crypto.ts'
 import { RPC_LIMITS } from './pubsub-guard.ts'
 import { cachePeers } from './peer-cache.ts'
 import { RecordStore } from './record-store.ts'
@@ -135,7 +136,7 @@ export async function makeGridNode(
       denyInboundRelayReservation: (peer) => !isReachable() || !gate.peers().includes(peer.toString()),
     },
     // Noise first: 16 to 24 ms of CPU a handshake, both ends, where tls takes 39 to 47; in bulk they are alike.
-    connectionEncrypters: [inOneWrite(noise()), inOneWrite(lazyTls())],
+    connectionEncrypters: [inOneWrite(noise({ crypto: noiseCrypto })), inOneWrite(lazyTls())],
     streamMuxers: [
       withFewerWindowUpdates(
         yamux({

@@ -24,9 +24,9 @@ export function inOneWrite<Components>(
     return {
       protocol: encrypter.protocol,
       secureInbound: (connection, options) =>
-        encrypter.secureInbound(gathered(connection), options).then(withoutTraces),
+        encrypter.secureInbound(gathered(connection), options).then(withoutErrors),
       secureOutbound: (connection, options) =>
-        encrypter.secureOutbound(gathered(connection), options).then(withoutTraces),
+        encrypter.secureOutbound(gathered(connection), options).then(withoutErrors),
     }
   }
 }
@@ -56,17 +56,12 @@ function gathered<Connection extends object>(connection: Connection): Connection
 interface NoiseConnection {
   readonly decoder?: { lengthDecoder?(buffer: { readonly byteLength: number }): number }
 }
-const NOTHING_MORE = new RangeError('all is read')
 
-/** Noise learns that it has read all by an error, whose stack trace took a twentieth of a busy daemon's time. One error does for all. */
-function withoutTraces<Secured extends { readonly connection: object }>(secured: Secured): Secured {
+/** Noise learns that it has read all by an error, which took a twentieth of a busy daemon's time. A length that is yet to come has it wait as well. */
+function withoutErrors<Secured extends { readonly connection: object }>(secured: Secured): Secured {
   const { decoder } = secured.connection as NoiseConnection
   const readLength = decoder?.lengthDecoder
-  if (readLength)
-    decoder.lengthDecoder = (buffer) => {
-      if (buffer.byteLength === 0) throw NOTHING_MORE
-      return readLength(buffer)
-    }
+  if (readLength) decoder.lengthDecoder = (buffer) => (buffer.byteLength === 0 ? 1 : readLength(buffer))
   return secured
 }
 
