@@ -33,8 +33,10 @@ type Asked<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }
 /** The most units that a node knows of at once, ended ones included; beyond it none is confirmed. */
 export const UNITS_COUNT_MAX = 10_000
 
-/** How many ended units keep their sandbox and output; the oldest go first, once their controllers know how they ended. */
-export const UNITS_KEPT_MAX = 1_000
+/** How many ended units keep their sandbox and output at least. Those go first that ended first, once their controllers know how. */
+export const UNITS_KEPT_COUNT = 1_000
+/** So many go together: that costs little more than one. */
+export const UNITS_FORGOTTEN_COUNT = 50
 
 /**
  * The node's side of jobs. A unit lives here in the steps of its log (`unit-log.ts`), each on disk before anything is done about it:
@@ -63,6 +65,8 @@ export class UnitHost {
   readonly #leases: UnitLeases
   readonly #saver: UnitSaver
   readonly #units = new Map<UnitId, UnitRecord>()
+  /** Those of which all is told, in the order in which that was. */
+  readonly #settled = new Set<UnitRecord>()
   /** Confirmations whose log is being written; all else about these units waits for it. */
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
   #isDraining = false
@@ -176,6 +180,8 @@ export class UnitHost {
       const events = await this.#ports.units.read(unitId, 1)
       if (events.length > 0) this.#units.set(unitId, new UnitRecord(events, this.#ports.units, surroundings, sleep))
     }
+    const settled = [...this.#units.values()].filter(({ status }) => status.isSettled)
+    for (const unit of settled.toSorted((one, other) => lastNewsMs(one) - lastNewsMs(other))) this.#settled.add(unit)
     this.#usage = new Usage(surroundings.nowMs, this.#pastUse())
     const found = new Map((await this.#ports.launcher.recover()).map((unit) => [unit.order.unitId, unit]))
     for (const unit of this.#units.values()) {
@@ -593,7 +599,7 @@ export class UnitHost {
     inBackground(
       this.#world,
       unit.id,
-      this.#reporter.report(unit).then(() => this.#prune()),
+      this.#reporter.report(unit).then(() => this.#keep(unit)),
     )
   }
 
@@ -624,14 +630,18 @@ export class UnitHost {
     return false
   }
 
-  async #prune(): Promise<void> {
-    if (this.#units.size <= UNITS_KEPT_MAX) return
-    const settled = [...this.#units.values()].filter((unit) => unit.status.isSettled)
-    for (const unit of settled.slice(0, Math.max(0, settled.length - UNITS_KEPT_MAX))) {
-      this.#units.delete(unit.id)
-      await this.#ports.launcher.forget(unit.id)
-      await this.#ports.units.remove(unit.id)
-    }
+  /** One of which all is told stays until enough others have come after it. */
+  async #keep(unit: UnitRecord): Promise<void> {
+    if (unit.status.isSettled && this.#units.has(unit.id)) this.#settled.add(unit)
+    if (this.#settled.size < UNITS_KEPT_COUNT + UNITS_FORGOTTEN_COUNT) return
+    await Promise.all([...this.#settled].slice(0, -UNITS_KEPT_COUNT).map((old) => this.#forget(old)))
+  }
+
+  async #forget(unit: UnitRecord): Promise<void> {
+    this.#settled.delete(unit)
+    this.#units.delete(unit.id)
+    await this.#ports.launcher.forget(unit.id)
+    await this.#ports.units.remove(unit.id)
   }
 }
 
@@ -649,6 +659,10 @@ interface Starting extends Capacity {
 /** When its process began, in Unix time. */
 export function startOf({ news }: UnitRecord): number | undefined {
   return news.find(({ type }) => type === 'started')?.atMs
+}
+
+function lastNewsMs({ news }: UnitRecord): number {
+  return news.at(-1)!.atMs
 }
 
 function needOf(order: UnitOrder): Capacity {
