@@ -157,7 +157,7 @@ export class UnitSetup {
 
   /** Speaks again with a unit that has run on without the daemon. */
   async rejoin(unit: Unit): Promise<void> {
-    await this.#openSocket(unit)
+    await this.#openSocket(unit, unit.directory!.readSocketPath())
     this.tellPeers(unit)
   }
 
@@ -205,14 +205,14 @@ export class UnitSetup {
   }
 
   /** A unit that cannot have one runs without: most never ask the daemon for anything. */
-  async #openSocket(unit: Unit): Promise<UnitSocket | undefined> {
+  async #openSocket(unit: Unit, before?: string): Promise<UnitSocket | undefined> {
     const { serveJob, log } = this.#dependencies
     const { unitId, jobId } = unit.order
     if (serveJob === undefined) return undefined
     try {
       const { confinement } = unit
       const serve = (path: string): Promise<JobSocket> => serveJob(path, { id: jobId, unit: unitId })
-      unit.socket = await UnitSocket.open(unit.directory!, serve, { isApart: confinement !== undefined })
+      unit.socket = await UnitSocket.open(unit.directory!, serve, { isApart: confinement !== undefined, path: before })
       if (confinement?.user) await unit.socket.give(confinement.user)
     } catch (cause) {
       log.warn({ unit: unitId, cause }, 'the unit has no socket to the daemon')

@@ -24,13 +24,13 @@ export class UnitSocket {
     this.#served = served
   }
 
-  /** Rejects where `serve` does, or where the unit began without a socket. `isApart`: in a directory that holds nothing else. */
+  /** Rejects where `serve` does. `isApart`: in a directory that holds nothing else. `path`: where it was in an earlier life of the daemon. */
   static async open(
     directory: UnitDirectory,
     serve: (path: string) => Promise<JobSocket>,
-    { isApart = false }: { readonly isApart?: boolean } = {},
+    { isApart, path: before }: { readonly isApart: boolean; readonly path: string | undefined },
   ): Promise<UnitSocket> {
-    const path = directory.readSocketPath() ?? (await choosePath(directory, isApart))
+    const path = before ?? (await choosePath(directory, isApart))
     return new UnitSocket(path, await serve(path))
   }
 
