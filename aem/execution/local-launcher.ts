@@ -31,6 +31,7 @@ import { reopen, type Cgroup } from './cgroup/index.ts'
 import { Meter, readProcesses, usedBy, type Reading } from './metering/index.ts'
 import type { Begun } from './nursery.ts'
 import { isRunning, signalGroup, type ProcessMark } from './process.ts'
+import { Remover } from './remover.ts'
 import { rotate } from './rotation.ts'
 import { UPTIME_FILE } from './shim.ts'
 import { brakeOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
@@ -81,6 +82,7 @@ export class LocalLauncher implements BackEnd {
   readonly #options: LauncherOptions
   readonly #setup: UnitSetup
   readonly #quotas: DiskQuotas
+  readonly #remover = new Remover()
   readonly #units = new Map<UnitId, Unit>()
   #timer: NodeJS.Timeout | undefined
   #nextLookMs = 0
@@ -234,9 +236,9 @@ export class LocalLauncher implements BackEnd {
   async forget(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit === undefined || unit.state !== 'ended') return
-    this.#units.delete(unitId)
     await unit.cleared
-    unit.directory?.remove()
+    // Its user id is nobody else's before that.
+    await unit.directory!.clearAway(this.#remover).finally(() => this.#units.delete(unitId))
   }
 
   directoryOf(unitId: UnitId): UnitDirectory {

@@ -27,6 +27,7 @@ import {
 import { PeersFiles } from './peers.ts'
 import { readMark, type ProcessMark } from './process.ts'
 import { ACCOUNT_BLANK, parseAccount } from './metering/index.ts'
+import type { Remover } from './remover.ts'
 import { EXIT_RECORD_BLANK } from './shim.ts'
 
 /**
@@ -284,9 +285,16 @@ export class UnitDirectory {
     for (const name of OUTPUT_STREAMS) await chown(this.stream(name), uid, gid)
   }
 
+  /** At once, where nothing has run in it. */
   remove(): void {
     this.removeSocket()
     rmSync(this.path, { recursive: true, force: true })
+  }
+
+  /** Whatever its unit has left there. */
+  async clearAway(remover: Remover): Promise<void> {
+    this.removeSocket()
+    await remover.remove(this.path)
   }
 
   /**

@@ -18,6 +18,7 @@ import type { BackEnd } from '../back-end.ts'
 import { unitEnvironment } from '../environment.ts'
 import type { RunningUnit } from '../exec/index.ts'
 import { endPacking, resume, suspend, type Brake } from '../suspension.ts'
+import { Remover } from '../remover.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
 import { demandWanted, directoryAmong, hasEnded, runningAmong } from '../unit.ts'
@@ -68,6 +69,7 @@ export class BatchLauncher implements BackEnd {
   readonly #setup: UnitSetup
   readonly #cluster: ClusterView
   readonly #submitter: Submitter
+  readonly #remover = new Remover()
   readonly #units = new Map<UnitId, BatchUnit>()
   readonly #closing = new AbortController()
   readonly #firstLook: Promise<void>
@@ -166,7 +168,7 @@ export class BatchLauncher implements BackEnd {
     const unit = this.#units.get(unitId)
     if (unit === undefined || !hasEnded(unit)) return
     this.#units.delete(unitId)
-    unit.directory?.remove()
+    await unit.directory?.clearAway(this.#remover)
   }
 
   get capacity(): Capacity {
