@@ -2,6 +2,7 @@ import { flushCompileCache } from 'node:module'
 import { EXIT } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
 import { startDaemon } from './daemon.ts'
+import { giveRoomWhileBusy } from './heap-room.ts'
 import { createLog } from './log.ts'
 import type { DaemonOptions } from './options.ts'
 import { surviveUncaught } from './survival.ts'
@@ -44,6 +45,7 @@ export async function runDaemon(
     log.info({ id, name, grid, addresses, api }, 'ready')
     // Node.js writes it when a process ends in order, which for a daemon is in weeks, or never.
     flushCompileCache()
+    giveRoomWhileBusy()
     const how = await asked
     clearTimeout(abandoning)
     log.info({ how }, 'stopping')

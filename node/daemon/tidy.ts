@@ -36,14 +36,16 @@ export function startTidying(log: Log, { busyShare, collect }: Tidying = ofThisP
 }
 
 function ofThisProcess(): Tidying {
+  return { busyShare: busyShareMeter(), collect: collectGarbage }
+}
+
+/** Each call gives the share of time since the one before in which the event loop was busy. */
+export function busyShareMeter(): () => number {
   let before = performance.eventLoopUtilization()
-  return {
-    busyShare: () => {
-      const { utilization } = performance.eventLoopUtilization(before)
-      before = performance.eventLoopUtilization()
-      return utilization
-    },
-    collect: collectGarbage,
+  return () => {
+    const { utilization } = performance.eventLoopUtilization(before)
+    before = performance.eventLoopUtilization()
+    return utilization
   }
 }
 
