@@ -32,9 +32,9 @@ function refuseOldNode(): void {
 }
 
 async function run(): Promise<void> {
-  module.enableCompileCache()
   // A reader that has seen enough, as in `roost nodes | head -1`, is no failure.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
+  module.enableCompileCache()
   const [{ builtInPlugins }, { runCommandLine }] = await Promise.all([
     import('./node/main.ts'),
     import('./node/cli/index.ts'),

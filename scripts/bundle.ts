@@ -1,7 +1,7 @@
 // Makes what is published: our own modules joined into few files, without what none of them uses (decisions 32 and 34).
 import { readFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { build, type BuildOptions, type OutputChunk, type Plugin } from 'rolldown'
+import { build, type BuildOptions, type OutputBundle, type OutputChunk, type Plugin } from 'rolldown'
 
 /** The small packages that every command needs, as they are imported. All others stay what they are. */
 const JOINED = ['commander', 'cborg', 'multiformats/bases/base58']
@@ -41,6 +41,22 @@ const childProcessWhenUsed = rewriting('child_process when it is used', (code) =
     .replaceAll('childProcess.spawn(', 'childProcess().spawn('),
 )
 
+/** Few commands call any of it, and it brings `readline` along. */
+const promisedFilesWhenUsed: Plugin = {
+  name: 'fs/promises when it is used',
+  generateBundle(_options, bundle) {
+    const command = chunkNamed(bundle, 'command')
+    command.code = command.code.replace(
+      /^const \{ ([\w, ]+) \} = (.+"node:fs\/promises"\));$/m,
+      (_line, names: string, all) =>
+        names
+          .split(', ')
+          .map((name) => `const ${name} = (...given) => ${all}.${name}(...given);`)
+          .join('\n'),
+    )
+  },
+}
+
 /** One other character, and the text of a file takes twice the memory, and the time to read. */
 const inAscii = rewriting('in ASCII', (code) =>
   code.replaceAll(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`),
@@ -51,7 +67,7 @@ const withoutEmptyDoors: Plugin = {
   name: 'without empty doors',
   generateBundle(_options, bundle) {
     const chunks = Object.values(bundle).filter((file) => file.type === 'chunk')
-    const command = chunks.find(({ name }) => name === 'command')!
+    const command = chunkNamed(bundle, 'command')
     const localNames = new Map(namesIn(command.code).map(([local, exported]) => [exported, local]))
     const isEmpty = new RegExp(`^export \\{.+\\} from "\\./${command.fileName}";\\s*$`)
     for (const [number, door] of chunks.filter(({ code }) => isEmpty.test(code)).entries()) {
@@ -72,13 +88,12 @@ const withoutEmptyDoors: Plugin = {
 /**
  * Node.js keeps what V8 has compiled of a file when it is loaded, which is its top level: each function is parsed again by each command that calls it. So
  * the command's file is compiled whole, and turns that off as the first thing it does. Not in a daemon, which is known by its flags and would keep it all.
+ * Nothing else may be loaded meanwhile: under another flag Node.js compiles its own modules from their text.
  */
 const compiledWhole: Plugin = {
   name: 'compiled whole',
   generateBundle(_options, bundle) {
-    const named = (wanted: string): OutputChunk =>
-      Object.values(bundle).find((file): file is OutputChunk => file.type === 'chunk' && file.name === wanted)!
-    const [entry, command] = [named('roost'), named('command')]
+    const [entry, command] = [chunkNamed(bundle, 'roost'), chunkNamed(bundle, 'command')]
     const caching = 'module.enableCompileCache();'
     if (!entry.code.includes(caching)) throw new Error(`roost.ts does not say \`${caching}\` any more`)
     const loaded = 'globalThis[Symbol.for("roost.loaded")]'
@@ -112,7 +127,7 @@ const ofCommands = modulesBehind(
 const group = { name: 'command', test: (id: string) => ofCommands.has(id), includeDependenciesRecursively: false }
 await build({
   ...OPTIONS,
-  plugins: [...OPTIONS.plugins, withoutEmptyDoors, compiledWhole],
+  plugins: [...OPTIONS.plugins, withoutEmptyDoors, promisedFilesWhenUsed, compiledWhole],
   preserveEntrySignatures: 'allow-extension',
   output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
 })
@@ -121,6 +136,10 @@ const licences = JOINED.map((id) => id.split('/')[0]!).map(
   (name) => `${name}\n\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}`,
 )
 writeFileSync('dist/THIRD-PARTY-LICENSES', licences.join('\n\n'))
+
+function chunkNamed(bundle: OutputBundle, wanted: string): OutputChunk {
+  return Object.values(bundle).find((file): file is OutputChunk => file.type === 'chunk' && file.name === wanted)!
+}
 
 /** What a file exports: each as it is called before and after. */
 function namesIn(code: string): [string, string][] {

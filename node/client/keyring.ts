@@ -21,7 +21,7 @@ export function keyringOf(userDir: string, fetch: Fetch): Keyring {
       // Most users have none, and need not ask which grid this is.
       if ((await readdir(join(userDir, DIRECTORY)).catch(() => [])).length === 0) return undefined
       const { readPrivateFile } = await import('../keys/index.ts')
-      const text = await readPrivateFile(await pathOf(name), KEY_FILE_BYTES_MAX)
+      const text = readPrivateFile(await pathOf(name), KEY_FILE_BYTES_MAX)
       return text && Buffer.from(text.toString('latin1').trim(), 'base64url')
     },
     async add(name, key) {

@@ -1,4 +1,4 @@
-import { open } from 'node:fs/promises'
+import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import { createFileAtomic, makePrivateDirectory, mapDiskError } from '../data/index.ts'
@@ -13,19 +13,19 @@ const KEY_FILE_BYTES_MAX = 4_096
  * it at once both get the same key. Fails with `KEY_INVALID` where the file is damaged or readable by others, and as `mapDiskError` says.
  */
 export async function loadOrCreateKey(path: string): Promise<Key> {
-  const existing = await loadKey(path)
+  const existing = loadKey(path)
   if (existing !== undefined) return existing
   await makePrivateDirectory(dirname(path))
   const key = generateKey()
   if (await createFileAtomic(path, pemOf(key), { mode: 0o600 })) return key
-  const other = await loadKey(path)
+  const other = loadKey(path)
   if (other === undefined) throw new RoostError('KEY_INVALID', `the key file ${path} came and went`)
   return other
 }
 
 /** The key in this file; undefined where there is no file. Fails like `loadOrCreateKey`. */
-export async function loadKey(path: string): Promise<Key | undefined> {
-  const text = await readPrivateFile(path, KEY_FILE_BYTES_MAX)
+export function loadKey(path: string): Key | undefined {
+  const text = readPrivateFile(path, KEY_FILE_BYTES_MAX)
   if (text === undefined) return undefined
   const key = keyFromPem(text.toString('latin1'))
   if (key === undefined)
@@ -36,18 +36,18 @@ export async function loadKey(path: string): Promise<Key | undefined> {
   return key
 }
 
-/** The bytes of a file that must be its owner's alone; undefined where there is none. */
-export async function readPrivateFile(path: string, bytesMax: number): Promise<Buffer | undefined> {
+/** The bytes of a file that must be its owner's alone; undefined where there is none. By this thread: to start others takes a command longer. */
+export function readPrivateFile(path: string, bytesMax: number): Buffer | undefined {
   let file
   try {
-    file = await open(path, 'r')
+    file = openSync(path, 'r')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw unreadable(path, error)
   }
   try {
     // Asked of the open file, not of the path, so that what is checked is what is read.
-    const { mode, size } = await file.stat()
+    const { mode, size } = fstatSync(file)
     if ((mode & 0o077) !== 0)
       throw new RoostError(
         'KEY_INVALID',
@@ -59,11 +59,11 @@ export async function readPrivateFile(path: string, bytesMax: number): Promise<B
       )
     if (size > bytesMax)
       throw new RoostError('KEY_INVALID', `${path} is no key file: it has ${size} bytes`, { data: { path } })
-    return await file.readFile()
+    return readFileSync(file)
   } catch (error) {
     throw error instanceof RoostError ? error : unreadable(path, error)
   } finally {
-    await file.close()
+    closeSync(file)
   }
 }
 

@@ -41,7 +41,7 @@ export function rawPrivateKey(key: Key): Uint8Array {
 /** The raw 32 bytes of an ed25519 public key; undefined for a key of another kind. */
 export function rawPublicKey(publicKey: KeyObject): Uint8Array | undefined {
   if (publicKey.asymmetricKeyType !== 'ed25519') return undefined
-  return Uint8Array.from(publicKey.export({ format: 'der', type: 'spki' }).subarray(SPKI_PREFIX.length))
+  return Uint8Array.from(Buffer.from(publicKey.export({ format: 'jwk' }).x!, 'base64url'))
 }
 
 /** An ed25519 public key from its raw 32 bytes. */

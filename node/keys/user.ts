@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { readFile, readdir, rm } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
+import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CERTIFICATE_BYTES_MAX, NONCE_BYTES, RoostError, signStatement as signWith } from '../../overlay/index.ts'
 import type { Crypto, PeerId, Plain } from '../../overlay/index.ts'
@@ -43,7 +44,7 @@ export async function signStatement(
     nonce = randomBytes(NONCE_BYTES),
   }: { readonly wallMs?: number; readonly nonce?: Uint8Array } = {},
 ): Promise<SignedStatement> {
-  const certificate = await loadMemberCertificate(user, fingerprint)
+  const certificate = loadMemberCertificate(user, fingerprint)
   if (certificate === undefined)
     throw new RoostError(
       'NOT_MEMBER',
@@ -57,10 +58,10 @@ export async function signStatement(
 }
 
 /** DER of the user's certificate for a grid; undefined where there is none. */
-export async function loadMemberCertificate(user: User, fingerprint: string): Promise<Uint8Array | undefined> {
+export function loadMemberCertificate(user: User, fingerprint: string): Uint8Array | undefined {
   const path = certificatePath(user, fingerprint)
   try {
-    const bytes = await readFile(path)
+    const bytes = readFileSync(path)
     return bytes.length > CERTIFICATE_BYTES_MAX ? undefined : Uint8Array.from(bytes)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined

@@ -61,7 +61,7 @@ export class CredentialFiles {
 
   /** The authority's key, where this node has it. */
   async authorityKey(): Promise<Key | undefined> {
-    return await loadKey(join(this.#directory, AUTHORITY_KEY))
+    return loadKey(join(this.#directory, AUTHORITY_KEY))
   }
 
   async createAuthorityKey(): Promise<Key> {

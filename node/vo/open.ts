@@ -166,11 +166,11 @@ async function loadMember(
   user: User,
   wallMs: number,
 ): Promise<Certified | undefined> {
-  const certificate = await loadMemberCertificate(user, checker.authority.fingerprint)
+  const certificate = loadMemberCertificate(user, checker.authority.fingerprint)
   const member = certificate && asMember(checker, certificate, user)
   if (authority === undefined || (member !== undefined && member.untilMs >= wallMs)) return member
   await makeMember(authority, user, { name: member?.name ?? systemUserName(), wallMs })
-  return asMember(checker, (await loadMemberCertificate(user, checker.authority.fingerprint))!, user)
+  return asMember(checker, loadMemberCertificate(user, checker.authority.fingerprint)!, user)
 }
 
 /** A damaged certificate of the user's does not keep the daemon from starting: the user is then no member. */

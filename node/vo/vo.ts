@@ -252,7 +252,7 @@ export class Vo {
     const { fingerprint } = this
     const asked = { type: 'renew' as const, fingerprint, certificate: this.#nodeCertificate }
     if (user === undefined || this.#member === undefined) return asked
-    const certificate = await loadMemberCertificate(user, fingerprint)
+    const certificate = loadMemberCertificate(user, fingerprint)
     if (certificate === undefined) return asked
     return {
       ...asked,

@@ -14,7 +14,7 @@ import type { Machine } from './machine.ts'
 export async function authorityOf(machine: Pick<Machine, 'dataDir'>): Promise<Authority> {
   const file = (name: string): string => join(machine.dataDir, 'vo', name)
   const certificate = readAuthority(Uint8Array.from(readFileSync(file('authority.crt'))), Date.now())
-  return new Authority((await loadKey(file('authority.key')))!, certificate)
+  return new Authority(loadKey(file('authority.key'))!, certificate)
 }
 
 /** A bare libp2p node with a valid certificate: what a member is who keeps no rules. */

@@ -195,18 +195,18 @@ describe('a certificate', () => {
   })
 
   test('of another grid is CREDENTIAL_INVALID, its key its own', async () => {
-    const key = (await loadKey(join(other.dataDir, 'node.key')))!
+    const key = loadKey(join(other.dataDir, 'node.key'))!
     expect(await refusalOf(own(other), rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')
   })
 
   test('of the authority itself, or of a member, is CREDENTIAL_INVALID', async () => {
     expect(await refusalOf(own(machine, 'authority.crt'))).toBe('CREDENTIAL_INVALID')
-    const authorityKey = (await loadKey(join(machine.dataDir, 'vo', 'authority.key')))!
+    const authorityKey = loadKey(join(machine.dataDir, 'vo', 'authority.key'))!
     expect(await refusalOf(own(machine, 'authority.crt'), rawPrivateKey(authorityKey))).toBe('CREDENTIAL_INVALID')
   })
 
   test('that has expired is CREDENTIAL_EXPIRED, one of the future CREDENTIAL_INVALID, and one of now is admitted', async () => {
-    const authorityKey = (await loadKey(join(machine.dataDir, 'vo', 'authority.key')))!
+    const authorityKey = loadKey(join(machine.dataDir, 'vo', 'authority.key'))!
     const authority = new Authority(authorityKey, readAuthority(own(machine, 'authority.crt'), Date.now()))
     const key = generateKey()
     const at = (wallMs: number): Promise<Uint8Array> =>

@@ -165,7 +165,7 @@ describe('a node of the grid that is free to misbehave', () => {
   beforeAll(async () => {
     const vo = (name: string): string => join(first.dataDir, 'vo', name)
     const certificate = readAuthority(Uint8Array.from(readFileSync(vo('authority.crt'))), Date.now())
-    const authority = new Authority((await loadKey(vo('authority.key')))!, certificate)
+    const authority = new Authority(loadKey(vo('authority.key'))!, certificate)
     const key = generateKey()
     const own = await authority.issue({ role: 'node', publicKey: key.publicKey }, { wallMs: Date.now() })
     const checker = new CertificateChecker(certificate)

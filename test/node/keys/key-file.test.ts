@@ -21,7 +21,7 @@ test('a key is made once, for its owner alone, and is the same ever after', asyn
   const made = await loadOrCreateKey(path)
   expect(statSync(path).mode & 0o777).toBe(0o600)
   expect((await loadOrCreateKey(path)).id).toBe(made.id)
-  expect((await loadKey(path))?.id).toBe(made.id)
+  expect(loadKey(path)?.id).toBe(made.id)
 })
 
 test('two that make it at once get the same key', async () => {
@@ -31,7 +31,7 @@ test('two that make it at once get the same key', async () => {
 })
 
 test('no file is no key', async () => {
-  expect(await loadKey(keyPath())).toBeUndefined()
+  expect(loadKey(keyPath())).toBeUndefined()
 })
 
 describe('a key file is refused, and stays as it is', () => {

@@ -23,7 +23,7 @@ test('a user has one key, and one certificate for each grid, all for the owner a
   await storeMemberCertificate(user, GRID, Uint8Array.of(1))
   await storeMemberCertificate(user, OTHER_GRID, Uint8Array.of(2))
   expect((await membershipsOf(user)).toSorted()).toEqual([GRID, OTHER_GRID])
-  expect(await loadMemberCertificate(user, GRID)).toEqual(Uint8Array.of(1))
+  expect(loadMemberCertificate(user, GRID)).toEqual(Uint8Array.of(1))
   for (const name of ['user.key', `certificates/${GRID}.crt`])
     expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600)
   await removeMemberCertificate(user, GRID)

@@ -74,7 +74,7 @@ describe('a peer is refused', () => {
 
   test('with the certificate of a member in place of a node', async () => {
     const { vo, first } = await grid()
-    const member = (await loadMemberCertificate(first.user, vo.fingerprint))!
+    const member = loadMemberCertificate(first.user, vo.fingerprint)!
     expect(() => vo.admission.check(first.user.id, { certificates: [member] })).toThrow(/of a member, not of a node/)
   })
 

@@ -322,7 +322,7 @@ describe('who answers a ticket', () => {
       coded('CREDENTIAL_INVALID'),
     )
     expect(await loadVo(at)).toBeUndefined()
-    expect(await loadMemberCertificate(at.user, vo.fingerprint)).toBeUndefined()
+    expect(loadMemberCertificate(at.user, vo.fingerprint)).toBeUndefined()
   })
 
   test.each([undefined, {}, 'ok', { authority: new Uint8Array(5), node: new Uint8Array(5) }])(
@@ -343,7 +343,7 @@ describe('leaving', () => {
     const { at, vo: ours } = await joined()
     await ours.leave()
     expect(await loadVo(at)).toBeUndefined()
-    expect(await loadMemberCertificate(at.user, vo.fingerprint)).toBeUndefined()
+    expect(loadMemberCertificate(at.user, vo.fingerprint)).toBeUndefined()
   })
 
   test('puts the key of the authority aside, and the machine may make or join another grid', async () => {
