@@ -365,6 +365,8 @@ function readStage(job: FieldReader): JobDescription['stage'] {
 
 function nameOf(run: string | readonly string[]): string {
   const word = (typeof run === 'string' ? run.trim().split(/\s+/, 1)[0] : run[0]) ?? ''
-  const base = word.slice(word.lastIndexOf('/') + 1).replaceAll(/[^\p{L}\p{N}._-]/gu, '')
-  return base.slice(0, NAME_CHARS_MAX) || 'job'
+  const name = word.slice(word.lastIndexOf('/') + 1)
+  // The classes of Unicode take a command a millisecond to make.
+  const plain = /^[\w.-]*$/.test(name) ? name : name.replaceAll(/[^\p{L}\p{N}._-]/gu, '')
+  return plain.slice(0, NAME_CHARS_MAX) || 'job'
 }

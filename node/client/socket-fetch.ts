@@ -1,4 +1,10 @@
-import { Agent, request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
+import {
+  Agent,
+  request as httpRequest,
+  type ClientRequest,
+  type ClientRequestArgs,
+  type IncomingMessage,
+} from 'node:http'
 import { connect, type Socket } from 'node:net'
 import type { Fetch } from '../../overlay/contract/index.ts'
 import { disposerOf, errorFromRecord, RoostError } from '../../overlay/index.ts'
@@ -70,7 +76,9 @@ function send(
         socketPath,
         // Of a name it is asked whether it is an IPv6 address, by an expression that takes milliseconds to compile.
         host: '127.0.0.1',
-        agent: headers['connection'] === 'keep-alive' ? KEEPING : CLOSING,
+        ...(headers['connection'] === 'keep-alive'
+          ? { agent: keepingAgent() }
+          : { createConnection: () => connectTo(socketPath) }),
         path: url.pathname + url.search,
         method,
         headers,
@@ -89,17 +97,20 @@ function send(
 /** All connections read to this one place, from which HTTP's parser copies what it keeps: a buffer for each 64 KiB is half of what a download costs. */
 const READ = Buffer.allocUnsafeSlow(1_048_576)
 
-class SocketAgent extends Agent {
-  override createConnection({ socketPath }: { readonly socketPath?: string | undefined }): Socket {
-    const callback = (bytesCount: number): boolean => socket.emit('data', READ.subarray(0, bytesCount))
-    const socket = connect({ path: socketPath!, onread: { buffer: READ, callback } })
-    return socket
-  }
+function connectTo(path: string): Socket {
+  const callback = (bytesCount: number): boolean => socket.emit('data', READ.subarray(0, bytesCount))
+  const socket = connect({ path, onread: { buffer: READ, callback } })
+  return socket
 }
 
-const CLOSING = new SocketAgent()
+let keeping: Agent | undefined
+
 /** Connections are given up long before the daemon would. */
-const KEEPING = new SocketAgent({ keepAlive: true, timeout: 200 })
+function keepingAgent(): Agent {
+  return (keeping ??= Object.assign(new Agent({ keepAlive: true, timeout: 200 }), {
+    createConnection: ({ socketPath }: ClientRequestArgs) => connectTo(socketPath!),
+  }))
+}
 
 /**
  * Writes a body as fast as it is taken, and reads no more of it when the connection goes. It is not cancelled: undici's stream of a form,
