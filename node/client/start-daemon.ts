@@ -41,16 +41,15 @@ const YOUNG_HALF_MIB_MAX = 8
 /** How much garbage gathers beside what lives until it is collected. Left to itself V8 allows 300 on a large machine, whose memory is meant for jobs. */
 const HEAP_GROWTH_PERCENT = 30
 
-/** A heap that stays near to what lives. Without the second V8 keeps the pages that it has emptied, a third of its heap after a rush of jobs. */
-export const TIGHT_HEAP_FLAGS = [`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`, '--memory-saver-mode']
-
 /** The script `roost` has the same for a daemon in the foreground. */
 export const DAEMON_NODE_FLAGS = [
   `--max-semi-space-size=${YOUNG_HALF_MIB_MAX}`,
+  `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
   // Helper threads save a small young generation nothing, and where many processes share few cores they are waited for. They do help to mark the
   // old one: no young garbage is collected meanwhile, and a busy daemon that marks alone gathers 100 MB of it.
   '--no-parallel-scavenge',
-  ...TIGHT_HEAP_FLAGS,
+  // Without it V8 keeps the pages that it has emptied, a third of its heap after a rush of jobs.
+  '--memory-saver-mode',
 ]
 
 /** glibc gives each thread memory of its own, and keeps what that has freed for it: 25 MB after a rush. */

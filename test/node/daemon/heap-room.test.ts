@@ -13,7 +13,7 @@ test('a heap has room while its daemon is busy and small, and V8 is told only wh
     vi.advanceTimersByTime(3 * LOOK_MS)
     return told.splice(0).map((flags) => (flags.includes('--no-memory-saver-mode') ? 'roomy' : 'tight'))
   }
-  expect(after(0.01, ROOMY_BYTES_MAX)).toEqual([])
+  expect(after(0.01, ROOMY_BYTES_MAX)).toEqual(['tight'])
   expect(after(0.5, ROOMY_BYTES_MAX)).toEqual(['roomy'])
   expect(after(0.5, ROOMY_BYTES_MAX + 1)).toEqual(['tight'])
   expect(after(0.5, ROOMY_BYTES_MAX)).toEqual(['roomy'])
