@@ -250,10 +250,14 @@ function arrayOf(job: FieldReader): ArrayDescription | undefined {
   return array
 }
 
-function readEnv(job: FieldReader): Record<string, string> {
-  const env: Record<string, string> = {}
+/** What most jobs leave out is kept once, however many of them wait. */
+const NOTHING = Object.freeze({})
+const NO_STAGE: JobDescription['stage'] = Object.freeze({ in: [], out: [] })
+
+function readEnv(job: FieldReader): Readonly<Record<string, string>> {
   const table = job.table('env')
-  if (!table) return env
+  if (!table) return NOTHING
+  const env: Record<string, string> = {}
   const names = table.names()
   if (names.length > ENV_COUNT_MAX) throw malformedJob(['env'], `more than ${ENV_COUNT_MAX} variables`)
   let charsLeft = ENV_CHARS_MAX
@@ -269,14 +273,15 @@ function readEnv(job: FieldReader): Record<string, string> {
   return env
 }
 
-function readLabels(job: FieldReader): Record<string, string> {
-  const labels: Record<string, string> = {}
+function readLabels(job: FieldReader): Readonly<Record<string, string>> {
   const table = job.table('labels')
-  const names = table?.names() ?? []
+  if (!table) return NOTHING
+  const labels: Record<string, string> = {}
+  const names = table.names()
   if (names.length > LABELS_COUNT_MAX) throw malformedJob(['labels'], `more than ${LABELS_COUNT_MAX} labels`)
   for (const name of names) {
     if (!isLabelName(name)) throw malformedJob(['labels', name], `a label's name is ${LABEL_NAME_WORDS}`)
-    labels[name] = table!.scalar(name, LABEL_VALUE_CHARS_MAX)
+    labels[name] = table.scalar(name, LABEL_VALUE_CHARS_MAX)
     if (/[\n\r]/.test(labels[name])) throw malformedJob(['labels', name], 'a label is one line')
   }
   return labels
@@ -290,7 +295,7 @@ export const LABEL_NAME_WORDS = 'up to 63 letters, digits, `.`, `_`, `/` and `-`
 
 function readLimits(job: FieldReader): JobDescription['limits'] {
   const limits = job.table('limits')
-  if (!limits) return {}
+  if (!limits) return NOTHING
   const timeMs = readTime(limits, 'time')
   const memoryBytes = limits.quantity('memory', parseBytes, 'a size such as `8GiB`')
   const processesCount = limits.count('processes', PROCESSES_MAX)
@@ -347,7 +352,7 @@ export function isImageName(name: string): boolean {
 
 function readStage(job: FieldReader): JobDescription['stage'] {
   const stage = job.table('stage')
-  if (!stage) return { in: [], out: [] }
+  if (!stage) return NO_STAGE
   const bounds = { countMax: STAGE_COUNT_MAX, charsMax: PATH_CHARS_MAX }
   const read = { in: stage.paths('in', bounds), out: stage.paths('out', bounds) }
   const from = readRemoteFiles(stage, bounds)
