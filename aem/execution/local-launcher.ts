@@ -337,7 +337,7 @@ export class LocalLauncher implements BackEnd {
     return { order: record.order, state: 'exited', exit }
   }
 
-  /** The shim is gone: finds out how the unit ended, and tells. */
+  /** The shim is done with it, or gone: finds out how the unit ended, and tells. */
   async #settle(unit: Unit): Promise<void> {
     if (unit.state === 'ended' || this.#isClosed) return
     const exit = await this.#end(unit)
@@ -413,7 +413,8 @@ export class LocalLauncher implements BackEnd {
     if (due.length === 0) return
     const before = process.cpuUsage()
     const table = readProcesses()
-    for (const unit of due) unit.meter!.look(table, nowMs)
+    // The shim of one that is over may have the next by now.
+    for (const unit of due) if (unit.directory!.readExit() === undefined) unit.meter!.look(table, nowMs)
     const { user, system } = process.cpuUsage(before)
     this.#nextLookMs = nowMs + (user + system) / 1_000 / LOOK_SHARE_MAX
   }
@@ -450,7 +451,7 @@ export class LocalLauncher implements BackEnd {
 /** Undefined while its shim has not begun. */
 function meterOf({ directory, order }: Unit): Meter | undefined {
   const shim = directory!.shim
-  return shim && new Meter(shim, { isShim: !order.attached })
+  return shim && new Meter(shim, { isShim: !order.attached, earlier: directory!.readEarlierUsage() })
 }
 
 function cgroupOf(directory: UnitDirectory): Cgroup | undefined {

@@ -14,15 +14,16 @@ export interface Beginning {
   readonly env: Readonly<Record<string, string>>
 }
 
-/** A process that was begun. */
+/** A shim that has a unit. */
 export interface Begun {
-  /** Resolves when it has ended, to true; to false where it may run on, and nobody will say when it ends. */
+  /** Resolves when it is done with it, or has ended, to true; to false where it may run on, and nobody will say when it ends. */
   readonly ended: Promise<boolean>
 }
 
 /**
  * Begins units for the daemon. To fork stops one of the daemon's size for some milliseconds, and has it copy page by page what it then writes to. So it forks
  * once, at its start, a Perl of a few megabytes, which forks from then on. Each of its children is a unit's shim (perl-shim.ts), which outlives it, and the daemon.
+ * Even that fork is a third of what `true` costs, so the shim of a short unit waits a moment for another.
  */
 export class Nursery {
   #perl: ChildProcess | undefined
@@ -87,6 +88,7 @@ export class Nursery {
     const [what, ...numbers] = line.split(' ')
     const [one, pid] = numbers.map(Number) as [number, number]
     if (what === 'ended') {
+      // Said of a shim for each of its units, and once more when it leaves.
       this.#running.get(one)?.(true)
       this.#running.delete(one)
       return
@@ -124,38 +126,104 @@ export async function beginHere({ shim, cwd, env }: Beginning): Promise<Begun> {
 
 const EINTR = 4
 
+/** A shim gets no other unit once it was given the last more than so many whole seconds ago. */
+const SHIM_KEPT_S = 1
+/** Shims that may get another at one time; each costs the nursery a pipe. */
+const SHIMS_KEPT_COUNT_MAX = 64
+/** Units of one shim: what each leaves in its memory adds up. */
+export const SHIM_UNITS_COUNT_MAX = 100
+
 /**
  * Reads requests, each with its length on a line before it, and writes `begun NUMBER PID` or `unable NUMBER`, and `ended PID`. It ends with its input. What it opens here is closed in those
  * that it begins (perlvar, $^F).
+ *
+ * A shim that is done says so by its id on the pipe `done`, and reads its next request from a pipe of its own. It leaves when that is closed.
  */
 const PROGRAM = `${PERL_SHIM}
 pipe my $woken, my $waker;
+pipe my $done, my $doer;
 $SIG{CHLD} = sub { syswrite $waker, '.' };
-my $input = '';
-sub answer { until (syswrite STDOUT, "@_\\n") { return if $! != ${EINTR} } }
-for (;;) {
-  my $ready = '';
-  vec($ready, $_, 1) = 1 for 0, fileno $woken;
-  next unless select($ready, undef, undef, undef) > 0;
-  if (vec $ready, fileno $woken, 1) {
-    sysread $woken, my $signals, 4096;
-    while ((my $pid = waitpid -1, ${WNOHANG}) > 0) { answer 'ended', $pid }
+$SIG{PIPE} = sub { };
+my ($input, %kept, @idle) = '';
+
+sub send_all {
+  my ($file, $text) = @_;
+  while (length $text) {
+    my $count = syswrite $file, $text;
+    return unless $count or $! == ${EINTR};
+    substr $text, 0, $count || 0, '';
   }
-  next unless vec $ready, 0, 1;
-  sysread STDIN, $input, 65536, length $input or exit;
-  while ($input =~ /^(\\d+)\\n/ && length $input >= $+[0] + $1) {
-    my ($number, $cwd, $count, @words) = split /\\0/, substr($input, $+[0], $1), -1;
-    $input = substr $input, $+[0] + $1;
-    my $pid = fork;
-    if (!defined $pid) { answer 'unable', $number; next }
-    if ($pid) { answer 'begun', $number, $pid; next }
-    lead_session;
-    open STDIN, '</dev/null';
-    open STDOUT, '>/dev/null';
+  1;
+}
+
+sub answer { send_all \\*STDOUT, "@_\\n" }
+
+sub take_request {
+  $input =~ /^(\\d+)\\n/ && length $input >= $+[0] + $1 or return;
+  substr $input, 0, $+[0] + $1, '';
+}
+
+sub words_of { split /\\0/, substr($_[0], 1 + index $_[0], "\\n"), -1 }
+
+sub serve {
+  my ($request, $requests) = @_;
+  ($input, %kept) = '';
+  lead_session;
+  open STDIN, '</dev/null';
+  open STDOUT, '>/dev/null';
+  for (;;) {
+    my (undef, $cwd, $count, @words) = words_of $request;
     my @attended = splice @words, 0, $count;
     %ENV = (PWD => $cwd, @words);
     chdir $cwd or exit 1;
     attend(@attended);
+    chdir '/';
+    $0 = 'roost-shim';
+    syswrite $doer, pack 'N', $$;
+    sysread $requests, $input, 65536, length $input or leave until $request = take_request;
+  }
+}
+
+sub hand_on {
+  while (my $pid = pop @idle) {
+    my $shim = $kept{$pid};
+    send_all $shim->{pipe}, $_[0] or next;
+    $shim->{given} = time;
+    delete $kept{$pid} if ++$shim->{count} == ${SHIM_UNITS_COUNT_MAX};
+    return $pid;
+  }
+  0;
+}
+
+sub fork_shim {
+  pipe my $requests, my $pipe or return;
+  my $pid = fork // return;
+  unless ($pid) { close $pipe; serve $_[0], $requests }
+  $kept{$pid} = { pipe => $pipe, given => time, count => 1 } if keys %kept < ${SHIMS_KEPT_COUNT_MAX};
+  $pid;
+}
+
+for (;;) {
+  my $ready = '';
+  vec($ready, $_, 1) = 1 for 0, fileno $woken, fileno $done;
+  my $found = select $ready, undef, undef, %kept ? ${SHIM_KEPT_S} : undef;
+  delete @kept{grep { abs(time - $kept{$_}{given}) > ${SHIM_KEPT_S} } keys %kept};
+  next unless $found > 0;
+  if (vec $ready, fileno $done, 1) {
+    sysread $done, my $pids, 4096;
+    for my $pid (unpack 'N*', $pids) { answer 'ended', $pid; push @idle, $pid }
+  }
+  if (vec $ready, fileno $woken, 1) {
+    sysread $woken, my $signals, 4096;
+    while ((my $pid = waitpid -1, ${WNOHANG}) > 0) { answer 'ended', $pid; delete $kept{$pid} }
+  }
+  @idle = grep { $kept{$_} } @idle;
+  next unless vec $ready, 0, 1;
+  sysread STDIN, $input, 65536, length $input or exit;
+  while (my $request = take_request) {
+    my ($number) = $request =~ /\\n(\\d+)/;
+    my $pid = hand_on($request) || fork_shim($request);
+    answer $pid ? ('begun', $number, $pid) : ('unable', $number);
   }
 }
 `

@@ -1,3 +1,4 @@
+import { ACCOUNT_CHARS } from './metering/index.ts'
 import { cgroupLines, commandOf, LEASE_LOOK_S, REAP_ROUNDS_MAX, type ShimOptions } from './shim.ts'
 import { systemCall } from './system-calls.ts'
 
@@ -35,8 +36,8 @@ export const WNOHANG = 1
 const SUSPENDED_LOOK_S = 0.2
 
 /**
- * `lead_session`, `become_subreaper`, and `attend`, which does not return: it runs a unit's command and sees it to its end. Time is counted by what `select` has
- * waited, as that neither jumps nor goes on while the machine sleeps.
+ * `lead_session`, `become_subreaper`, `leave`, and `attend`, which runs a unit's command and sees it to its end. It returns only where nothing is left of the
+ * unit, and may then be called for another. Time is counted by what `select` has waited, as that neither jumps nor goes on while the machine sleeps.
  */
 export const PERL_SHIM = `
 sub become_subreaper { syscall(${CALLS.prctl}, ${PR_SET_CHILD_SUBREAPER}, 1, 0, 0, 0) == 0 }
@@ -48,7 +49,10 @@ sub line_of { open my $file, '<', $_[0] or return; my $line = <$file>; $line }
 sub make { sysopen my $file, $_[0], ${O_WRONLY_CREAT | O_EXCL} }
 
 # In place, and in one write: a full disk loses nothing.
-sub put { sysopen my $file, $_[0], ${O_WRONLY_CREAT} or return; syswrite $file, $_[1] }
+sub put { sysopen my $file, $_[0], ${O_WRONLY_CREAT} or return; sysseek $file, $_[2], 0 if $_[2]; syswrite $file, $_[1] }
+
+# Perl's own would first free all that it has, and so copy what it shares with the nursery.
+sub leave { syscall ${CALLS.exit}, 0 }
 
 sub mark {
   my ($file) = @_;
@@ -58,6 +62,8 @@ sub mark {
 }
 
 sub uptime { (split / /, line_of '/proc/uptime')[0] }
+
+my $account;
 
 sub attend {
   my ($dir, $path, $limit, $memory, $grace, $cgroup, $ignored, @command) = @_;
@@ -71,6 +77,7 @@ sub attend {
   pipe my $woken, my $waker;
   $SIG{CHLD} = sub { syswrite $waker, '.' };
   become_subreaper or exit 1;
+  put "$dir/usage", $account, ${ACCOUNT_CHARS} or exit 1 if $account;
   mark "$dir/shim" or exit 1;
   make "$dir/claim" or exit 1;
   my $is_leased = sub { uptime() < line_of "$dir/lease" };
@@ -143,15 +150,13 @@ sub attend {
     select undef, undef, undef, 0.02;
   }
 
-  my $account = sprintf "0m%.2fs 0m%.2fs\\n0m%.2fs 0m%.2fs\\nuptime $from $to\\n", times;
+  $account = sprintf "0m%.2fs 0m%.2fs\\n0m%.2fs 0m%.2fs\\nuptime $from $to\\n", times;
   if (open my $io, '<', "/proc/$$/io") { $account .= join '', <$io> }
   put "$dir/usage", $account;
   my $code = $status & 127 ? 128 + ($status & 127) : $status >> 8;
   my $how = 'exited';
   if ($code && $cgroup{oom} && open my $events, '<', $cgroup{oom}) { /^oom_kill [1-9]/ and $how = 'oom' while <$events> }
   for ('timeout', 'unleased') { $how = $_ if -e "$dir/$_" }
-  put "$dir/exit", "$how $code .\\n";
-  # Perl's own would first free all that it has, and so copy what it shares with the nursery.
-  syscall ${CALLS.exit}, 0;
+  put "$dir/exit", "$how $code .\\n" and waitpid(-1, ${WNOHANG}) == -1 or leave;
 }
 `

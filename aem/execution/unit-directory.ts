@@ -26,7 +26,7 @@ import {
 } from '../protocol/index.ts'
 import { PeersFiles } from './peers.ts'
 import { readMark, type ProcessMark } from './process.ts'
-import { ACCOUNT_BLANK, parseAccount } from './metering/index.ts'
+import { ACCOUNT_BLANK, parseAccount, parseEarlier } from './metering/index.ts'
 import type { Remover } from './remover.ts'
 import { EXIT_RECORD_BLANK } from './shim.ts'
 
@@ -172,10 +172,19 @@ export class UnitDirectory {
 
   /** What it has used, as its shim wrote it when it was over; nothing before. */
   readUsage(): UnitUsage {
+    return parseAccount(this.#accountText())
+  }
+
+  /** What its shim had inherited of other units when it began. */
+  readEarlierUsage(): UnitUsage {
+    return parseEarlier(this.#accountText())
+  }
+
+  #accountText(): string {
     try {
-      return parseAccount(readFileSync(this.#file('usage'), 'utf8'))
+      return readFileSync(this.#file('usage'), 'utf8')
     } catch {
-      return {}
+      return ''
     }
   }
 

@@ -137,7 +137,7 @@ export class UnitSetup {
     if (confinement?.user) await directory.give(confinement.user)
     const env = unitEnvironment(order, { node: self, directory, socketPath: socket?.path, confinement })
     const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
-    const { packed, unpack } = packEnvironment(env)
+    const { packed, unpack = [] } = isolator ? packEnvironment(env) : {}
     const isMemoryHeld = unit.cgroup !== undefined && means.cgroups?.powers.has('memory')
     const shim: ShimOptions = {
       dir: directory.path,

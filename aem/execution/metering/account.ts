@@ -1,12 +1,23 @@
 import { cpuMsOf, mostOf, type UnitUsage } from '../../protocol/index.ts'
 import type { CgroupUsage } from '../cgroup/index.ts'
-import { readTraffic } from './meter.ts'
+import { readTraffic, without } from './meter.ts'
 
 /**
  * What the shim writes down when its unit is over, from what it inherited of all processes that were waited for: the times of the shell's builtin
  * `times` (POSIX), in whose second line are those of its children; /proc/pid/io; and the seconds since the machine began, before and after.
+ * Behind it stands what the shim had inherited of units before this one, if it had any.
  */
 export function parseAccount(text: string): UnitUsage {
+  return without(parseInherited(text.slice(0, ACCOUNT_CHARS)), parseEarlier(text))
+}
+
+/** What is not this unit's of that; it stands there before the shim says who it is. */
+export function parseEarlier(text: string): UnitUsage {
+  const { wallMs: _wallMs, ...inherited } = parseInherited(text.slice(ACCOUNT_CHARS))
+  return inherited
+}
+
+function parseInherited(text: string): UnitUsage {
   const lines = text.split('\n')
   const [userMs, systemMs] = [...(lines[1] ?? '').matchAll(/(\d+)m(\d+(?:[.,]\d+)?)s/g)].map(([, minutes, seconds]) =>
     Math.round(60_000 * Number(minutes) + 1_000 * Number(seconds!.replace(',', '.'))),
@@ -20,8 +31,10 @@ export function parseAccount(text: string): UnitUsage {
   }
 }
 
-/** What stands there until then; longer than any account. */
-export const ACCOUNT_BLANK = `${' '.repeat(511)}\n`
+/** More than any account has. */
+export const ACCOUNT_CHARS = 512
+/** What stands there until then. */
+export const ACCOUNT_BLANK = `${' '.repeat(ACCOUNT_CHARS - 1)}\n`.repeat(2)
 
 /**
  * What a unit that is over has used. Processes that nobody waited for are missing in what the shim inherited; a control group has counted them, too.

@@ -1,3 +1,3 @@
-export { ACCOUNT_BLANK, parseAccount, usedBy } from './account.ts'
+export { ACCOUNT_BLANK, ACCOUNT_CHARS, parseAccount, parseEarlier, usedBy } from './account.ts'
 export { Meter, type Reading } from './meter.ts'
 export { readProcesses, readProcessFile, type ProcessRow } from './process-table.ts'

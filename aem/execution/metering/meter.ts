@@ -18,13 +18,15 @@ export interface Reading {
 export class Meter {
   readonly #root: ProcessMark
   readonly #isShim: boolean
+  readonly #earlier: UnitUsage
   #usage: UnitUsage = {}
   #reading: Reading = { cores: 0, memoryBytes: 0, processesCount: 0 }
   #beganMs: number | undefined
   #lookedMs = -Infinity
 
-  /** `isShim`: whether the root is not of the unit itself. */
-  constructor(root: ProcessMark, { isShim = true } = {}) {
+  /** `isShim`: whether the root is not of the unit itself. `earlier`: what it has inherited of other units. */
+  constructor(root: ProcessMark, { isShim = true, earlier = {} }: { isShim?: boolean; earlier?: UnitUsage } = {}) {
+    this.#earlier = earlier
     this.#root = root
     this.#isShim = isShim
   }
@@ -47,7 +49,7 @@ export class Meter {
     const root = table.find(({ pid, begun }) => pid === this.#root.pid && begun === this.#root.begun)
     if (root === undefined) return
     const processes = this.#isShim ? belowShim(root, table) : [root, ...below(root, table)]
-    const seen = usageOf(processes, this.#isShim ? root : undefined)
+    const seen = without(usageOf(processes, this.#isShim ? root : undefined), this.#earlier)
     const passedMs = nowMs - this.#lookedMs
     const usedMs = (cpuMsOf(seen) ?? 0) - (cpuMsOf(this.#usage) ?? 0)
     const memory = processes.map(({ pid }) => memoryOf(pid))
@@ -102,6 +104,12 @@ function usageOf(processes: readonly ProcessRow[], shim: ProcessRow | undefined)
     readBytes: traffic.reduce((sum, { readBytes }) => sum + readBytes, 0),
     writtenBytes: traffic.reduce((sum, { writtenBytes }) => sum + writtenBytes, 0),
   }
+}
+
+/** What was counted since. */
+export function without(counted: UnitUsage, earlier: UnitUsage): UnitUsage {
+  const amounts = Object.entries(counted) as [keyof UnitUsage, number][]
+  return Object.fromEntries(amounts.map(([name, amount]) => [name, Math.max(0, amount - (earlier[name] ?? 0))]))
 }
 
 /** What /proc/pid/io says of disks; zero where it may not be read. */

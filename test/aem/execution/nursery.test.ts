@@ -1,8 +1,10 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Nursery, type Begun } from '../../../aem/execution/nursery.ts'
-import { orderFor, startLauncher, temporaryDirectory } from './fixture.ts'
+import { Nursery, SHIM_UNITS_COUNT_MAX, type Begun } from '../../../aem/execution/nursery.ts'
+import { send } from '../../../aem/execution/unit-processes.ts'
+import type { UnitOrder } from '../../../aem/protocol/index.ts'
+import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 import { nursery } from './means.ts'
 
 /** Has it run a command in a new directory. */
@@ -40,6 +42,61 @@ describe.runIf(nursery)('a nursery', () => {
     expect(await Promise.all(many.map(({ ended }) => ended))).toEqual(many.map(() => true))
     for (const [index, { work }] of many.entries())
       expect(readFileSync(join(dirname(work), 'exit'), 'utf8')).toBe(`exited ${index} .\n`)
+  })
+
+  test('gives the shim of a short unit another one, which has nothing of the first', async () => {
+    const { own } = await openOwn()
+    const started = startLauncher({ means: { nursery: own } })
+    const script = 'echo $PPID; echo "$SECRET"; echo /proc/self/fd/*; grep SigIgn /proc/$$/status'
+    const busy = `perl -e '1 until (times)[0] > 0.2'; head -c 1000000 /dev/zero >zeros`
+    const said = async (order: UnitOrder): Promise<string[]> => {
+      await run(started, order)
+      return readFileSync(started.launcher.directoryOf(order.unitId).stream('stdout'), 'utf8').split('\n')
+    }
+    let first: UnitOrder, second: UnitOrder, before: string[], after: string[]
+    // On a busy machine the first may take too long for that.
+    do {
+      before = await said((first = orderFor(`${script}; ${busy}`, { env: { SECRET: 'first' } })))
+      after = await said((second = orderFor(`${script}; sleep 0.6`)))
+    } while (before[0] !== after[0])
+    expect(before[1]).toBe('first')
+    expect(after.slice(1)).toEqual(['', before[2], `SigIgn:\t${'0'.repeat(16)}`, ''])
+    // The second runs long enough to be looked at.
+    expect(started.launcher.usageOf(first.unitId)?.userMs).toBeGreaterThanOrEqual(200)
+    expect(started.launcher.usageOf(second.unitId)?.userMs).toBeLessThan(100)
+    expect(started.launcher.usageOf(second.unitId)?.writtenBytes).toBeLessThan(500_000)
+  })
+
+  test('lets a shim go that has had many units, or none for a while', async () => {
+    const { own } = await openOwn()
+    const shims = new Map<string, number>()
+    for (let count = 0; count <= SHIM_UNITS_COUNT_MAX; count++) {
+      const { work, ended } = await beginIn(own, 'echo $PPID >shim')
+      await ended
+      const shim = readFileSync(join(work, 'shim'), 'utf8').trim()
+      shims.set(shim, (shims.get(shim) ?? 0) + 1)
+    }
+    expect(shims.size).toBeGreaterThan(1)
+    expect(Math.max(...shims.values())).toBeGreaterThan(1)
+    await expect
+      .poll(() => [...shims.keys()].filter((pid) => existsSync(`/proc/${pid}`)), { timeout: 20_000 })
+      .toEqual([])
+  })
+
+  test('takes a request that is longer than a pipe to a shim that waits, and passes one by that was killed', async () => {
+    const { own } = await openOwn()
+    const long = await beginIn(own, 'echo $PPID ${#ONE} ${#TWO} >said', {
+      ONE: 'x'.repeat(100_000),
+      TWO: 'y'.repeat(100_000),
+    })
+    await long.ended
+    const [shim, ...lengths] = readFileSync(join(long.work, 'said'), 'utf8').trim().split(' ')
+    expect(lengths).toEqual(['100000', '100000'])
+    send(Number(shim), 'SIGKILL')
+    await expect.poll(() => existsSync(`/proc/${shim}`), { timeout: 20_000 }).toBe(false)
+    const next = await beginIn(own, 'exit 3')
+    await next.ended
+    expect(readFileSync(join(dirname(next.work), 'exit'), 'utf8')).toBe('exited 3 .\n')
   })
 
   test('that is killed leaves those alone that run, and begins others', async () => {
