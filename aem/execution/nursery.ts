@@ -37,7 +37,9 @@ export class Nursery {
   static async open(): Promise<Nursery | undefined> {
     // Kernels can be built without the list of a process's children (proc(5)), by which a subreaper finds what it inherited.
     if (!CAN_ATTEND || !existsSync(`/proc/self/task/${process.pid}/children`)) return undefined
-    const trial = spawn('perl', ['-e', `${PERL_SHIM} exit(become_subreaper() ? 0 : 1)`], { stdio: 'ignore' })
+    const trial = spawn('perl', ['-e', `${PERL_SHIM} exit(become_subreaper() && hear_children() ? 0 : 1)`], {
+      stdio: 'ignore',
+    })
     const isFit = new Promise<boolean>((resolve) => {
       trial.once('error', () => resolve(false)).once('exit', (status) => resolve(status === 0))
     })
@@ -140,9 +142,8 @@ export const SHIM_UNITS_COUNT_MAX = 100
  * A shim that is done says so by its id on the pipe `done`, and reads its next request from a pipe of its own. It leaves when that is closed.
  */
 const PROGRAM = `${PERL_SHIM}
-pipe my $woken, my $waker;
+hear_children or exit;
 pipe my $done, my $doer;
-$SIG{CHLD} = sub { syswrite $waker, '.' };
 $SIG{PIPE} = sub { };
 my ($input, %kept, @idle) = '';
 

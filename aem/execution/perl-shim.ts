@@ -21,6 +21,8 @@ const CALLS = {
   prctl: systemCall('prctl'),
   setsid: systemCall('setsid'),
   prlimit: systemCall('prlimit64'),
+  sigprocmask: systemCall('rt_sigprocmask'),
+  signalfd: systemCall('signalfd4'),
 } as const
 export const CAN_ATTEND = Object.values(CALLS).every((call) => call !== undefined)
 
@@ -30,19 +32,30 @@ const RLIMIT_DATA = 2
 const O_WRONLY_CREAT = 0o101
 const O_EXCL = 0o200
 const ENOENT = 2
+const SIGCHLD = 17
+const [SIG_BLOCK, SIG_UNBLOCK] = [0, 1]
 export const WNOHANG = 1
 
 /** How often a unit that is suspended beyond its time limit is looked at. */
 const SUSPENDED_LOOK_S = 0.2
 
 /**
- * `lead_session`, `become_subreaper`, `leave`, and `attend`, which runs a unit's command and sees it to its end. It returns only where nothing is left of the
+ * `lead_session`, `become_subreaper`, `hear_children`, `leave`, and `attend`, which runs a unit's command and sees it to its end. It returns only where nothing is left of the
  * unit, and may then be called for another. Time is counted by what `select` has waited, as that neither jumps nor goes on while the machine sleeps.
  */
 export const PERL_SHIM = `
 sub become_subreaper { syscall(${CALLS.prctl}, ${PR_SET_CHILD_SUBREAPER}, 1, 0, 0, 0) == 0 }
 
 sub lead_session { syscall ${CALLS.setsid} }
+
+# The file $woken can be read when a child has ended, here and in all who are forked from here (signalfd(2)). A handler would not do: Perl calls
+# it between two of its steps, and so not before a select is over that began just after the signal.
+my $woken;
+my $chld = pack 'Q', 1 << ${SIGCHLD - 1};
+sub hear_children {
+  syscall ${CALLS.sigprocmask}, ${SIG_BLOCK}, $chld, 0, 8;
+  open $woken, '<&=', syscall ${CALLS.signalfd}, -1, $chld, 8, 0;
+}
 
 sub line_of { open my $file, '<', $_[0] or return; my $line = <$file>; $line }
 
@@ -74,8 +87,6 @@ sub attend {
   }
   $0 = "roost-shim $dir";
   $SIG{$_} = sub { } for qw(HUP INT TERM);
-  pipe my $woken, my $waker;
-  $SIG{CHLD} = sub { syswrite $waker, '.' };
   become_subreaper or exit 1;
   put "$dir/usage", $account, ${ACCOUNT_CHARS} or exit 1 if $account;
   mark "$dir/shim" or exit 1;
@@ -91,7 +102,8 @@ sub attend {
   my $from = uptime;
   my $unit = fork;
   if (defined $unit && !$unit) {
-    $SIG{$_} = 'DEFAULT' for qw(HUP INT TERM CHLD);
+    $SIG{$_} = 'DEFAULT' for qw(HUP INT TERM);
+    syscall ${CALLS.sigprocmask}, ${SIG_UNBLOCK}, $chld, 0, 8;
     open STDOUT, '>>', "$dir/stdout";
     open STDERR, '>>', "$dir/stderr";
     put $_, '0' or exit 126 for @enter;

@@ -6,6 +6,8 @@ const NUMBERS = {
   exit_group: { x64: 231, arm64: 94, riscv64: 94 },
   prctl: { x64: 157, arm64: 167, riscv64: 167 },
   prlimit64: { x64: 302, arm64: 261, riscv64: 261 },
+  rt_sigprocmask: { x64: 14, arm64: 135, riscv64: 135 },
+  signalfd4: { x64: 289, arm64: 74, riscv64: 74 },
   setsid: { x64: 112, arm64: 157, riscv64: 157 },
   setns: { x64: 308, arm64: 268, riscv64: 268 },
 } as const satisfies Record<string, Partial<Record<NodeJS.Architecture, number>>>

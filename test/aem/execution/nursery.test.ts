@@ -37,6 +37,17 @@ describe.runIf(nursery)('a nursery', () => {
     expect(read('session')).toBe(read('own'))
   })
 
+  test('leaves a unit no signal blocked or ignored, and no file of its own', async () => {
+    const output = async (...run: string[]): Promise<string> => {
+      const { work, ended } = await beginIn(nursery!, run)
+      await ended
+      return readFileSync(join(dirname(work), 'stdout'), 'utf8')
+    }
+    expect(await output('grep', '-E', 'Sig(Blk|Ign)', '/proc/self/status')).toMatch(/^SigBlk:\s0+\nSigIgn:\s0+\n$/)
+    // The last is the directory that is being read.
+    expect(await output('ls', '/proc/self/fd')).toBe('0\n1\n2\n3\n')
+  })
+
   test('tells the end of each of many', async () => {
     const many = await Promise.all(Array.from({ length: 50 }, (_, index) => beginIn(nursery!, `exit ${index}`)))
     expect(await Promise.all(many.map(({ ended }) => ended))).toEqual(many.map(() => true))
@@ -47,7 +58,7 @@ describe.runIf(nursery)('a nursery', () => {
   test('gives the shim of a short unit another one, which has nothing of the first', async () => {
     const { own } = await openOwn()
     const started = startLauncher({ means: { nursery: own } })
-    const script = 'echo $PPID; echo "$SECRET"; echo /proc/self/fd/*; grep SigIgn /proc/$$/status'
+    const script = 'echo $PPID; echo "$SECRET"'
     const busy = `perl -e '1 until (times)[0] > 0.2'; head -c 1000000 /dev/zero >zeros`
     const said = async (order: UnitOrder): Promise<string[]> => {
       await run(started, order)
@@ -59,8 +70,7 @@ describe.runIf(nursery)('a nursery', () => {
       before = await said((first = orderFor(`${script}; ${busy}`, { env: { SECRET: 'first' } })))
       after = await said((second = orderFor(`${script}; sleep 0.6`)))
     } while (before[0] !== after[0])
-    expect(before[1]).toBe('first')
-    expect(after.slice(1)).toEqual(['', before[2], `SigIgn:\t${'0'.repeat(16)}`, ''])
+    expect([before[1], after[1]]).toEqual(['first', ''])
     // The second runs long enough to be looked at.
     expect(started.launcher.usageOf(first.unitId)?.userMs).toBeGreaterThanOrEqual(200)
     expect(started.launcher.usageOf(second.unitId)?.userMs).toBeLessThan(100)
