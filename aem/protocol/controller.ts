@@ -62,6 +62,7 @@ import {
   RETRY_BACKOFF,
   STAND_MS,
 } from './timing.ts'
+import { WAITED_IN_VAIN } from './unit-log.ts'
 import { Places } from './waiting.ts'
 
 export interface JobOptions {
@@ -994,7 +995,8 @@ function heard(view: JobView, index: number, unitId: string | undefined, event: 
     const { exit, usage, empty } = event
     return { type: 'unit-exited', ...about, exit, ...(usage && { usage }), ...(empty && { empty }) }
   }
-  if (event.type === 'released')
-    return { type: 'unit-exited', ...about, exit: { kind: 'unstartable', reason: event.reason } }
-  return undefined
+  if (event.type !== 'released') return undefined
+  // That says nothing against the job: it is as if the node had refused the start that comes too late.
+  if (event.reason === WAITED_IN_VAIN) return { type: 'unit-lost', ...about, reason: event.reason }
+  return { type: 'unit-exited', ...about, exit: { kind: 'unstartable', reason: event.reason } }
 }

@@ -118,6 +118,9 @@ export interface UnitStatus {
   readonly isSettled: boolean
 }
 
+/** Why a node releases a unit by itself. Controllers know it by these very words, also those of other versions. */
+export const WAITED_IN_VAIN = 'its controller has not answered for an hour'
+
 /** The status after one more event; events arrive in order. */
 export function applyUnitEvent(status: UnitStatus | undefined, event: UnitEvent): UnitStatus {
   if (event.type === 'confirmed')

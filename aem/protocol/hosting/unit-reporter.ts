@@ -6,6 +6,7 @@ import { seekController, type Governed } from './controller-search.ts'
 import type { JobWorld } from '../ports.ts'
 import type { LedgerStore } from '../stores.ts'
 import { CONFIRMED_ASK_MS, CONFIRMED_MS_MAX, REPEAT_BACKOFF, STARTED_TELL_MS } from '../timing.ts'
+import { WAITED_IN_VAIN } from '../unit-log.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -37,7 +38,7 @@ export class UnitReporter {
           answeredMs = this.#world.surroundings.nowMs
           backoff.reset()
         } else if (isWaiting && this.#world.surroundings.nowMs - answeredMs > CONFIRMED_MS_MAX) {
-          await this.#actions.giveUp(unit, 'its controller has not answered for an hour')
+          await this.#actions.giveUp(unit, WAITED_IN_VAIN)
         } else if (!isWaiting) {
           await unit.reporting.wait(backoff.next())
         }

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { elementEvents, viewOf, type JobView } from '../../../aem/protocol/index.ts'
+import { CONFIRMED_MS_MAX } from '../../../aem/protocol/timing.ts'
+import { WAITED_IN_VAIN } from '../../../aem/protocol/unit-log.ts'
 import type { Plain } from '../../../overlay/index.ts'
 import { JobGrid, type Bugs } from './job-grid.ts'
 import { ALWAYS } from '../../../sim/jobs/index.ts'
@@ -101,4 +103,20 @@ test.each([
   [{ bugs: { proudHolders: true }, boards: true }],
 ])('that an attempt begins when nothing of the one before runs is broken by %o', async (scene) => {
   await expect(cutOff(scene)).rejects.toThrow('ran at the same time')
+})
+
+test('a unit whose node has waited for its start in vain is tried again, and does not fail its job', async () => {
+  const grid = new JobGrid({ seed: 1, machineCount: 3, cores: 1, leaseMs: LEASE_MS })
+  const home = grid.ids[0]!
+  await grid.sim.run(100)
+  grid.submit(home, { run: 'exit 0 after 10000' })
+  await grid.sim.run(1_000)
+  const id = grid.submit(home, { run: 'exit 0 after 1000' })
+  await grid.sim.until(() => grid.logOf(id)?.at(-1)?.type === 'placed', 10_000)
+  grid.crash(home)
+  await grid.sim.run(CONFIRMED_MS_MAX + 600_000)
+  grid.restart(home)
+  await grid.sim.run(120_000)
+  expect(grid.logOf(id)).toContainEqual(expect.objectContaining({ type: 'unit-lost', reason: WAITED_IN_VAIN }))
+  expect(grid.view(id)).toMatchObject({ state: 'done', retried: { nodeLoss: 1 } })
 })
