@@ -33,12 +33,17 @@ export async function withGrid(
   }
   try {
     const { daemons } = await startGrid(dir, count, tools)
+    // Daemons outlive who began them, and would spoil what is measured next.
+    const told = Promise.withResolvers<never>()
+    const onSignal = (signal: string): void => told.reject(new Error(`ended by ${signal}`))
+    process.once('SIGINT', onSignal).once('SIGTERM', onSignal)
     try {
       const fetchOf = (daemon: DevDaemon): Fetch =>
         socketFetch(join(daemon.dataDir, SOCKET_NAME), { signal: never, unreachableHint: '' })
-      for (const daemon of daemons) await allAlive(fetchOf(daemon), count)
-      await run({ dir, daemons, fetchOf })
+      const gathered = Promise.all(daemons.map((daemon) => allAlive(fetchOf(daemon), count)))
+      await Promise.race([gathered.then(() => run({ dir, daemons, fetchOf })), told.promise])
     } finally {
+      process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
       await stopGrid(dir, tools)
     }
   } finally {
