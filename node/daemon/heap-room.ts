@@ -14,7 +14,7 @@ export const LOOK_MS = 1_000
 
 /** V8 reads these anew whenever it has collected. Until the first look those hold that the daemon was started with (`DAEMON_NODE_FLAGS`). */
 const TIGHT = '--heap-growing-percent=15 --memory-saver-mode'
-const ROOMY = '--heap-growing-percent=100 --no-memory-saver-mode'
+const ROOMY = '--heap-growing-percent=60 --no-memory-saver-mode'
 
 export interface Heap {
   /** The share of time since it was asked last in which this process was busy. */
