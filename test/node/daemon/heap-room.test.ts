@@ -4,10 +4,10 @@ import { giveRoomWhileBusy, LOOK_MS, ROOMY_BYTES_MAX } from '../../../node/daemo
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test('a heap has room while its daemon is busy and small, and V8 is told only what changes', () => {
+test('a small heap has room while its daemon is busy, and V8 is told only what changes', () => {
   const now = { share: 0, bytes: 0 }
   const told: string[] = []
-  giveRoomWhileBusy({ busyShare: () => now.share, residentBytes: () => now.bytes, setFlags: (one) => told.push(one) })
+  giveRoomWhileBusy({ busyShare: () => now.share, usedBytes: () => now.bytes, setFlags: (one) => told.push(one) })
   const after = (share: number, bytes: number): string[] => {
     Object.assign(now, { share, bytes })
     vi.advanceTimersByTime(3 * LOOK_MS)
