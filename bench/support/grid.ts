@@ -36,15 +36,15 @@ export async function withGrid(
     // Daemons outlive who began them, and would spoil what is measured next.
     const told = Promise.withResolvers<never>()
     const onSignal = (signal: string): void => told.reject(new Error(`ended by ${signal}`))
-    process.once('SIGINT', onSignal).once('SIGTERM', onSignal)
+    process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
     try {
       const fetchOf = (daemon: DevDaemon): Fetch =>
         socketFetch(join(daemon.dataDir, SOCKET_NAME), { signal: never, unreachableHint: '' })
       const gathered = Promise.all(daemons.map((daemon) => allAlive(fetchOf(daemon), count)))
       await Promise.race([gathered.then(() => run({ dir, daemons, fetchOf })), told.promise])
     } finally {
-      process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
-      await stopGrid(dir, tools)
+      // Not before: `timeout` says it twice.
+      await stopGrid(dir, tools).finally(() => process.off('SIGINT', onSignal).off('SIGTERM', onSignal))
     }
   } finally {
     rmSync(dir, { recursive: true, force: true })
