@@ -1,6 +1,6 @@
 import { cpuMsOf, mostOf, type UnitUsage } from '../../protocol/index.ts'
 import type { CgroupUsage } from '../cgroup/index.ts'
-import { readTraffic, without } from './meter.ts'
+import { readTraffic, usedSince } from './meter.ts'
 
 /**
  * What the shim writes down when its unit is over, from what it inherited of all processes that were waited for: the times of the shell's builtin
@@ -8,7 +8,7 @@ import { readTraffic, without } from './meter.ts'
  * Behind it stands what the shim had inherited of units before this one, if it had any.
  */
 export function parseAccount(text: string): UnitUsage {
-  return without(parseInherited(text.slice(0, ACCOUNT_CHARS)), parseEarlier(text))
+  return usedSince(parseInherited(text.slice(0, ACCOUNT_CHARS)), parseEarlier(text))
 }
 
 /** What is not this unit's of that; it stands there before the shim says who it is. */

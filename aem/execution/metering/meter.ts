@@ -49,7 +49,7 @@ export class Meter {
     const root = table.find(({ pid, begun }) => pid === this.#root.pid && begun === this.#root.begun)
     if (root === undefined) return
     const processes = this.#isShim ? belowShim(root, table) : [root, ...below(root, table)]
-    const seen = without(usageOf(processes, this.#isShim ? root : undefined), this.#earlier)
+    const seen = usedSince(usageOf(processes, this.#isShim ? root : undefined), this.#earlier)
     const passedMs = nowMs - this.#lookedMs
     const usedMs = (cpuMsOf(seen) ?? 0) - (cpuMsOf(this.#usage) ?? 0)
     const memory = processes.map(({ pid }) => memoryOf(pid))
@@ -106,8 +106,8 @@ function usageOf(processes: readonly ProcessRow[], shim: ProcessRow | undefined)
   }
 }
 
-/** What was counted since. */
-export function without(counted: UnitUsage, earlier: UnitUsage): UnitUsage {
+/** What was counted beyond an earlier count; never less than nothing. */
+export function usedSince(counted: UnitUsage, earlier: UnitUsage): UnitUsage {
   const amounts = Object.entries(counted) as [keyof UnitUsage, number][]
   return Object.fromEntries(amounts.map(([name, amount]) => [name, Math.max(0, amount - (earlier[name] ?? 0))]))
 }
