@@ -294,13 +294,13 @@ export class UnitDirectory {
     for (const name of OUTPUT_STREAMS) await chown(this.stream(name), uid, gid)
   }
 
-  /** At once, where nothing has run in it. */
+  /** At once, while the daemon stands still: for what is left of a start that failed. */
   remove(): void {
     this.removeSocket()
     rmSync(this.path, { recursive: true, force: true })
   }
 
-  /** Whatever its unit has left there. */
+  /** Beside the daemon, whatever its unit has left there. */
   async clearAway(remover: Remover): Promise<void> {
     this.removeSocket()
     await remover.remove(this.path)
