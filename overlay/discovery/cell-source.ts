@@ -9,7 +9,6 @@ import {
   Shortcuts,
   touchedRegions,
   type Answer,
-  type Assignment,
   type CellGossip,
   type Density,
   type Grouping,
@@ -18,6 +17,7 @@ import {
   type Region,
   type Selection,
 } from '../selection/index.ts'
+import { Errands, type Errand } from './errands.ts'
 import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
 
 export interface CellSourceDependencies {
@@ -46,19 +46,9 @@ export class CellSource implements CandidateSource {
   }
 }
 
-/** A part of the grid that is still to be asked, and in which step of the search it was heard of. */
-interface Errand extends Assignment {
-  readonly step: number
-  /** What the first contact's own cell is likely to bring: 3 it matches itself; the cell is touched 2 wholly, 1 in part, 0 not at all. */
-  readonly promise: number
-  /** Who was asked for just this part already, and knew only whom to ask. */
-  readonly tried: readonly PeerId[]
-}
-
 /**
  * Asks one member of each cell that the query touches, several at once: as many as are likely to bring what is missing, judged by what this
- * node holds itself and by the answers so far. Each answer names contacts for what it does not cover. Cells come in random order, those
- * that lie in the query's box whole before those that it cuts, and contacts that only lead on after them.
+ * node holds itself and by the answers so far. Each answer names contacts for what it does not cover.
  */
 class CellSeeking implements Seeking {
   readonly #dependencies: CellSourceDependencies
@@ -69,10 +59,10 @@ class CellSeeking implements Seeking {
   #regions: Regions | undefined
   #shortcuts: Shortcuts | undefined
   #attributes: readonly string[] = []
-  #errands: Errand[] = []
+  readonly #errands = new Errands()
   readonly #given = new Set<PeerId>()
-  /** What others gave: they may know of their neighbourhood what nobody here does. */
-  readonly #found: Descriptor[] = []
+  /** Whom others gave or named: these may know of their neighbourhood what nobody here does. */
+  readonly #heardOf: Descriptor[] = []
   /** Who did not answer, or was not ready to. */
   readonly #unable = new Set<PeerId>()
   /** Held here, and not yet given. */
@@ -103,7 +93,7 @@ class CellSeeking implements Seeking {
   }
 
   get isExhausted(): boolean {
-    return this.#hasBegun && this.#spare.length === 0 && this.#errands.length === 0 && this.#inFlightCount === 0
+    return this.#hasBegun && this.#spare.length === 0 && this.#errands.count === 0 && this.#inFlightCount === 0
   }
 
   get trail(): Trail {
@@ -158,7 +148,12 @@ class CellSeeking implements Seeking {
     const { grouping } = this.#cell
     this.#priorYield = this.#yieldOf((this.#spare.length + 0.5) / (this.#heldCount + 1), grouping)
     this.#shortcuts = new Shortcuts(
-      { keyOf: grouping.keyOf, regions: this.#regions!, density: this.#dependencies.densityOf(this.#cell) },
+      {
+        keyOf: grouping.keyOf,
+        regions: this.#regions!,
+        density: this.#dependencies.densityOf(this.#cell),
+        isAble: ({ peer }) => !this.#unable.has(peer),
+      },
       this.#neighbours(),
     )
     this.#add(this.#elsewhere(), 1)
@@ -221,16 +216,14 @@ class CellSeeking implements Seeking {
 
   /** What an errand brought, or this node knows itself. */
   #add(referrals: readonly Referral[], step: number, from?: Errand): void {
-    const { rng } = this.#dependencies.callEnv
+    for (const { contacts } of referrals) this.#heardOf.push(...contacts)
     const errands = referrals.flatMap((referral) => {
       const whole = { ...referral, except: from?.except ?? [] }
       const isAgain = from !== undefined && isSameRegion(referral, from)
       const parts = isAgain ? [whole] : this.#shortcuts!.divide(whole)
       return parts.map((part) => ({ ...part, step, promise: this.#promiseOf(part), tried: isAgain ? from.tried : [] }))
     })
-    this.#errands.push(...errands)
-    shuffle(this.#errands, rng)
-    this.#errands.sort((one, other) => one.promise - other.promise)
+    this.#errands.add(errands, this.#dependencies.callEnv.rng)
   }
 
   #promiseOf({ contacts }: Referral): number {
@@ -248,11 +241,9 @@ class CellSeeking implements Seeking {
     const generosity = GENEROSITY[Math.min(step, GENEROSITY.length - 1)]!
     const atOnceCount = Math.min(PARALLEL_COUNT_MAX, PARALLEL_COUNT + 2 * this.#answeredCount)
     const shortCount = (missing + this.#reserveCount) / Math.max(expected, 0.01) - this.#inFlightCount
-    const wantedInFlight = Math.min(atOnceCount, this.#inFlightCount + Math.ceil(shortCount * generosity))
-    while (missing > 0 && !signal.aborted && this.#errands.length > 0 && this.#inFlightCount < wantedInFlight) {
-      const errand = this.#errands.pop()!
+    const neededCount = missing > 0 && !signal.aborted ? Math.ceil(shortCount * generosity) : 0
+    for (const errand of this.#errands.take({ neededCount, roomCount: atOnceCount - this.#inFlightCount }))
       void this.#run(errand, Math.max(step, errand.step))
-    }
     if (this.#isDone) this.#resume()
   }
 
@@ -306,7 +297,7 @@ class CellSeeking implements Seeking {
     const named = contacts.find(isNew)
     if (named !== undefined) return named
     const nearer = this.#cell.grouping.nearer(key, TRIED_COUNT_MAX, rng)
-    return this.#shortcuts!.nearest(key, [...this.#found, ...nearer], isNew)
+    return this.#shortcuts!.nearest(key, [...this.#heardOf, ...nearer], isNew)
   }
 
   async #ask(contact: Descriptor, { key, depth, skip }: Referral, step: number): Promise<AnswerOf | undefined> {
@@ -366,7 +357,7 @@ class CellSeeking implements Seeking {
       else if (this.#plan.admits(checked.descriptor, callEnv)) {
         this.#given.add(descriptor.peer)
         found.push(checked.descriptor)
-        this.#found.push(checked.descriptor)
+        this.#heardOf.push(checked.descriptor)
       }
     }
     if (found.length > 0) this.#options.onFound(found)

@@ -56,6 +56,9 @@ export function answerLocally(
   const { ownKey, wholeDepth: depth } = grouping
   const shared = commonPrefix(ownKey, region.key)
   if (shared < Math.min(region.depth, depth)) {
+    // Who is next to a region of several cells knows somebody in each.
+    const parts = region.depth === shared + 1 ? referralsAt(shared, grouping, region, query, surroundings) : []
+    if (parts.length > 1) return { matches: [], memberCount: 0, referrals: parts }
     const nearer = nearerTo(region, grouping, surroundings)
     const contacts = elderFirst(nearer, surroundings).slice(0, SLOT_SIZE)
     return { matches: [], memberCount: 0, referrals: contacts.length > 0 ? [{ ...region, contacts }] : [] }
@@ -111,7 +114,10 @@ function referralsAt(
   const referrals: Referral[] = []
   let asked = 0
   let unknown = 0
-  for (const { first, depth } of partsOf(sibling, level + 1, density)) {
+  // A sample says little of so small a part of the grid: cells near this node's own are taken to be as fine as that.
+  const nearDepth = grouping.depth <= level + 1 + SLOT_BITS ? grouping.depth : 0
+  const exceedsCell: ExceedsCell = (key, depth) => depth < nearDepth || density.exceedsCell(key, depth)
+  for (const { first, depth } of partsOf(sibling, level + 1, exceedsCell)) {
     const key = keyOfPart(sibling, level + 1, first)
     const skip = skipped(key, depth, region, regions)
     if (skip === ALL_PARTS) continue
@@ -139,11 +145,13 @@ interface Part {
   readonly depth: number
 }
 
+type ExceedsCell = Density['exceedsCell']
+
 /** The slots behind a prefix, halved as long as they are likely to be more than one cell. */
-function partsOf(key: number, depth: number, density: Density): Part[] {
+function partsOf(key: number, depth: number, exceedsCell: ExceedsCell): Part[] {
   const cut = (first: number, bits: number): Part[] => {
     const part = { first, depth: depth + bits }
-    if (bits === SLOT_BITS || part.depth >= DEPTH_MAX || !density.exceedsCell(keyOfPart(key, depth, first), part.depth))
+    if (bits === SLOT_BITS || part.depth >= DEPTH_MAX || !exceedsCell(keyOfPart(key, depth, first), part.depth))
       return [part]
     return [...cut(first, bits + 1), ...cut(first + (SLOT_COUNT >>> (bits + 1)), bits + 1)]
   }
@@ -152,11 +160,12 @@ function partsOf(key: number, depth: number, density: Density): Part[] {
 
 /**
  * In the same order, but for those who came or changed a moment ago: they are heard of last and would be asked first, but are still finding
- * out who is in their cells.
+ * out who is in their cells. They come last, the youngest at the end.
  */
 export function elderFirst(contacts: readonly Descriptor[], { wallMs }: Surroundings): Descriptor[] {
-  const isElder = ({ expiresMs }: Descriptor): boolean => expiresMs < wallMs + DESCRIPTOR_LIFE_MS - NEWCOMER_MS
-  return [...contacts.filter(isElder), ...contacts.filter((contact) => !isElder(contact))]
+  const youthMs = ({ expiresMs }: Descriptor): number =>
+    Math.max(0, expiresMs - DESCRIPTOR_LIFE_MS + NEWCOMER_MS - wallMs)
+  return contacts.toSorted((one, other) => youthMs(one) - youthMs(other))
 }
 
 /** How long a node is taken to need until it answers for its cells. */

@@ -14,6 +14,8 @@ export interface ShortcutsDependencies {
   readonly keyOf: (descriptor: Descriptor) => number
   readonly regions: Regions
   readonly density: Density
+  /** False of who has turned out to be of no help. */
+  readonly isAble: (descriptor: Descriptor) => boolean
 }
 
 /**
@@ -35,7 +37,8 @@ export class Shortcuts {
   divide(whole: Assignment): Assignment[] {
     if (isExcepted(whole, whole.except)) return []
     const known = inside(whole, [...this.#known, ...this.#placed(whole.contacts)])
-    return this.#cut(whole, known, whole, undefined)
+    const able = known.filter(({ descriptor }) => this.#dependencies.isAble(descriptor))
+    return this.#cut(whole, able, whole, undefined)
   }
 
   /** Of those who are known and `others`, the fit one who shares most bits with a key. */
@@ -54,7 +57,7 @@ export class Shortcuts {
     const halves = this.#halves(part, whole).map((half) => ({ half, known: inside(half, known) }))
     const [one, other] = halves.filter((half) => half.known.length > 0)
     const own = wider ?? { ...whole, key: part.key, depth: part.depth, skip: part.skip }
-    if (one === undefined) return [{ ...own, contacts: [...this.#touchedFirst(known), ...whole.contacts] }]
+    if (one === undefined) return [{ ...own, contacts: known.length > 0 ? this.#touchedFirst(known) : whole.contacts }]
     if (other === undefined) return this.#cut(one.half, one.known, whole, halves.length > 1 ? own : wider)
     return [
       ...this.#cut(one.half, one.known, whole, wider && { ...wider, except: [...wider.except, other.half] }),
@@ -97,5 +100,5 @@ function isExcepted(region: Region, except: readonly Region[]): boolean {
   return except.some(({ key, depth }) => depth <= region.depth && prefixMatches(region.key, key, depth))
 }
 
-/** Named for one part, before those who were named for the whole. */
+/** Named for one part; after them comes whoever is nearest to it. */
 const KNOWN_COUNT_MAX = 3

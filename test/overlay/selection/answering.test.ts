@@ -22,6 +22,7 @@ import {
   type Referral,
   type Region,
 } from '../../../overlay/index.ts'
+import { isWithin } from '../../../overlay/selection/region.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const rng = seededRng(11)
@@ -78,20 +79,26 @@ interface Walk {
   readonly stepCount: number
 }
 
-/** Follows all referrals from one node on, as a search does. */
-function walk(tables: ReadonlyMap<PeerId, Grouping>, index: number | undefined, from: PeerId, where: string): Walk {
+/** Follows all referrals from one node on, as a search does; for a region, as if another had asked that node. */
+function walk(
+  tables: ReadonlyMap<PeerId, Grouping>,
+  index: number | undefined,
+  from: PeerId,
+  where: string,
+  region?: Region,
+): Walk {
   const plan = planQuery(parseExpression(where))
   const regions = regionsOf(index === undefined ? EMPTY_LAYOUT : layout, index, plan.boxes)
   const density = densityOf(tables)
   const found = new Map<PeerId, number>()
-  const ask = (peer: PeerId, region: Region, isFirst: boolean) => {
-    const answer = answerLocally(tables.get(peer)!, region, { plan, regions, density, isFirst }, env)
+  const ask = (peer: PeerId, asked: Region, isFirst: boolean) => {
+    const answer = answerLocally(tables.get(peer)!, asked, { plan, regions, density, isFirst }, env)
     for (const match of answer.matches) found.set(match.peer, (found.get(match.peer) ?? 0) + 1)
     return answer.referrals
   }
   let askedCount = 0
   let stepCount = 0
-  let open = ask(from, { key: tables.get(from)!.ownKey, ...EVERYWHERE }, true)
+  let open = ask(from, region ?? { key: tables.get(from)!.ownKey, ...EVERYWHERE }, region === undefined)
   for (; open.length > 0; stepCount++) {
     askedCount += open.length
     expect(askedCount).toBeLessThan(NODE_COUNT)
@@ -123,6 +130,18 @@ describe('following referrals', () => {
         expect([...found.values()].every((count) => count === 1)).toBe(true)
       }),
       { numRuns: 60 },
+    )
+  })
+
+  test('law: from a node next to a region finds each in it once', () => {
+    const tables = tablesOf(0)
+    fc.assert(
+      fc.property(fc.constantFrom(...tables.keys()), fc.nat(5), fc.nat(254), (from, level, skip) => {
+        const region = { key: tables.get(from)!.ownKey ^ (1 << (31 - level)), depth: level + 1, skip }
+        const within = [...tables].filter(([, { ownKey }]) => isWithin(ownKey, region))
+        expect(walk(tables, 0, from, 'true', region).found).toEqual(new Map(within.map(([peer]) => [peer, 1])))
+      }),
+      { numRuns: 200 },
     )
   })
 
@@ -169,22 +188,44 @@ describe('naming contacts', () => {
   const nodeAt = (at: number, id: PeerId): Descriptor =>
     mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: { at } }, new HandEnv(id))
 
-  function referralsOf(others: readonly Descriptor[]): readonly Referral[] {
+  /** Of a node at 0.1 whose cell is so deep, for a region or for all. */
+  function referralsOf(others: readonly Descriptor[], depth = 1, region?: Region): readonly Referral[] {
     const own = nodeAt(0.1, peerIds(1)[0]!)
     const grouping = new Grouping(own, keyAt, OPTIONS)
     for (const [index, other] of others.entries()) grouping.put(other, keyAt(other), index)
-    grouping.deepen(1, others.length)
+    grouping.deepen(depth, others.length)
     const density = new Density([own, ...others].map(keyAt), { nodeCount: others.length + 1, cellCountMax: 12 })
-    const region = { key: grouping.ownKey, ...EVERYWHERE }
+    const asked = region ?? { key: grouping.ownKey, ...EVERYWHERE }
     const later = new HandEnv(own.peer)
     later.advance(40_000, () => {})
-    return answerLocally(grouping, region, { plan: everyone, regions, density, isFirst: true }, later).referrals
+    return answerLocally(grouping, asked, { plan: everyone, regions, density, isFirst: true }, later).referrals
   }
+
+  const prefixesOf = (referrals: readonly Referral[]): string[] =>
+    referrals.map(({ key, depth }) => (key >>> (32 - depth)).toString(2))
+  /** One in each sixteenth of the upper half: so few would be one cell. */
+  const fewAbove = peerIds(8).map((id, index) => nodeAt(0.51 + index / 16, id))
 
   test('each part is asked for that a cell of its own is likely to hold, however fine cells are here', () => {
     const others = peerIds(48).map((id, index) => nodeAt(index < 40 ? 0.5 + index / 320 : 0.65 + (index - 40) / 25, id))
-    const parts = referralsOf(others).map(({ key, depth }) => (key >>> (32 - depth)).toString(2))
-    expect(parts).toEqual(['1000', '1001', '101', '11'])
+    expect(prefixesOf(referralsOf(others))).toEqual(['1000', '1001', '101', '11'])
+  })
+
+  test('cells near its own a node takes to be as fine as that, whatever its sample says; not those far off', () => {
+    expect(prefixesOf(referralsOf(fewAbove, 3))).toEqual(['100', '101', '110', '111'])
+    expect(prefixesOf(referralsOf(fewAbove, 5))).toEqual(['1'])
+  })
+
+  test('who is asked for the half next to its own names somebody in each cell of it, or some for the whole where it is one', () => {
+    const above = { key: keyAt(fewAbove[3]!), depth: 1, skip: 0 }
+    expect(prefixesOf(referralsOf(fewAbove, 2, above))).toEqual(['10', '11'])
+    expect(referralsOf(fewAbove, 1, above)).toMatchObject([above])
+  })
+
+  test('of those who came a moment ago the youngest is asked last', () => {
+    const newcomers = peerIds(2).map((id) => nodeAt(0.6, id))
+    const born = newcomers.map((one, index) => ({ ...one, expiresMs: one.expiresMs + 20_000 + index * 19_000 }))
+    expect(referralsOf(born)[0]!.contacts).toEqual(born)
   })
 
   test('who came a moment ago is asked last, since it is not ready to answer', () => {

@@ -11,11 +11,12 @@ const at = (key: number): Descriptor => ({ peer: String(key) }) as Descriptor
 const keyOf = ({ peer }: Descriptor): number => Number(peer)
 
 /** Cells are five bits deep. */
-function shortcutsOf(known: readonly number[], touched: readonly number[] = KEYS): Shortcuts {
+function shortcutsOf(known: readonly number[], touched: readonly number[] = KEYS, silent?: number): Shortcuts {
   const overlaps = (prefix: number, depth: number) =>
     touched.some((key) => prefixMatches(key, prefix, Math.min(depth, 8))) ? 'some' : 'none'
   const density = new Density([], { nodeCount: 3_200, cellCountMax: 100 })
-  return new Shortcuts({ keyOf, density, regions: { overlaps, cellCount: () => 0 } }, known.map(at))
+  const isAble = (one: Descriptor): boolean => keyOf(one) !== silent
+  return new Shortcuts({ keyOf, density, isAble, regions: { overlaps, cellCount: () => 0 } }, known.map(at))
 }
 
 const has = (part: Assignment, key: number): boolean =>
@@ -48,4 +49,14 @@ test('where nobody of a region answers, the nearest who was not asked yet is nex
   const shortcuts = shortcutsOf([0x10 << 24, 0x41 << 24, 0x60 << 24])
   const nearest = shortcuts.nearest(0x40 << 24, [at(0x48 << 24)], (one) => keyOf(one) !== 0x41 << 24)
   expect(nearest).toEqual(at(0x48 << 24))
+})
+
+test('for a part only those are named who are in it: whoever is nearest is a better second than who was named for the whole', () => {
+  const parts = shortcutsOf([0x80 << 24]).divide(EVERYTHING)
+  expect(parts.map(({ contacts }) => contacts.map(keyOf))).toEqual([[0], [0x80 << 24]])
+})
+
+test('who has been silent gets no part of its own', () => {
+  const parts = shortcutsOf([0x80 << 24], KEYS, 0x80 << 24).divide(EVERYTHING)
+  expect(parts).toEqual([EVERYTHING])
 })
