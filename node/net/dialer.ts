@@ -8,6 +8,7 @@ import { cut } from './cut.ts'
 import type { Gate } from './gate.ts'
 import { hostOf, isRelayed } from './outward-addresses.ts'
 import { openStream } from './open-stream.ts'
+import { Rebuffs } from './rebuffs.ts'
 import { SLOW_STEP_MS } from './slow.ts'
 import type { Versions } from './versions.ts'
 
@@ -22,24 +23,26 @@ const LOOKUP_MS = 3_000
 /** A neighbour answers at once; a home network's address in another home never does, and leaves the rest to the relay. */
 const NEAR_MS = 1_500
 
+export interface DialerDependencies {
+  readonly versions: Versions
+  /** Throws for peers that are not dialed. */
+  readonly demandWelcome: (peer: PeerId) => void
+  /** Knows the hosts of our subnets. */
+  readonly isNear: (host: string) => boolean
+  readonly nowMs: () => number
+}
+
 export class Dialer {
   readonly #libp2p: Libp2p
   readonly #gate: Gate
   readonly #versions: Versions
   readonly #demandWelcome: (peer: PeerId) => void
   readonly #isNear: (host: string) => boolean
+  readonly #rebuffs: Rebuffs
   readonly #known = new Map<PeerId, readonly Multiaddr[]>()
 
-  /** `demandWelcome` throws for peers that are not dialed; `isNear` knows the hosts of our subnets. */
-  constructor(
-    libp2p: Libp2p,
-    gate: Gate,
-    {
-      versions,
-      demandWelcome,
-      isNear,
-    }: { versions: Versions; demandWelcome: (peer: PeerId) => void; isNear: (host: string) => boolean },
-  ) {
+  constructor(libp2p: Libp2p, gate: Gate, { versions, demandWelcome, isNear, nowMs }: DialerDependencies) {
+    this.#rebuffs = new Rebuffs(nowMs)
     this.#versions = versions
     this.#libp2p = libp2p
     this.#gate = gate
@@ -67,6 +70,7 @@ export class Dialer {
     } catch (cause) {
       throw unreachable(peer, cause)
     }
+    this.#rebuffs.demandNone(peer)
     let connection = await this.#dial(peer, false)
     // It may be left from before we, or they, had the right credentials.
     if (this.#gate.isRefused(connection)) connection = await this.#dial(peer, true)
@@ -75,6 +79,7 @@ export class Dialer {
       return connection
     } catch (thrown) {
       const error = asRoostError(thrown)
+      this.#rebuffs.note(peer, error)
       throw error.code === 'CONNECTION_LOST' || error.code === 'CALL_TIMEOUT' ? unreachable(peer, error) : error
     }
   }

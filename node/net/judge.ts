@@ -48,6 +48,7 @@ export class Judge {
     const seconds = Math.ceil((cutOff.untilMs - nowMs) / 1_000)
     throw new RoostError('NOT_ADMITTED', `${peer} is cut off for ${seconds} more seconds: ${cutOff.reason}`, {
       hint: 'it is let in again by itself; both nodes should run neighbouring versions of roost',
+      data: { isCutOff: true },
     })
   }
 

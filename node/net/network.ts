@@ -156,6 +156,7 @@ class Libp2pNetwork implements Network {
       versions,
       demandWelcome: (peer) => judge.demandWelcome(peer),
       isNear: (host) => subnets.isNear(host),
+      nowMs: () => surroundings.nowMs,
     })
     this.#driver = new Driver({
       surroundings,

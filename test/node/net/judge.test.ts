@@ -5,6 +5,7 @@ import { createSurroundings, generateKey } from '../../../node/keys/index.ts'
 import { Counters } from '../../../node/net/counters.ts'
 import { encodeEnvelope, FRAME_BYTES_MAX } from '../../../node/net/envelope.ts'
 import { Judge, protocolName } from '../../../node/net/judge.ts'
+import { REBUFF_MS } from '../../../node/net/rebuffs.ts'
 import { RoostError, SCORE_DEFAULTS, weightOf, type Surroundings } from '../../../overlay/index.ts'
 import { noteWire, Probe, questionWire } from '../../suite/env-probe.ts'
 import { MemoryLog, TestGrid, until, type TestNode } from './grid.ts'
@@ -146,18 +147,21 @@ describe('a peer that was cut off', () => {
       node.network.blame(peer, { protocol: 'sampling', reason: 'forged' })
   }
 
-  test('is told why when it comes back, and let in once its time is over', async () => {
+  test('is told why when it comes back, waits before it dials again, and is let in once its time is over', async () => {
     const timed = await addTimed()
-    const other = await grid.add()
+    const other = await addTimed()
     await other.network.connect(timed.network.self)
     await until('it is in', () => timed.network.connected().length === 1)
     offend(timed, other.network.self)
     await until('it is out', () => timed.network.connected().length === 0)
     await until('it has noticed', () => other.network.connected().length === 0)
-    await expect(other.network.connect(timed.network.self)).rejects.toMatchObject({
-      code: 'NOT_ADMITTED',
-      message: expect.stringContaining('sampling forged'),
-    })
+    for (let count = 0; count < 5; count++)
+      await expect(other.network.connect(timed.network.self)).rejects.toMatchObject({
+        code: 'NOT_ADMITTED',
+        message: expect.stringContaining('sampling forged'),
+      })
+    expect(other.network.metrics()['gate_refused_connections']).toBe(1)
+    other.pass(REBUFF_MS)
     timed.pass(SCORE_DEFAULTS.cutOffMsMin)
     expect(timed.network.cutOffs()).toEqual([])
     await other.network.connect(timed.network.self)

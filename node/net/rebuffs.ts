@@ -1,0 +1,30 @@
+import type { PeerId, RoostError } from '../../overlay/index.ts'
+
+/** How long a peer that has cut this node off is left alone: short beside the minute that it takes at least, long beside a handshake. */
+export const REBUFF_MS = 10_000
+/** Beyond it the one that said so longest ago is dialed again. */
+const REBUFFS_COUNT_MAX = 1_024
+
+/** Who has said that it has cut this node off. Every message for it would cost both a handshake, to hear the same again. */
+export class Rebuffs {
+  readonly #nowMs: () => number
+  readonly #heard = new Map<PeerId, { readonly error: RoostError; readonly atMs: number }>()
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs
+  }
+
+  /** Why a connection was not admitted. Other reasons, such as credentials, may be mended at any moment. */
+  note(peer: PeerId, error: RoostError): void {
+    if (error.data?.['isCutOff'] !== true) return
+    this.#heard.delete(peer)
+    if (this.#heard.size >= REBUFFS_COUNT_MAX) this.#heard.delete(this.#heard.keys().next().value!)
+    this.#heard.set(peer, { error, atMs: this.#nowMs() })
+  }
+
+  /** Throws what the peer said, where that was a moment ago. */
+  demandNone(peer: PeerId): void {
+    const heard = this.#heard.get(peer)
+    if (heard !== undefined && this.#nowMs() - heard.atMs < REBUFF_MS) throw heard.error
+  }
+}
