@@ -6,7 +6,6 @@
 
 import { parseArgs } from 'node:util'
 import { Simulation } from '../sim/engine/index.ts'
-import { collectByHeapSize } from '../sim/heap.ts'
 import { drawsFor, readInput } from '../sim/population/index.ts'
 import { readQuestions, WANT_ALL, type Question } from '../sim/queries/index.ts'
 import { DiscoveryRun } from '../sim/scenario/discovery-run.ts'
@@ -34,7 +33,6 @@ const { values } = parseArgs({
 const { population, start, cycles, queries } = values
 const [seed, nodesCount] = [Number(values.seed), Number(values.nodes)]
 
-collectByHeapSize()
 header('Are answers whole, and how many steps do they take, under churn?', {
   nodesCount,
   population,

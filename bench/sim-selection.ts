@@ -10,7 +10,6 @@
 import { parseArgs } from 'node:util'
 import type { FindResult } from '../overlay/discovery/index.ts'
 import { Simulation } from '../sim/engine/index.ts'
-import { collectByHeapSize } from '../sim/heap.ts'
 import { drawsFor, uniformPopulation } from '../sim/population/index.ts'
 import { generateQuestions, type Question } from '../sim/queries/index.ts'
 import { establish } from '../sim/scenario/established.ts'
@@ -40,7 +39,6 @@ const { values } = parseArgs({
 const seed = Number(values.seed)
 const queriesCount = Number(values.queries)
 
-collectByHeapSize()
 header('How many nodes does a query ask, as a grid grows?', { nodes: values.nodes, queries: queriesCount, seed })
 const population = uniformPopulation(DIMENSIONS, seed)
 let simulation = new Simulation({ seed })

@@ -4,7 +4,6 @@ import { dirname } from 'node:path'
 import { Command, CommanderError } from 'commander'
 import { asRoostError, EXIT, RoostError } from '../overlay/error/index.ts'
 import type { Codec } from './engine/index.ts'
-import { collectByHeapSize } from './heap.ts'
 import { play } from './play.ts'
 import { documentOf, linesOf } from './report/index.ts'
 import { SCENARIOS, type SettingName } from './scenario/index.ts'
@@ -77,7 +76,6 @@ async function runScenario(name: string, flags: RunFlags, host: SimCommandHost):
     flags.seed === undefined ? freshSeed() : readCount('--seed', flags.seed, { min: 0, max: Number.MAX_SAFE_INTEGER })
   const passage = await choosePassage(flags, host)
   if (flags.report !== undefined) refuseUnwritable(flags.report)
-  collectByHeapSize()
   const report = await play(scenario, { nodesCount, seed, passage, given: givenIn(flags), progress })
   if (flags.report !== undefined) {
     // Plots are drawn by a library that a run without a page need not load.

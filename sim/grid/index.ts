@@ -1,1 +1,2 @@
 export { SamplingGrid, type SamplingGridOptions } from './sampling-grid.ts'
+export { ADDRESSES, shortestDescriptor } from './shortest-descriptor.ts'

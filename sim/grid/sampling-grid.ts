@@ -1,5 +1,4 @@
-import assert from 'node:assert'
-import { DescriptorChecker, mintDescriptor, type Descriptor } from '../../overlay/descriptor/index.ts'
+import { DescriptorChecker, type Descriptor } from '../../overlay/descriptor/index.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
 import {
   Sampling,
@@ -10,6 +9,7 @@ import {
 } from '../../overlay/sampling/index.ts'
 import { Attacker, Collusion, type AttackName } from '../adversary/index.ts'
 import { unheard, type NodeHost, type Simulation } from '../engine/index.ts'
+import { shortestDescriptor } from './shortest-descriptor.ts'
 
 export interface SamplingGridOptions {
   readonly nodesCount: number
@@ -75,7 +75,7 @@ export class SamplingGrid {
   }
 
   #mount(index: number, host: NodeHost): void {
-    const descriptor = this.#mint(host)
+    const descriptor = shortestDescriptor(1, this.#checker, host.surroundings)
     this.#descriptors[index] = descriptor
     const { collusion } = this
     if (this.isAttacker(index)) {
@@ -89,14 +89,6 @@ export class SamplingGrid {
     host.mount(samplingWire, sampling, unheard)
   }
 
-  /** With what is the same in all of them held once. */
-  #mint({ surroundings }: NodeHost): Descriptor {
-    const minted = mintDescriptor({ name: '', sequence: 1, addresses: ADDRESSES, attributes: {} }, surroundings)
-    const checked = this.#checker.check({ ...minted, addresses: ADDRESSES, attributes: ATTRIBUTES }, surroundings)
-    assert(checked.ok, 'a node signs what it says')
-    return checked.descriptor
-  }
-
   #firstView(self: number): readonly Descriptor[] {
     const drawn = new Set<number>()
     const countMax = Math.min(this.#options.viewSize, this.nodesCount - 1)
@@ -107,7 +99,3 @@ export class SamplingGrid {
     return Array.from(drawn, (index) => this.#descriptors[index]!)
   }
 }
-
-/** Nobody dials in a simulation. */
-const ADDRESSES = ['/ip4/10.0.0.1/tcp/4001']
-const ATTRIBUTES = {}

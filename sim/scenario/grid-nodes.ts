@@ -18,6 +18,8 @@ export abstract class GridNodes {
   readonly #up: number[] = []
   readonly #placeInUp: number[] = []
   readonly #sinceMs: number[] = []
+  /** One for all: a million functions would take a hundred megabytes. */
+  readonly #mountAny = (host: NodeHost): void => this.mount(this.indexOf(host.self), host, () => this.#drawSeeds())
 
   constructor(simulation: Simulation) {
     this.simulation = simulation
@@ -47,7 +49,7 @@ export abstract class GridNodes {
   add(): number {
     const index = this.nodesCount
     this.#sinceMs.push(0)
-    this.simulation.addNode({ mount: (host) => this.mount(index, host, () => this.#drawSeeds()) })
+    this.simulation.addNode({ mount: this.#mountAny })
     this.#noteUp(index)
     return index
   }

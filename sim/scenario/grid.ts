@@ -10,6 +10,7 @@ import type { NodeHost, Simulation } from '../engine/index.ts'
 import type { Views } from '../metrics/index.ts'
 import type { Population } from '../population/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
+import { collectByHeapSize } from './heap.ts'
 
 export interface GridOptions {
   readonly population: Population
@@ -40,6 +41,7 @@ export class DiscoveryGrid extends GridNodes {
   constructor(simulation: Simulation, options: GridOptions) {
     super(simulation)
     this.#options = options
+    collectByHeapSize()
   }
 
   get views(): Views {
