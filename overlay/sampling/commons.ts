@@ -22,12 +22,12 @@ import { ageIn, entryOf, GREETED_COUNT, MESSAGE, NUMBER_MASK, REPLY, ROW, SHUFFL
  *   grids smaller than the view without links that they have room for.
  * - A reserve of past peers (HyParView's passive view: Leitao, Pereira and Rodrigues 2007) is kept on disk by the host.
  *   With an empty view, seeds and reserve are tried for ever; now and then one is asked even so, which joins halves of a
- *   grid that have forgotten each other.
+ *   grid that have forgotten each other, and in each cycle by who is left with a few of many.
  * - What was offered to one peer is offered to no other until that one has answered or was given up: shuffles overlap, and
  *   links would double.
  * - In a grid so small that each node knows all others it shuffles rarely.
  * - Descriptors are signed by their nodes, a reply counts only for the shuffle that it answers and only once, a peer may
- *   start no more shuffles than a rate allows, and a full view learns from a few askers in a cycle.
+ *   start no more shuffles than a rate allows, and a full view swaps with a few askers in a cycle.
  * What is not here: nodes that name only each other still win the views, within tens of cycles. See docs/decisions/0005.
  *
  * All of it is done on whole numbers: a node is a row of them, a peer a number in a book, a message a few (see words.ts). So one of these
@@ -102,13 +102,36 @@ export class SamplingCommons implements Crowd<SamplingMessage, SamplingTimer, Sa
 
   receiveAt(place: number, message: Int32Array, at: number, env: PlaceEnv): void {
     const from = message[at + MESSAGE.from]!
-    if (this.hear(place, message[at + MESSAGE.type]!, message[at + MESSAGE.round]!, from, env))
-      this.take(place, message, at, env)
+    const round = message[at + MESSAGE.round]!
+    const isTaken =
+      message[at + MESSAGE.type] === SHUFFLE
+        ? this.answer(place, round, from, message[at + MESSAGE.count]!, env)
+        : this.hearReply(place, round, from, env)
+    if (isTaken) this.take(place, message, at, env)
   }
 
-  /** Answers a shuffle, or looks whether a reply was asked for. Says whether what came with it is to be taken. */
-  hear(place: number, type: number, round: number, from: number, env: PlaceEnv): boolean {
-    if (type === SHUFFLE) return this.#answer(place, round, from, env)
+  /**
+   * Answers a shuffle that offers so many entries, and says whether they are to be taken: only of so many in a cycle, since to ask often is no way to
+   * fill another's view. What the others get is a copy and no swap, so it is one for the link that they have used up, and more only where they had little
+   * to offer. Else whom many know would make those of its view known to as many again.
+   */
+  answer(place: number, round: number, from: number, offeredCount: number, env: PlaceEnv): boolean {
+    const { views } = this
+    const { shuffleSize } = this.options
+    const words = this.#words
+    const row = views.rowOf(place)
+    const isWanting = views.isWanting(row)
+    const isTaken = isWanting || ++words[row + ROW.takenCount]! <= TAKEN_COUNT_MAX
+    const keptBackCount = isWanting ? 1 : isTaken ? 0 : Math.min(Math.max(offeredCount, 1), shuffleSize) - 1
+    const end = views.draw(row, shuffleSize - keptBackCount, env.rng, this.#draft, MESSAGE.entries)
+    this.#givenStart = words[row + ROW.lent]!
+    this.#givenEnd = this.#givenStart + end - MESSAGE.entries
+    this.#say(row, REPLY, round, from, isWanting ? this.#addOwn(row, end) : end, env)
+    return isTaken
+  }
+
+  /** Says whether it was asked for, and what came with it is to be taken. */
+  hearReply(place: number, round: number, from: number, env: PlaceEnv): boolean {
     this.#givenStart = 0
     this.#givenEnd = 0
     return this.#conclude(place, round, from, env) || this.search.isAnswered(place, round, from)
@@ -173,7 +196,14 @@ export class SamplingCommons implements Crowd<SamplingMessage, SamplingTimer, Sa
     if (words[row + ROW.count] === 0) return this.search.start(place, env)
     if (!this.#isResting(place, cycle)) this.#shuffleWithOldest(place, retryCount, env)
     // By chance, since nodes that started together would all ask at once, and nobody in between.
-    if (env.rng.below(reserveCycleCount) === 0) this.search.greetForgotten(place, env)
+    if (this.#isStranded(row) || env.rng.below(reserveCycleCount) === 0) this.search.greetForgotten(place, env)
+  }
+
+  /** Who knew a large grid and is left with a few may be on an island: when nine of ten die, some know only each other. */
+  #isStranded(row: number): boolean {
+    return (
+      this.#words[row + ROW.count]! <= ISLAND_COUNT_MAX && this.#words[row + ROW.reserveCount]! >= RESERVE_QUICK_COUNT
+    )
   }
 
   /** Who knows everyone learns nothing from shuffles, and they are most of what a small grid would say. */
@@ -210,20 +240,6 @@ export class SamplingCommons implements Crowd<SamplingMessage, SamplingTimer, Sa
     if (env.isHeard) env.emit({ type: 'silent', peer: this.book.peerAt(asked) })
     const retriesLeft = words[row + ROW.retriesLeft]!
     if (retriesLeft > 0) this.#shuffleWithOldest(place, retriesLeft - 1, env)
-  }
-
-  /** Everyone is answered, but only so many in a cycle are learned from: to ask often is no way to fill another's view. */
-  #answer(place: number, round: number, from: number, env: PlaceEnv): boolean {
-    const { views } = this
-    const words = this.#words
-    const row = views.rowOf(place)
-    const isWanting = views.isWanting(row)
-    const count = this.options.shuffleSize - (isWanting ? 1 : 0)
-    const end = views.draw(row, count, env.rng, this.#draft, MESSAGE.entries)
-    this.#givenStart = words[row + ROW.lent]!
-    this.#givenEnd = this.#givenStart + end - MESSAGE.entries
-    this.#say(row, REPLY, round, from, isWanting ? this.#addOwn(row, end) : end, env)
-    return isWanting || ++words[row + ROW.takenCount]! <= TAKEN_COUNT_MAX
   }
 
   /** Whether this is the reply to the shuffle that waits for one, which then no longer waits. */
@@ -274,6 +290,8 @@ export class SamplingCommons implements Crowd<SamplingMessage, SamplingTimer, Sa
 const SPARE_COUNT = 2 * ENTRY_COUNT_MAX
 /** Who knows everyone shuffles once in so many cycles: halves of a grid that do not know of each other still meet. */
 const REST_CYCLES = 6
+/** So few in a view are not taken for the grid. */
+const ISLAND_COUNT_MAX = 4
 /** How often whoever answered is put into the reserve. */
 const RESERVE_EVERY_CYCLES = 4
 /**

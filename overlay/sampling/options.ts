@@ -19,7 +19,7 @@ export interface SamplingOptions {
   readonly reserveRestMs: number
   /** The least time between two such events while the reserve holds a few peers only. */
   readonly reserveFewRestMs: number
-  /** With an empty view: between two tries of seeds and reserve, growing from the first to the last; and how many are tried at once. */
+  /** With an empty view: between two tries of seeds and reserve, growing from the first to the last; and how many of each are tried at once, past peers also in place of seeds that there are not. */
   readonly searchMsMin: number
   readonly searchMsMax: number
   readonly searchContactCount: number

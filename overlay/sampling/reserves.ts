@@ -25,7 +25,7 @@ export class Reserves {
   readonly #views: Views
   readonly #options: SamplingOptions
   readonly #rowWords: number
-  /** For each node how many it has, since when there is something to store, when it was stored last, and the numbers, the latest heard of last. */
+  /** For each node how many it has, since when there is something to store, when it was stored last, whose turn it is, and the numbers, the latest heard of last. */
   readonly #words: Int32Array
 
   constructor(views: Views, options: SamplingOptions & { readonly count: number }) {
@@ -39,6 +39,7 @@ export class Reserves {
   open(place: number): void {
     this.#words[place * this.#rowWords] = 0
     this.#words[place * this.#rowWords + STORED_AT_MS] = NEVER_MS
+    this.#words[place * this.#rowWords + TURN] = 0
   }
 
   numbers(place: number): Int32Array {
@@ -104,6 +105,16 @@ export class Reserves {
     return count === 0 ? NOBODY : this.#words[row + FIRST + rng.below(count)]!
   }
 
+  /** Up to `count` of them, each in its turn, from the latest heard of on: by chance the one that lives among many dead may not be drawn for long. */
+  next(place: number, count: number): number[] {
+    const numbers = this.numbers(place)
+    const turn = place * this.#rowWords + TURN
+    return Array.from({ length: Math.min(count, numbers.length) }, () => {
+      this.#words[turn] = (this.#words[turn]! % numbers.length) + 1
+      return numbers[numbers.length - this.#words[turn]]!
+    })
+  }
+
   /**
    * Asks for what changed to be stored, unless that was done a moment ago. A reserve of a few only is stored at once: a node that dies
    * young has nobody else to come back to.
@@ -142,10 +153,11 @@ export class Reserves {
   }
 }
 
-/** Where in a row of a reserve the times stand, and its numbers begin. */
+/** Where in a row of a reserve the times and the turn stand, and its numbers begin. */
 const CHANGED_AT_MS = 1
 const STORED_AT_MS = 2
-const FIRST = 3
+const TURN = 3
+const FIRST = 4
 
 /** Of times that wrap around after 49 days. */
 function sinceMs(thenMs: number, nowMs: number): number {

@@ -9,7 +9,7 @@ import { ENTRY_COUNT_MAX, type SamplingMessage } from './messages.ts'
 import type { SamplingOptions } from './options.ts'
 import { RateLimit } from './rate-limit.ts'
 import { RESERVE_FEW_COUNT, readReserve } from './reserves.ts'
-import { entryOf, MESSAGE, REPLY, SHUFFLE } from './words.ts'
+import { entryOf, MESSAGE, REPLY, ROW } from './words.ts'
 
 /**
  * Random live nodes for one node: how that works, `SamplingCommons` says. Here is who may be believed. Whatever a network brings is
@@ -42,6 +42,12 @@ export class Sampling implements CrowdMember<SamplingMessage, SamplingTimer, Sam
   view(): readonly Descriptor[] {
     const { views } = this.#commons
     return views.descriptors(views.rowOf(this.place))
+  }
+
+  /** How many of the view, the first ones, were offered in a shuffle that is not answered yet. */
+  get lentCount(): number {
+    const { views } = this.#commons
+    return views.words[views.rowOf(this.place) + ROW.lent]!
   }
 
   /** What the host stores, and gives back as `reserve` at the next start. */
@@ -95,14 +101,16 @@ export class Sampling implements CrowdMember<SamplingMessage, SamplingTimer, Sam
   receive(from: PeerId, message: SamplingMessage, env: SamplingEnv): void {
     const { book } = this.#commons
     const border = this.#borderTo(env)
-    const type = message.type === 'shuffle' ? SHUFFLE : REPLY
-    if (type === SHUFFLE && !this.#allows(from, env.nowMs))
-      return env.emit({ type: 'refused', peer: from, reason: 'rate' })
+    const isShuffle = message.type === 'shuffle'
+    if (isShuffle && !this.#allows(from, env.nowMs)) return env.emit({ type: 'refused', peer: from, reason: 'rate' })
     this.#commons.makeRoom(1 + ENTRY_COUNT_MAX)
     const number = book.meet({ peer: from, addresses: [] })
+    if (number === NOBODY) return
+    const isTaken = isShuffle
+      ? this.#commons.answer(this.place, message.round, number, message.descriptors.length, border)
+      : this.#commons.hearReply(this.place, message.round, number, border)
     // Only what is wanted is checked: a signature takes longer than all the rest.
-    if (number !== NOBODY && this.#commons.hear(this.place, type, message.round, number, border))
-      this.#commons.take(this.place, this.#admit(from, number, message, env), 0, border)
+    if (isTaken) this.#commons.take(this.place, this.#admit(from, number, message, env), 0, border)
   }
 
   /** In numbers, what is to be believed of a message. What others hold for this node's own word is told of: it may be newer than this node remembers. */

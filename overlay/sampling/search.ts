@@ -69,7 +69,7 @@ export class Search {
       return
     }
     const seeds = sample(this.#seedsOf(place), searchContactCount, env.rng)
-    const past = sample(this.#reserves.numbers(place), searchContactCount, env.rng)
+    const past = this.#reserves.next(place, 2 * searchContactCount - seeds.length)
     for (const number of [...seeds, ...past]) this.#greet(place, number, env)
     const delayMs = words[row + ROW.searchMs]!
     env.wakeAfter(delayMs / 2 + env.rng.below(delayMs), SEARCH)

@@ -188,6 +188,42 @@ describe('sampling', () => {
     expect(learned.length).toBeLessThan(8)
   })
 
+  test('whom it does not learn from it gives one for the link that is used up, and more for what was not offered', () => {
+    const { env, sampling } = withView(descriptors.slice(1, 9), { viewSize: 4, shuffleSize: 4 })
+    const givenFor = (asker: number, offeredCount: number): number => {
+      const offered = entriesOf(...descriptors.slice(asker, asker + offeredCount))
+      sampling.receive(ids[asker]!, { type: 'shuffle', round: 1, ...offered }, env)
+      return env.takeSent()[0]!.message.descriptors.length
+    }
+    expect([20, 21, 22, 23, 24, 25].map((asker) => givenFor(asker, 4))).toEqual([4, 4, 4, 4, 1, 1])
+    expect([givenFor(26, 1), givenFor(27, 0), givenFor(28, 6)]).toEqual([4, 4, 1])
+  })
+
+  test('alone, it greets everyone of its reserve before anyone a second time', () => {
+    const { env, pass } = sampler({ reserve: descriptors.slice(1, 37).map(contactOf) })
+    pass(60_000)
+    expect(
+      new Set(
+        env
+          .takeSent()
+          .slice(0, 36)
+          .map(({ to }) => to),
+      ).size,
+    ).toBe(36)
+  })
+
+  test.each([
+    [70, 2, 1],
+    [70, 8, 0],
+    [30, 2, 0],
+  ])('who knew %i and is left with %i greets %i of the others in its next cycle', (knownCount, leftCount, count) => {
+    const past = peerIds(40 + knownCount).slice(40)
+    const reserve = past.map((peer) => ({ peer, addresses: [] }))
+    const { env, pass } = withView(descriptors.slice(1, 1 + leftCount), { reserve, reserveCycleCount: 1e6 })
+    pass(999)
+    expect(env.takeSent().filter(({ to }) => past.includes(to))).toHaveLength(count)
+  })
+
   test('a key that is not that of its descriptor is refused, and so is an age too many', () => {
     const message = { type: 'shuffle', round: 1, ...entriesOf(descriptors[1]!) }
     expect(samplingWire.parse(message)).toEqual(message)
