@@ -1,8 +1,9 @@
 import type { Rng } from '../../overlay/env/index.ts'
 import type { Graph } from './graph.ts'
 
-/** Nodes whose neighbourhoods are looked at. Of 2,000 the estimate is off by about 1/45 of the deviation between nodes. */
-const SAMPLE_COUNT = 2_000
+/** Nodes whose neighbourhoods are looked at. The larger a random graph, the rarer its triangles: one node in twenty has some 1,500 of them. */
+const SAMPLE_COUNT_MIN = 2_000
+const SAMPLE_SHARE = 0.05
 
 /**
  * How often two neighbours of a node are neighbours themselves (Watts and Strogatz, 1998), without regard to direction: the mean
@@ -11,10 +12,11 @@ const SAMPLE_COUNT = 2_000
  */
 export function clustering(graph: Graph, rng: Rng): number {
   const { nodesCount, offsets } = graph
-  const isSampled = nodesCount > SAMPLE_COUNT
+  const sampleCount = Math.max(SAMPLE_COUNT_MIN, SAMPLE_SHARE * nodesCount)
+  const isSampled = nodesCount > sampleCount
   let sum = 0
   let count = 0
-  for (let drawn = 0; drawn < (isSampled ? SAMPLE_COUNT : nodesCount); drawn++) {
+  for (let drawn = 0; drawn < Math.min(sampleCount, nodesCount); drawn++) {
     const node = isSampled ? rng.below(nodesCount) : drawn
     const degree = offsets[node + 1]! - offsets[node]!
     if (degree < 2) continue

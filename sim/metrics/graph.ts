@@ -14,13 +14,12 @@ export interface Views {
   readonly isUp: (node: number) => boolean
   /** Nodes that it knows; a negative number is somebody who is none. */
   readonly viewOf: (node: number) => readonly number[]
+  /** How many of these, the first ones, it is handing over to another at this moment. */
+  readonly lentCountOf?: (node: number) => number
 }
 
-/** The links of all nodes that are up; with `isTargetUp`, only those to others that are. `strangerCount` are those to nobody. */
-export function graphOf(
-  { nodesCount, isUp, viewOf }: Views,
-  options: { readonly isTargetUp: boolean },
-): Graph & { readonly strangerCount: number } {
+/** The links of all nodes that are up. `strangerCount` are those to nobody. */
+export function graphOf({ nodesCount, isUp, viewOf }: Views): Graph & { readonly strangerCount: number } {
   const offsets = new Uint32Array(nodesCount + 1)
   let targets = new Uint32Array(Math.max(16, nodesCount * 24))
   let count = 0
@@ -31,31 +30,36 @@ export function graphOf(
       if (count + view.length > targets.length) targets = grown(targets, count + view.length)
       for (const target of view)
         if (target < 0) strangerCount++
-        else if (target !== node && (!options.isTargetUp || isUp(target))) targets[count++] = target
+        else if (target !== node) targets[count++] = target
     }
     offsets[node + 1] = count
   }
   return { nodesCount, offsets, targets: targets.subarray(0, count), strangerCount }
 }
 
-/** The same links without direction, each pair of neighbours once, neighbours in ascending order. */
-export function undirected(graph: Graph): Graph {
-  const { nodesCount, offsets, targets } = graph
+/** Whether a link counts: from a node to another, and its place among those of that node. */
+export type Counts = (node: number, target: number, index: number) => boolean
+
+/** The links that count without direction, each pair of neighbours once, neighbours in ascending order. */
+export function undirected({ nodesCount, offsets, targets }: Graph, counts: Counts = () => true): Graph {
+  const forEachLink = (take: (node: number, target: number) => void): void => {
+    for (let node = 0; node < nodesCount; node++)
+      for (let at = offsets[node]!; at < offsets[node + 1]!; at++)
+        if (counts(node, targets[at]!, at - offsets[node]!)) take(node, targets[at]!)
+  }
   const starts = new Uint32Array(nodesCount + 1)
-  for (let node = 0; node < nodesCount; node++)
-    for (let at = offsets[node]!; at < offsets[node + 1]!; at++) {
-      starts[node + 1]!++
-      starts[targets[at]! + 1]!++
-    }
+  forEachLink((node, target) => {
+    starts[node + 1]!++
+    starts[target + 1]!++
+  })
   for (let node = 0; node < nodesCount; node++) starts[node + 1]! += starts[node]!
   const both = new Uint32Array(starts[nodesCount]!)
   const ends = starts.slice()
   // Sources ascend, so that what each node gets from others ascends too; its own links are put in their places by sorting.
-  for (let node = 0; node < nodesCount; node++)
-    for (let at = offsets[node]!; at < offsets[node + 1]!; at++) {
-      both[ends[node]!++] = targets[at]!
-      both[ends[targets[at]!]!++] = node
-    }
+  forEachLink((node, target) => {
+    both[ends[node]!++] = target
+    both[ends[target]!++] = node
+  })
   const result = new Uint32Array(nodesCount + 1)
   let count = 0
   for (let node = 0; node < nodesCount; node++) {

@@ -32,8 +32,8 @@ export interface AttackedViews extends Views {
   readonly isAttacker?: (node: number) => boolean
 }
 
-export function measureViews(views: AttackedViews): ViewFigures {
-  const all = graphOf(views, { isTargetUp: false })
+/** `all` is the graph of these views, where it is at hand. */
+export function measureViews(views: AttackedViews, all = graphOf(views)): ViewFigures {
   const inDegrees = new Uint32Array(views.nodesCount)
   let [upCount, deadCount, degreeSum] = [0, 0, 0]
   for (const target of all.targets) {
@@ -49,7 +49,7 @@ export function measureViews(views: AttackedViews): ViewFigures {
   let squares = 0
   for (let node = 0; node < views.nodesCount; node++)
     if (views.isUp(node)) squares += (inDegrees[node]! - meanDegree) ** 2
-  const sizes = componentSizes(all.targets.length === 0 ? all : onlyUp(all, views), (node) => views.isUp(node))
+  const sizes = componentSizes(deadCount === 0 ? all : onlyUp(all, views), (node) => views.isUp(node))
   return {
     inDegreeSd: upCount === 0 ? 0 : Math.sqrt(squares / upCount),
     deadLinkShare: all.targets.length === 0 ? 0 : deadCount / all.targets.length,
@@ -60,8 +60,13 @@ export function measureViews(views: AttackedViews): ViewFigures {
   }
 }
 
-export function measureShape(views: Views, rng: Rng): ShapeFigures {
-  const graph = undirected(graphOf(views, { isTargetUp: true }))
+/**
+ * Of the links between nodes that are up, but for those that are being handed over. For as long as a reply travels both nodes of a shuffle hold these,
+ * in triangles that would add 0.0003 to the clustering of any grid: nearly as much as 100,000 random nodes have.
+ */
+export function measureShape(views: Views, rng: Rng, all: Graph = graphOf(views)): ShapeFigures {
+  const { isUp, lentCountOf = () => 0 } = views
+  const graph = undirected(all, (node, target, index) => isUp(target) && index >= lentCountOf(node))
   const upNodes: number[] = []
   for (let node = 0; node < views.nodesCount; node++) if (views.isUp(node)) upNodes.push(node)
   return {

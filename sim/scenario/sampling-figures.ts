@@ -1,4 +1,4 @@
-import { type AttackedViews, measureShape, measureViews } from '../metrics/index.ts'
+import { type AttackedViews, graphOf, measureShape, measureViews } from '../metrics/index.ts'
 import type { Section, Stage } from './scenario.ts'
 import { Series } from './series.ts'
 
@@ -23,11 +23,12 @@ export class SamplingFigures {
   /** To be called at the end of each cycle, numbered from 1. Nobody forges a descriptor: whoever is known is a node. */
   measure(cycle: number): void {
     const views = this.#views()
-    const { strangers, ...figures } = measureViews(views)
+    const graph = graphOf(views)
+    const { strangers, ...figures } = measureViews(views, graph)
     this.#stage.simulation.demand('whoever is known is a node', strangers === 0, `${strangers} links lead to nobody`)
     const everyCycles = views.nodesCount <= SHAPE_NODES_MAX ? 1 : Math.ceil(this.#cycles / SHAPE_COUNT)
     const isLast = cycle === this.#cycles
-    const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#stage.samples) : {}
+    const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#stage.samples, graph) : {}
     this.series.add(cycle, { ...figures, ...shape })
   }
 

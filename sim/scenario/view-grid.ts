@@ -1,8 +1,10 @@
-import { type Descriptor, DescriptorChecker, mintDescriptor } from '../../overlay/descriptor/index.ts'
+import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
 import { Sampling, SamplingCommons, samplingWire, type SamplingEvent } from '../../overlay/sampling/index.ts'
 import { unheard, type NodeHost, type Simulation } from '../engine/index.ts'
+import { ADDRESSES, shortestDescriptor } from '../grid/index.ts'
 import type { Views } from '../metrics/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
+import { collectEarly } from './heap.ts'
 
 /** Nodes that run sampling alone, as a daemon does beside much else: a million of them fit into one process. */
 export class ViewGrid extends GridNodes {
@@ -14,6 +16,7 @@ export class ViewGrid extends GridNodes {
   constructor(simulation: Simulation, options: { readonly keepsDisks: boolean }) {
     super(simulation)
     this.#keepsDisks = options.keepsDisks
+    collectEarly()
   }
 
   get views(): Views {
@@ -21,6 +24,7 @@ export class ViewGrid extends GridNodes {
       nodesCount: this.nodesCount,
       isUp: (index) => this.isUp(index),
       viewOf: (index) => this.#samplings[index]!.view().map(({ peer }) => this.indexOf(peer)),
+      lentCountOf: (index) => this.#samplings[index]!.lentCount,
     }
   }
 
@@ -35,7 +39,8 @@ export class ViewGrid extends GridNodes {
 
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
     const kept = this.#keepsDisks ? host.disk.read('sampling') : undefined
-    const own = this.#mint(host)
+    const { surroundings } = host
+    const own = shortestDescriptor(Math.floor(surroundings.wallMs), this.#checker, surroundings)
     const sampling = new Sampling(
       { own, checker: this.#checker, commons: this.#commons },
       kept === undefined ? { seeds: drawSeeds() } : { reserve: kept },
@@ -46,15 +51,8 @@ export class ViewGrid extends GridNodes {
     }
     host.mount(samplingWire, sampling, this.#keepsDisks ? store : unheard)
   }
-
-  #mint({ surroundings }: NodeHost): Descriptor {
-    const sequence = Math.floor(surroundings.wallMs)
-    return mintDescriptor({ name: '', sequence, addresses: ADDRESSES, attributes: {} }, surroundings)
-  }
 }
 
-/** Nobody dials in a simulation. */
-const ADDRESSES = ['/ip4/10.0.0.1/tcp/4001']
 const CHECKED_COUNT_MAX = 1 << 20
 /** More than ever join, newcomers included; memory that no node needs is not touched. */
 const NODES_COUNT_MAX = 1 << 21

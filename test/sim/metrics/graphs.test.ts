@@ -26,10 +26,8 @@ function viewsOf(
   return { nodesCount: views.length, isUp: (node) => !down.includes(node), viewOf: (node) => views[node]! }
 }
 
-const all = { isTargetUp: false }
-
 function graph(views: readonly (readonly number[])[]): Graph {
-  return undirected(graphOf(viewsOf(views), all))
+  return undirected(graphOf(viewsOf(views)))
 }
 
 /** Each knows the `reach` next ones. */
@@ -102,6 +100,12 @@ describe('views of a grid', () => {
   test('an empty grid has figures too', () => {
     expect(measureViews(viewsOf([]))).toMatchObject({ components: 0, outsideLargest: 0 })
     expect(measureShape(viewsOf([[]], [0]), rng)).toEqual({ clustering: 0, clusteringRandom: 0, pathLength: 0 })
+  })
+
+  test('a link that is being handed over makes no triangle', () => {
+    const views = viewsOf([[2], [0, 2], []])
+    expect(measureShape(views, rng).clustering).toBe(1)
+    expect(measureShape({ ...views, lentCountOf: (node) => (node === 0 ? 1 : 0) }, rng).clustering).toBe(0)
   })
 
   test('random views are clustered as a random graph is, and their ways are short', () => {
