@@ -9,6 +9,7 @@ import {
   type WorkloadJob,
 } from '../workload/index.ts'
 import { CYCLE_MS, runCycles, TELL_MS } from './cycles.ts'
+import { establish } from './established.ts'
 import { DiscoveryGrid } from './grid.ts'
 import { grow } from './growth.ts'
 import { Misfortunes } from './misfortunes.ts'
@@ -45,6 +46,7 @@ export const jobs: Scenario = {
     population: 'synthetic',
     latency: 'uniform:1-40',
     loss: '',
+    start: 'grown',
   },
 
   async play(stage) {
@@ -56,7 +58,8 @@ export const jobs: Scenario = {
       keepsDisks: true,
       onStart: (index, discovery, host) => nodes.mount(host, { discovery, cores: coresOf(grid, index) }),
     })
-    await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
+    if (settings.start === 'established') await establish(stage, grid, nodesCount)
+    else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
     const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
     const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
     const workload = fitWorkload(settings.workload!, {

@@ -122,7 +122,7 @@ test('jobs: all run once and end, whatever goes wrong, about as soon as one mach
   expect(waitMs.mean).toBeGreaterThan(0)
   expect(utilisation).toBeGreaterThan(0.3)
   expect(sections['easy']!['ran']).toBe(120)
-  const calm = (await run('jobs', 10, { ...given, faults: '0' })).sections['jobs']!
+  const calm = (await run('jobs', 10, { ...given, faults: '0', start: 'established' })).sections['jobs']!
   expect(calm).toMatchObject({ ran: 120, crashes: 0 })
 })
 
@@ -156,4 +156,16 @@ describe('a run is a function of its seed', () => {
     for (const name of ['recall', 'satisfied', 'wrong', 'contacts', 'findMs', 'stateDescriptors'])
       expect(bytes.sections['selection']![name]).toEqual(plain.sections['selection']![name])
   })
+})
+
+test('sampling: who was there first is known no better than others, soon after a grid has grown twentyfold', async () => {
+  const { sections } = await run('sampling', 10_000, { cycles: '15' })
+  const { inDegreeSd, clustering, clusteringRandom } = sections['sampling'] as Record<string, number>
+  expect(inDegreeSd).toBeLessThan(4.5)
+  expect(clustering! / clusteringRandom!).toBeLessThan(1.1)
+})
+
+test('massacre: after nine of ten have died, those who knew only each other find the rest', async () => {
+  const { sections } = await run('massacre', 20_000, { cycles: '30', kill: '0.9@10' })
+  expect(sections['sampling']!['outsideLargest']).toBeLessThan(0.001)
 })
