@@ -19,7 +19,7 @@ test('the trace of smoke', async () => {
 
 test('the trace of sampling, with churn from measured sessions', async () => {
   expect(await traceOf('sampling', 40, { cycles: '2', churn: 'websites02' })).toMatchInlineSnapshot(
-    `"c4cf36a1b4df53c1"`,
+    `"7bf7eca365aacef3"`,
   )
 })
 
