@@ -1,14 +1,15 @@
 import type { PeerId, RoostError } from '../../overlay/index.ts'
+import { BoundedCache } from '../keys/index.ts'
 
 /** How long a peer that has cut this node off is left alone: short beside the minute that it takes at least, long beside a handshake. */
 export const REBUFF_MS = 10_000
-/** Beyond it the one that said so longest ago is dialed again. */
+/** Beyond it the one that was thought of longest ago is dialed again. */
 const REBUFFS_COUNT_MAX = 1_024
 
 /** Who has said that it has cut this node off. Every message for it would cost both a handshake, to hear the same again. */
 export class Rebuffs {
   readonly #nowMs: () => number
-  readonly #heard = new Map<PeerId, { readonly error: RoostError; readonly atMs: number }>()
+  readonly #heard = new BoundedCache<PeerId, { readonly error: RoostError; readonly atMs: number }>(REBUFFS_COUNT_MAX)
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs
@@ -16,10 +17,7 @@ export class Rebuffs {
 
   /** Why a connection was not admitted. Other reasons, such as credentials, may be mended at any moment. */
   note(peer: PeerId, error: RoostError): void {
-    if (error.data?.['isCutOff'] !== true) return
-    this.#heard.delete(peer)
-    if (this.#heard.size >= REBUFFS_COUNT_MAX) this.#heard.delete(this.#heard.keys().next().value!)
-    this.#heard.set(peer, { error, atMs: this.#nowMs() })
+    if (error.data?.['isCutOff'] === true) this.#heard.set(peer, { error, atMs: this.#nowMs() })
   }
 
   /** Throws what the peer said, where that was a moment ago. */
