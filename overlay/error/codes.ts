@@ -212,7 +212,7 @@ export const ERROR_CODES = {
   PORT_TAKEN: {
     exit: EXIT.conflict,
     meaning: 'another program listens on this port',
-    hint: 'choose another: `roost up --port 0` takes any free one',
+    hint: 'give the same command another port: `--port 0` takes any free one',
   },
   ADDRESS_UNAVAILABLE: {
     exit: EXIT.usage,
