@@ -21,5 +21,5 @@ export {
 export type { Network, NetworkOptions } from './network.ts'
 export type { Mount, NodeHost } from './node.ts'
 export type { Codec } from './passage.ts'
-export { EVENTS_PENDING_MAX, Simulation, type NodeOptions, type SimulationOptions } from './simulation.ts'
+export { AWAY, EVENTS_PENDING_MAX, Simulation, type NodeOptions, type SimulationOptions } from './simulation.ts'
 export type { Traffic } from './traffic.ts'

@@ -81,6 +81,11 @@ export class Network {
     this.#partition = options.oneWay ? 'one-way' : 'two-way'
   }
 
+  /** On which side of the partition a node is: 0 where none names it. */
+  sideAt(index: number): number {
+    return this.#partition === 'none' ? 0 : (this.#sides.get(index) ?? 0)
+  }
+
   /** Cuts the link in one direction. */
   cut(from: PeerId, to: PeerId): void {
     this.#cuts.add(linkOf(this.#find(from), this.#find(to)))
@@ -127,7 +132,7 @@ export class Network {
   }
 
   #isSplit(from: number, to: number): boolean {
-    const [fromSide, toSide] = [this.#sides.get(from) ?? 0, this.#sides.get(to) ?? 0]
+    const [fromSide, toSide] = [this.sideAt(from), this.sideAt(to)]
     return this.#partition === 'one-way' ? fromSide > toSide : fromSide !== toSide
   }
 

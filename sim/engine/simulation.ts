@@ -139,6 +139,11 @@ export class Simulation {
     return (this.#kernel.marks.at(index) & 1) !== 0
   }
 
+  /** Its side of the network, where it answers those of the same; `AWAY` where it is down or stands still. */
+  sideAt(index: number): number {
+    return this.isUpAt(index) && this.#kernel.nodes[index]!.held === undefined ? this.network.sideAt(index) : AWAY
+  }
+
   /** The place of a node in `ids`, or -1. */
   indexOf(id: PeerId): number {
     return this.#kernel.indexOf(id)
@@ -333,6 +338,8 @@ export class Simulation {
     return node
   }
 }
+
+export const AWAY = -1
 
 /** With fewer than one node in so many up, a list of them is quicker than luck. */
 const SPARSE_FACTOR = 16

@@ -29,7 +29,7 @@ import {
   type ObjectStore,
 } from '../../xfs/protocol/index.ts'
 import { DiskTimers, diskWire, type NodeHost } from '../engine/index.ts'
-import { MachineGroups, type Board } from './groups.ts'
+import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
 import { cheapCipher } from './cheap-cipher.ts'
 import { beatWire, Neighbours } from './neighbours.ts'
 import { digestOf, ObjectDisk } from './object-disk.ts'
@@ -41,7 +41,7 @@ const VO = 'grid'
 export interface FileMachineSurroundings {
   /** That all users have, where the volume is encrypted. */
   readonly key: Uint8Array | undefined
-  readonly board: Board
+  readonly directory: GroupDirectory
   readonly ids: () => readonly PeerId[]
   readonly onGroupEvent: (at: PeerId, event: ReplicaEvent) => void
   readonly onRemove: (at: PeerId, name: ObjectName) => void
@@ -81,7 +81,7 @@ export class FileMachine {
 
   /** At each start. */
   mount(node: NodeHost): void {
-    const { board, ids, onGroupEvent, onRemove, hearService, key } = this.#surroundings
+    const { directory, ids, onGroupEvent, onRemove, hearService, key } = this.#surroundings
     const { self, surroundings } = node
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => undefined)
@@ -91,7 +91,7 @@ export class FileMachine {
       node,
       timers,
       disks: this.groupDisks,
-      board,
+      directory,
       onEvent: (event) => onGroupEvent(self, event),
     })
     const env = node.serve(objectWire, {
@@ -209,6 +209,3 @@ const objectWire: CallWire<Asked, Uint8Array> = {
   },
   parseReply: (value) => bytes(value, 'reply'),
 }
-
-const silence = (): void => {}
-const SILENT = { debug: silence, info: silence, warn: silence, error: silence }

@@ -5,7 +5,7 @@ import type { Simulation } from '../engine/index.ts'
 import { faultOf } from './catalog-fault.ts'
 import { cheapCipher } from './cheap-cipher.ts'
 import { FileMachine, type FileDaemon } from './file-machine.ts'
-import type { Board } from './groups.ts'
+import type { GroupDirectory } from '../groups/index.ts'
 import { PinWatch } from './pin-watch.ts'
 import { digestOf } from './object-disk.ts'
 
@@ -19,7 +19,7 @@ export class FilesGrid {
   readonly machines = new Map<PeerId, FileMachine>()
   readonly #simulation: Simulation
   readonly #key: Uint8Array | undefined
-  readonly #board: Board = new Map()
+  readonly #directory: GroupDirectory = new Map()
   readonly #leaders = new Map<string, PeerId>()
   /** What stands at each place of the log, as the first replica to come there had it. */
   readonly #log = new Map<number, string>()
@@ -34,7 +34,7 @@ export class FilesGrid {
     for (const id of ids) {
       const machine = new FileMachine({
         key,
-        board: this.#board,
+        directory: this.#directory,
         ids: () => ids,
         onGroupEvent: (at, event) => this.#hearGroup(at, event),
         onRemove: (at, name) => this.#demandUnwanted(at, name),

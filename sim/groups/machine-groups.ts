@@ -20,14 +20,14 @@ const SYNC_MS = 2
 const LOOK_AGAIN_MS = 100
 
 /** Where groups are to be found by their names, and who keeps them, as far as anybody has said so. */
-export type Board = Map<string, { readonly id: string; members: readonly PeerId[] }>
+export type GroupDirectory = Map<string, { readonly id: string; members: readonly PeerId[] }>
 
 export interface MachineGroupsParts {
   readonly node: NodeHost
   readonly timers: DiskTimers
   /** By group. What is synced outlives the machine's lives. */
   readonly disks: Map<string, MemoryDisk>
-  readonly board: Board
+  readonly directory: GroupDirectory
   readonly onEvent: (event: ReplicaEvent) => void
 }
 
@@ -36,6 +36,7 @@ export class MachineGroups implements Groups {
   readonly #parts: MachineGroupsParts
   readonly #replicas = new Replicas()
   readonly #env: GroupEnv
+  readonly #services = new Map<string, AnyService>()
   #make: (() => AnyService) | undefined
 
   constructor(parts: MachineGroupsParts) {
@@ -55,9 +56,9 @@ export class MachineGroups implements Groups {
     { members = [] }: { readonly members?: readonly PeerId[] } = {},
   ): Promise<string> {
     const id = `${kind}.${name}`
-    if (this.#parts.board.has(id)) throw new RoostError('CONFLICT', `there is a group ${id} already`)
+    if (this.#parts.directory.has(id)) throw new RoostError('CONFLICT', `there is a group ${id} already`)
     this.#replicas.create(id, this.#partsOf(id), { learners: members })
-    while (!this.#parts.board.has(id)) await this.#env.sleep(LOOK_AGAIN_MS)
+    while (!this.#parts.directory.has(id)) await this.#env.sleep(LOOK_AGAIN_MS)
     return id
   }
 
@@ -71,43 +72,55 @@ export class MachineGroups implements Groups {
       const own = this.#replicas.status(group)
       const ofLog = own ? own.configuration.voters.map(({ peer }) => peer) : []
       if (own?.leader !== undefined) return [own.leader, ...ofLog]
-      return [...new Set([...(this.#parts.board.get(group)?.members ?? []), ...ofLog])]
+      return [...new Set([...(this.#parts.directory.get(group)?.members ?? []), ...ofLog])]
     }
     return new GroupClient<Command, Reply, Query>({ group, env: this.#env, resolve, reply, local: this.#replicas })
   }
 
   async find(kind: string): Promise<readonly string[]> {
-    return [...this.#parts.board.keys()].map((id) => id.slice(kind.length + 1))
+    return [...this.#parts.directory.keys()].map((id) => id.slice(kind.length + 1))
   }
 
   list(): readonly GroupState[] {
-    return this.#replicas.groups.flatMap((id) => {
+    const states: GroupState[] = []
+    for (const id of this.#replicas.groups) {
       const status = this.#replicas.status(id)
-      const [kind, name] = id.split('.') as [string, string]
-      return status === undefined ? [] : [{ id, kind, name, ...status }]
-    })
+      if (status === undefined) continue
+      const { role, leader, configuration, appliedIndex } = status
+      const dot = id.indexOf('.')
+      states.push({ id, kind: id.slice(0, dot), name: id.slice(dot + 1), role, leader, configuration, appliedIndex })
+    }
+    return states
+  }
+
+  /** What a replica here keeps. */
+  serviceOf(id: string): AnyService | undefined {
+    return this.#services.get(id)
   }
 
   #hear(event: ReplicaEvent): void {
-    const { node, board, disks, onEvent } = this.#parts
+    const { node, directory, disks, onEvent } = this.#parts
     const { group } = event
     onEvent(event)
     if (event.type === 'invited' && this.#make !== undefined && !this.#replicas.groups.includes(group))
       this.#replicas.open(group, this.#partsOf(group), diskOf(disks, group).stored)
     if (event.type === 'removed') {
       this.#replicas.close(group)
+      this.#services.delete(group)
       disks.delete(group)
     }
     const status = this.#replicas.status(group)
     if (status?.role !== 'leader') return
     const members = [node.self, ...status.configuration.voters.map(({ peer }) => peer)]
-    board.set(group, { id: group, members })
+    directory.set(group, { id: group, members })
   }
 
   #partsOf(group: string): ReplicaParts {
     const { timers, disks, node } = this.#parts
+    const service = this.#make!()
+    this.#services.set(group, service)
     return {
-      service: this.#make!(),
+      service,
       storage: diskOf(disks, group).storage({
         after: (delayMs, run) => timers.after(delayMs, run),
         delayMs: (what) => (what === 'read' ? 0.5 : 1) * SYNC_MS * (1 + 0.5 * node.surroundings.rng.real()),

@@ -1,0 +1,2 @@
+export { MachineGroups, type GroupDirectory } from './machine-groups.ts'
+export { SILENT } from './silent.ts'
