@@ -4,7 +4,7 @@ import { readChurn } from './churn/index.ts'
 import { type Latency, parseLatency } from './engine/index.ts'
 import { readInput, readPopulation } from './population/index.ts'
 import { generateQuestions, readQuestions, readWant, type Question } from './queries/index.ts'
-import type { Scenario, SettingName, Settings, Start } from './scenario/index.ts'
+import type { Scenario, SettingName, Settings } from './scenario/index.ts'
 import { madeUpWorkload, readWorkload } from './workload/index.ts'
 
 /** What `roost sim run` can be told of a story, for its help. */
@@ -25,6 +25,10 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
   loss: { value: 'share', help: 'share of the messages that never arrive' },
   workload: { value: 'jobs', help: 'a COUNT to be made up, or a FILE.swf of a real machine' },
   faults: { value: 'share', help: 'share of the nodes that something goes wrong with in each cycle' },
+  discovery: {
+    value: 'how',
+    help: 'gossip, as daemons do it, or oracle: nodes are told of each other, which is far quicker',
+  },
   start: { value: 'how', help: 'grown from some hundreds of nodes, or established: all begin with full tables' },
 }
 
@@ -90,8 +94,11 @@ export function readSettings(
         : madeUpWorkload(readCount('--workload', text, { min: 1, max: WORKLOAD_COUNT_MAX }), seed),
     ),
     faults: read('faults', (text) => readShare('--faults', text, { max: FAULTS_SHARE_MAX })),
-    start: read('start', readStart),
+    discovery: read('discovery', (text) => readEither('--discovery', text, 'gossip', 'oracle')),
+    start: read('start', (text) => readEither('--start', text, 'grown', 'established')),
   }
+  if (settings.discovery === 'oracle' && given.start !== undefined)
+    throw usage('--start says how the tables of gossip come to be, and with --discovery oracle there are none')
   const network = {
     latency: read('latency', (text) => readNamed('--latency', () => parseLatency(text))),
     lossShare: read('loss', (text) => readShare('--loss', text, { max: LOSS_SHARE_MAX })),
@@ -104,7 +111,8 @@ export function settingsInForce(scenario: Scenario, given: GivenSettings): Given
   const all = { ...scenario.settings, ...given }
   const names = SETTING_NAMES.filter((name) => all[name] !== undefined && all[name] !== '')
   const isMadeUp = all.queries === undefined || !isFile(all.queries)
-  const inForce = names.filter((name) => isMadeUp || !OF_MADE_UP_QUERIES.includes(name))
+  const idle = [...(isMadeUp ? [] : OF_MADE_UP_QUERIES), ...(all.discovery === 'oracle' ? ['start'] : [])]
+  const inForce = names.filter((name) => !idle.includes(name))
   return Object.fromEntries(inForce.map((name) => [name, all[name]!]))
 }
 
@@ -173,9 +181,9 @@ function readAttackers(text: string): { readonly share: number; readonly attack:
   return { share: readShare('--attackers', share!, { max: ATTACKERS_SHARE_MAX }), attack }
 }
 
-function readStart(text: string): Start {
-  if (text === 'grown' || text === 'established') return text
-  throw usage(`--start: "${text}" is neither grown nor established`)
+function readEither<const Word extends string>(flag: string, text: string, one: Word, other: Word): Word {
+  if (text === one || text === other) return text as Word
+  throw usage(`${flag}: "${text}" is neither ${one} nor ${other}`)
 }
 
 /** Somebody must be left to look at. */

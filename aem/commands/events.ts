@@ -82,6 +82,8 @@ export function about(event: JobEvent): string {
       return `unit ${event.units.join(', ')}`
     case 'awaited':
       return `job ${shortId(event.job)} has ended: ${event.state}`
+    case 'taken-over':
+      return `by ${shortId(event.controller)} from ${shortId(event.from)}`
     case 'released':
     case 'resumed':
       return 'by its owner'

@@ -117,6 +117,8 @@ export class Controller {
   readonly #waiting = new Map<JobRecord, number>()
   /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
   readonly #unplaced = new Set<JobId>()
+  /** Those that have nodes and no end. */
+  readonly #placed = new Set<JobId>()
   readonly #ended = new EndedJobs()
   readonly #looks: Backoff
   #isLooking = false
@@ -159,7 +161,19 @@ export class Controller {
   /** Goes on with everything that is unfinished. */
   goOn(): void {
     for (const job of this.#jobs.values())
-      if (!isFinal(job.view.state)) inBackground(this.#world, job.id, this.#drive(job))
+      if (!isFinal(job.view.state)) inBackground(this.#world, job.id, this.#takeUp(job))
+  }
+
+  /** Its log says that it is in other hands, before anything else. Thousands may wait: they take turns, and those that run are not behind them. */
+  async #takeUp(job: JobRecord): Promise<void> {
+    const { predecessor: from } = this.#tenure
+    if (from !== undefined) {
+      const event = { type: 'taken-over', from, controller: this.#world.surroundings.self } as const
+      const say = (): Promise<unknown> =>
+        surely(this.#world, job.id, () => job.append((view) => (isFinal(view.state) ? undefined : event)))
+      await (this.#unplaced.has(job.id) ? this.#places.with(say) : say())
+    }
+    await this.#drive(job)
   }
 
   get queuedCount(): number {
@@ -503,11 +517,9 @@ export class Controller {
 
   /** Membership has changed its mind about a node, or learnt something new of it. */
   nodeChanged(node: PeerId): void {
-    const elements = [...this.#arrays.values()].flatMap((array) => [...array.active])
-    for (const job of [...this.#jobs.values(), ...elements]) {
-      if (job.view.placement !== 'placed' || isFinal(job.view.state)) continue
-      for (const unit of job.view.units) if (unit.node === node) job.following[unit.index]!.poke()
-    }
+    for (const id of this.#placed) this.#jobs.get(id)!.wakeFollowersAt(node)
+    for (const array of this.#arrays.values()) for (const element of array.active) element.wakeFollowersAt(node)
+    if (this.#waiting.size === 0) return
     if (!this.#renewing.has(node)) {
       this.#renewing.add(node)
       const renewing = this.#placer
@@ -515,7 +527,7 @@ export class Controller {
         .finally(() => this.#renewing.delete(node))
       inBackground(this.#world, node, renewing)
     }
-    if (this.#isNodesChangeNoted || this.#waiting.size === 0) return
+    if (this.#isNodesChangeNoted) return
     this.#isNodesChangeNoted = true
     inBackground(
       this.#world,
@@ -620,6 +632,8 @@ export class Controller {
   #count(view: JobView): void {
     if (isUnplaced(view)) this.#unplaced.add(view.id)
     else this.#unplaced.delete(view.id)
+    if (view.placement === 'placed' && !isFinal(view.state)) this.#placed.add(view.id)
+    else this.#placed.delete(view.id)
     if (isFinal(view.state)) this.#ended.add(view.id, view.endedAtMs!)
   }
 

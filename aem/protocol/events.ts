@@ -165,6 +165,8 @@ export type JobHappening =
       readonly by?: string
       readonly fromUnit?: number
     }
+  /** Another node controls it from here on. */
+  | { readonly type: 'taken-over'; readonly from: PeerId; readonly controller: PeerId }
   /** From here on the job only winds down. `by` is the user's key id. */
   | { readonly type: 'cancelling'; readonly by: string; readonly reason: string }
   /** The last event of every job. */
@@ -305,6 +307,7 @@ const jobEvent = shape.union({
     by: shape.optional(shape.peerId),
     fromUnit: shape.optional(unitIndex),
   }),
+  'taken-over': shape.record({ ...base, from: shape.peerId, controller: shape.peerId }),
   cancelling: shape.record({ ...base, by: shape.peerId, reason }),
   ended: shape.record({ ...base, state: shape.oneOf(...FINAL_STATES), exitCode: shape.integer(0, 255), reason }),
   elements: shape.record({ ...base, events: shape.list(elementEvent, ELEMENT_EVENTS_COUNT_MAX) }),

@@ -29,13 +29,17 @@ export type { AttachedProcess } from './attached.ts'
 export { Backoff } from './backoff.ts'
 export {
   BoardKeeper,
+  boardNameOf,
   boardReply,
-  inAppends,
+  BOARDS_KIND,
+  Boards,
   JobBoard,
+  LoneJobs,
   type BoardAsker,
   type BoardCommand,
   type BoardHead,
-  type BoardHears,
+  type BoardInputs,
+  type BoardMark,
   type BoardReplica,
   type BoardReply,
 } from './boards/index.ts'

@@ -126,6 +126,11 @@ export class JobRecord {
   wakeFollowers(): void {
     for (const waker of this.following) waker.poke()
   }
+
+  /** Of those, who follow a unit on this node. */
+  wakeFollowersAt(node: PeerId): void {
+    for (const unit of this.#view.units) if (unit.node === node) this.following[unit.index]!.poke()
+  }
 }
 
 export interface JobRecordPorts {

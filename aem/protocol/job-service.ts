@@ -81,7 +81,7 @@ export class JobService implements Service<JobRequest, JobReply> {
     this.#isOpen = true
     if (own) own.isReady = true
     this.#unwatch = this.#ports.nodes.watch((node) => {
-      for (const controller of this.#controllers()) controller.nodeChanged(node.id)
+      for (const { controller, isReady } of this.#held.values()) if (isReady) controller.nodeChanged(node.id)
       if (node.state === 'alive') host.nodeIsBack(node.id)
     })
     own?.controller.goOn()
@@ -182,6 +182,8 @@ export class JobService implements Service<JobRequest, JobReply> {
       case 'renew':
         return this.#demandTenure(request.home).controller.renew(from, request)
       case 'who-controls': {
+        const holders = this.#held.has(request.home) ? [] : (this.#ports.holdersOf?.(request.home) ?? [])
+        if (holders.length > 0) return { type: 'holders', holders }
         const { epoch, mandate } = this.#demandTenure(request.home).tenure
         return { type: 'controls', epoch, ...(mandate && { mandate }) }
       }

@@ -218,6 +218,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
     case 'resumed':
       return { ...next, state: 'running', reason: 'resumed', suspension: { isOn: false, by: event.by } }
     case 'signalled':
+    case 'taken-over':
       return next
     case 'sent':
       return { ...next, sentCount: (view.sentCount ?? 0) + 1 }

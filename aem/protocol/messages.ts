@@ -1,6 +1,6 @@
 import { shape, type CallWire } from '../../overlay/index.ts'
 import { checkpointNumber, keepers } from './checkpoints/index.ts'
-import { mandateShape } from './mandate.ts'
+import { HOLDERS_COUNT_MAX, mandateShape } from './mandate.ts'
 import { CORES_MAX, PRIORITY_MAX, TIME_LIMIT_MS_MAX } from './description.ts'
 import {
   eventData,
@@ -170,7 +170,7 @@ const request = shape.union({
   renew: shape.record({ home: shape.peerId, units: shape.list(unitId, RENEWED_COUNT_MAX) }),
   /** To a node, by who controls the jobs of a home from now on. Answered `noted` once it is on the node's disk. */
   govern: shape.record({ home: shape.peerId, ...right }),
-  /** By a node whose controller does not answer. Answered `controls` by who controls the home's jobs, else `CONTROLLER_SUPERSEDED`. */
+  /** By a node whose controller does not answer. Answered `controls` by who controls the home's jobs, `holders` by who else keeps their board; else `CONTROLLER_SUPERSEDED`. */
   'who-controls': shape.record({ home: shape.peerId }),
   /** To any node. Answered `has` by who controls this job or keeps its log, `refused` by everybody else. */
   'who-has': shape.record({ jobId: placedJobId }),
@@ -192,6 +192,7 @@ const reply = shape.union({
   'given-up': shape.record({ reason }),
   events: shape.record({ events: news }),
   controls: shape.record(right),
+  holders: shape.record({ holders: shape.list(shape.peerId, HOLDERS_COUNT_MAX) }),
   /** All but `unwanted`, which are to end. */
   renewed: shape.record({ unwanted: shape.list(unitId, RENEWED_COUNT_MAX) }),
 })

@@ -27,6 +27,8 @@ export interface JobPorts {
   readonly check: CheckStatement
   /** Whether the log of a job is kept here, whoever controls it. */
   readonly keeps?: (jobId: JobId) => Promise<boolean>
+  /** Who may control the jobs of a home whose board is kept here. */
+  readonly holdersOf?: (home: PeerId) => readonly PeerId[]
   /** How a job ends that another node controls, once it has; rejects where nobody can say at the moment, and is then asked again. */
   readonly endElsewhere?: (jobId: JobId) => Promise<FinalState>
   /** How a reservation stands that another node controls; rejects where nobody can say at the moment. */

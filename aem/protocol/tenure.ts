@@ -7,8 +7,10 @@ export interface Tenure {
   readonly home: PeerId
   /** Above that of everybody who controlled them before. */
   readonly epoch: number
-  /** The home's word, where it is another node. */
+  /** The home's newest word, where its jobs are on a board. */
   readonly mandate?: Mandate | undefined
+  /** Who controlled them before, where that was another node. */
+  readonly predecessor?: PeerId | undefined
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { Log } from '../../overlay/contract/index.ts'
-import type { JobStore } from '../protocol/index.ts'
+import type { JobId, JobStore, JobView } from '../protocol/index.ts'
 import { expired, JOB_RETENTION, type Ended } from '../store/index.ts'
 
 /**
@@ -17,4 +17,10 @@ export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: n
     }
   }
   for (const jobId of expired(ended, JOB_RETENTION, wallMs)) await jobs.remove(jobId)
+}
+
+/** Of jobs that have ended, those that are kept no longer. */
+export function expiredJobs(jobs: readonly JobView[], wallMs: number): readonly JobId[] {
+  const ended = jobs.map(({ id, endedAtMs = 0 }) => ({ id, endedAtMs }))
+  return expired(ended, JOB_RETENTION, wallMs)
 }

@@ -11,6 +11,7 @@ import {
   splitElement,
   submittedIdOf,
   unitIdOf,
+  type Boards,
   type CheckStatement,
   type JobEvent,
   type JobId,
@@ -22,7 +23,6 @@ import {
 } from '../protocol/index.ts'
 import type { InputFiles } from '../store/index.ts'
 import { boundedJson } from './bounded-body.ts'
-import type { Boards } from './boards.ts'
 import type { Controllers } from './controllers.ts'
 import type { ExecInput, ExecSessions } from './exec-sessions.ts'
 import type { JobsElsewhere } from './elsewhere.ts'

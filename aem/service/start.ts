@@ -4,10 +4,12 @@ import { parseBytes, parseDurationMs, RoostError, type Attributes, type CallEnv 
 import { hostIn, type BackEnd, type FetchInput } from '../execution/index.ts'
 import {
   BOARD_STATEMENT_BYTES_MAX,
+  Boards,
   HOLDERS_COUNT_MAX,
   isFinal,
   jobWire,
   JobService,
+  LoneJobs,
   publicEvent,
   submittedIdOf,
   VOLUMES_ATTRIBUTE,
@@ -19,7 +21,7 @@ import {
 import {
   CheckpointFiles,
   InputFiles,
-  LoneJobs,
+  openBoardMark,
   openDatabase,
   openGovernorStore,
   openJobLogs,
@@ -29,14 +31,13 @@ import {
   withInputs,
 } from '../store/index.ts'
 import { openBackEnd } from './back-end.ts'
-import { Boards } from './boards.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { Controllers } from './controllers.ts'
 import { ExecSessions } from './exec-sessions.ts'
 import { JobsElsewhere } from './elsewhere.ts'
 import { jobInputs } from './job-inputs.ts'
 import { Growth } from './event-stream.ts'
-import { forgetOldJobs } from './forget-old-jobs.ts'
+import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { JobRecords } from './job-records.ts'
 import { Notifier } from '../notices/index.ts'
 import { Jobs } from './jobs.ts'
@@ -44,7 +45,9 @@ import { PastUsage } from './past-usage.ts'
 import { PublishedOutputs } from './published-outputs.ts'
 import { Readers } from './readers.ts'
 import { asRoutes, jobRoutes } from './routes.ts'
+import { spreadInputs } from './spread-inputs.ts'
 import { checkWith } from './statement.ts'
+import { keptForm } from './submitted-form.ts'
 import { SandboxCopies } from './sandbox-copies.ts'
 import { SandboxFiles } from './sandbox-files.ts'
 import { Watch } from './watch.ts'
@@ -59,7 +62,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const database = await openDatabase(join(dataDir, 'database'))
   const inputs = new InputFiles(join(dataDir, 'inputs'))
   const jobLogs = openJobLogs(database)
-  const loneJobs = await LoneJobs.open(database, withInputs(jobLogs, inputs))
+  const loneJobs = new LoneJobs(withInputs(jobLogs, inputs), await openBoardMark(database))
   const ledger = await UsageLedger.open(database)
   const toldStore = await ToldStore.open(database, host.surroundings)
   const mailCommand = mailCommandOf(host)
@@ -115,6 +118,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     ledger,
     check,
     keeps: (jobId) => boards.keeps(jobId),
+    holdersOf: (home) => boards.holdersOf(home),
     endElsewhere: (jobId) => elsewhere.end(jobId),
     reservationElsewhere: (jobId) => elsewhere.reservation(jobId),
     capacity: capacityOf(host, launcher),
@@ -139,7 +143,18 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const notifier = new Notifier({ host, service, store: toldStore, mailCommand })
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, service)
   const elsewhere = new JobsElsewhere({ service, controllers, env, hints: host.events })
-  const boards = new Boards({ host, service, copiesCount, loneJobs, jobLogs, inputs, controllers })
+  const boards = new Boards({
+    host,
+    service,
+    copiesCount,
+    loneJobs,
+    jobLogs,
+    inputs: {
+      spread: async (job, others) => spreadInputs(await keptForm(job, inputs), others, controllers),
+      remove: (jobId) => inputs.remove(jobId),
+    },
+    expired: (ended) => expiredJobs(ended, host.surroundings.wallMs),
+  })
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, elsewhere, check })
   await service.start(env)
   await boards.start(env)

@@ -4,12 +4,12 @@ import {
   readSubmission,
   SUBMIT_ACTION,
   volumesOf,
+  type Boards,
   type CheckStatement,
   type JobService,
   type JobView,
 } from '../protocol/index.ts'
 import type { InputFiles } from '../store/index.ts'
-import type { Boards } from './boards.ts'
 import type { Controllers } from './controllers.ts'
 import { spreadInputs } from './spread-inputs.ts'
 import type { SubmittedForm } from './submitted-form.ts'

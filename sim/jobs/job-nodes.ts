@@ -1,6 +1,9 @@
 import {
+  Boards,
+  jobIdOf,
   JobService,
   jobWire,
+  LoneJobs,
   SUBMIT_ACTION,
   type CheckStatement,
   type JobEvent,
@@ -8,16 +11,19 @@ import {
   type UnitExit,
   type UnitId,
 } from '../../aem/protocol/index.ts'
-import type { Discovery } from '../../overlay/discovery/index.ts'
-import { seededRng, type PeerId, type Plain } from '../../overlay/env/index.ts'
+import { seededRng, type Crypto, type PeerId, type Plain } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
-import type { NodeHost, Simulation } from '../engine/index.ts'
+import type { MemoryDisk } from '../../overlay/replica/index.ts'
+import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
+import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
+import type { KnownNodes } from '../oracle/index.ts'
+import { Home } from './home.ts'
 import { Machine } from './machine.ts'
 import type { JobsGrid } from './promises.ts'
 
-/** What a node that runs jobs is made of: its part in the overlay, and what it has to promise. */
+/** What a node that runs jobs is made of: what it knows of others, and what it has to promise. */
 export interface JobNodeParts {
-  readonly discovery: Discovery
+  readonly nodes: KnownNodes
   readonly cores: number
 }
 
@@ -27,9 +33,18 @@ export interface Running {
   readonly endMs: number
 }
 
+/** One life of a daemon, beside its service. */
+interface Daemon {
+  readonly boards: Boards
+  readonly groups: MachineGroups
+  isOpen: boolean
+  /** What processes would tell it, while it stands still. */
+  untold?: (() => void)[] | undefined
+}
+
 /**
- * The job side of a simulated grid: every node runs the service that a daemon runs, finds others over the overlay, and has a machine whose
- * disk and processes outlive it. Each node keeps the jobs that were submitted to it.
+ * The job side of a simulated grid: every node runs the service and the boards that a daemon runs, and has a machine whose disks and processes outlive it. A
+ * node keeps the jobs that are submitted to it alone at first, then on a board of three, whose members it replaces when they are gone.
  */
 export class JobNodes implements JobsGrid {
   readonly machines = new Map<PeerId, Machine>()
@@ -37,9 +52,14 @@ export class JobNodes implements JobsGrid {
   readonly acknowledged = new Map<JobId, PeerId>()
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, readonly JobEvent[]>()
+  readonly homes = new Map<PeerId, Home>()
   readonly #simulation: Simulation
-  /** What processes would tell a daemon that stands still. */
-  readonly #untold = new Map<PeerId, (() => void)[]>()
+  readonly #daemons = new Map<PeerId, Daemon>()
+  readonly #groupDisks = new Map<PeerId, Map<string, MemoryDisk>>()
+  readonly #directory: GroupDirectory = new Map()
+  readonly #homeOfJob = new Map<JobId, Home>()
+  /** Hashes are the same at all nodes. */
+  #crypto: Crypto | undefined
   #nonce = 0
 
   constructor(simulation: Simulation) {
@@ -47,44 +67,70 @@ export class JobNodes implements JobsGrid {
   }
 
   /** At each start of a node. */
-  mount(host: NodeHost, { discovery, cores }: JobNodeParts): void {
-    const { self } = host
+  mount(host: NodeHost, { nodes, cores }: JobNodeParts): void {
+    const { self, surroundings } = host
+    this.#crypto ??= surroundings.crypto
     const machine = this.#machineOf(self, cores)
     const env = host.serve(jobWire, { answer: (from, request) => service.answer(from, request) })
     const onExit = (unitId: UnitId, exit: UnitExit): void => {
       const tell = (): void => service.unitExited(unitId, exit)
-      const untold = this.#untold.get(self)
-      if (untold === undefined) tell()
-      else untold.push(tell)
+      if (daemon.untold === undefined) tell()
+      else daemon.untold.push(tell)
     }
-    const parts = machine.begin(env, onExit, (id) => (this.services.has(id) ? this.machines.get(id) : undefined))
-    const service = new JobService({
+    const reach = (id: PeerId): Machine | undefined => (this.#reaches(self, id) ? this.machines.get(id) : undefined)
+    const { jobs: jobLogs, ...parts } = machine.begin(env, onExit, reach)
+    const loneJobs = new LoneJobs(jobLogs, {
+      isSet: host.disk.read(ON_BOARD) !== undefined,
+      set: async () => host.disk.write(ON_BOARD, true),
+    })
+    const service: JobService = new JobService({
       ...parts,
-      nodes: discovery,
+      ...(!loneJobs.isClosed && { jobs: loneJobs }),
+      nodes,
       check: believe,
       capacity: { cores, memoryBytes: MEMORY_BYTES },
+      holdersOf: (home) => boards.holdersOf(home),
+      onJobEvent: (_event, { controller: home }) => this.#homeAt(home).noteWritten(self, boards.holdersOf(home)),
     })
+    const groups = this.#mountGroups(host)
+    const boards: Boards = new Boards({
+      host: { self, nodes, groups, surroundings, log: SILENT },
+      service,
+      copiesCount: COPIES_COUNT,
+      loneJobs,
+      jobLogs,
+      inputs: { spread: async (_job, others) => others.length, remove: async () => {} },
+      expired: () => [],
+    })
+    const daemon: Daemon = { boards, groups, isOpen: false }
     this.services.set(self, service)
-    discovery.offer('aem', () => service.attributes())
-    void service.start(env)
+    this.#daemons.set(self, daemon)
+    void (async () => {
+      await service.start(env)
+      await boards.start(env)
+      nodes.offer('aem', () => service.attributes())
+      daemon.isOpen = true
+    })()
   }
 
   /** The daemon is gone, and with the power its processes are too. The node itself crashes elsewhere. */
   crash(id: PeerId, { withPower }: { readonly withPower: boolean }): void {
     this.services.delete(id)
-    this.#untold.delete(id)
+    this.#daemons.delete(id)
+    for (const disk of this.#groupDisks.get(id)!.values())
+      disk.crash(this.#simulation.chance.below(disk.queuedCount + 1))
     if (withPower) this.machines.get(id)!.loseProcesses()
   }
 
   /** The daemon stands still for a while, and goes on as if nothing had been. */
   pause(id: PeerId, forMs: number): void {
-    if (this.#untold.has(id)) return
-    const untold: (() => void)[] = []
-    this.#untold.set(id, untold)
+    const daemon = this.#daemons.get(id)!
+    if (daemon.untold) return
+    const untold: (() => void)[] = (daemon.untold = [])
     this.#simulation.pause(id, 'held')
     this.#simulation.act(forMs, () => {
-      if (this.#untold.get(id) !== untold) return
-      this.#untold.delete(id)
+      if (this.#daemons.get(id) !== daemon) return
+      daemon.untold = undefined
       this.#simulation.resume(id)
       for (const tell of untold) tell()
     })
@@ -94,34 +140,36 @@ export class JobNodes implements JobsGrid {
   submit(at: PeerId, description: Plain, { user, key }: { readonly user: string; readonly key: string }): void {
     const body = { controller: at, description, inputs: [], key }
     const statement = { action: SUBMIT_ACTION, body, signer: user, nonce: this.#nonce++ }
+    const jobId = jobIdOf(statement, this.#crypto!)
+    const home = this.#homeAt(at)
+    this.keys.set(jobId, key)
+    this.#homeOfJob.set(jobId, home)
+    home.unansweredCount++
     let isTaken = false
     const ask = (): void => {
       if (isTaken) return
       this.#simulation.act(ASK_AGAIN_MS, ask)
-      this.services
-        .get(at)
-        ?.submit(statement)
-        .then(
-          ({ id }) => {
-            isTaken = true
-            this.acknowledged.set(id, at)
-            this.keys.set(id, key)
-          },
-          () => undefined,
-        )
+      this.#handIn(at, statement).then(
+        (id) => {
+          if (!isTaken) home.unansweredCount--
+          isTaken = true
+          this.acknowledged.set(id, at)
+        },
+        () => undefined,
+      )
     }
     ask()
   }
 
-  /** Nobody stands in for another. */
-  holdersOf(home: PeerId): readonly PeerId[] {
-    return [home]
+  holdersOf(home: PeerId): readonly (readonly PeerId[])[] {
+    return this.#homeAt(home).holders
   }
 
   logOf(jobId: JobId): readonly JobEvent[] | undefined {
-    // A job runs also where its node crashed before the user had an answer.
-    const home = this.machines.get(this.acknowledged.get(jobId) ?? '')
-    return (home ?? [...this.machines.values()].find(({ jobLogs }) => jobLogs.has(jobId)))?.jobLogs.get(jobId)
+    const home = this.#homeOfJob.get(jobId)
+    if (home === undefined) return undefined
+    // What is kept alone goes when all of it is on the board.
+    return this.machines.get(home.id)!.jobLogs.get(jobId) ?? home.board?.log(jobId, 1)
   }
 
   /** Jobs that have begun at all, those that run now, and the cores that their units take. */
@@ -155,6 +203,35 @@ export class JobNodes implements JobsGrid {
     return runnings
   }
 
+  /** As a daemon takes a submission: itself, or it hands it on to who controls its jobs. */
+  async #handIn(at: PeerId, statement: Plain & {}): Promise<JobId> {
+    const daemon = this.#daemons.get(at)
+    if (!daemon?.isOpen || daemon.untold) throw new RoostError('PEER_UNREACHABLE', 'not now')
+    const holder = await daemon.boards.ownHolder()
+    if (!this.#reaches(at, holder)) throw new RoostError('PEER_UNREACHABLE', 'not now')
+    return (await this.services.get(holder)!.submit(statement)).id
+  }
+
+  #reaches(from: PeerId, to: PeerId): boolean {
+    const simulation = this.#simulation
+    const side = simulation.sideAt(simulation.indexOf(from))
+    return side !== AWAY && side === simulation.sideAt(simulation.indexOf(to))
+  }
+
+  #homeAt(id: PeerId): Home {
+    const sight = { directory: this.#directory, groupsAt: (at: PeerId) => this.#daemons.get(at)?.groups }
+    if (!this.homes.has(id)) this.homes.set(id, new Home(id, this.#crypto!, sight))
+    return this.homes.get(id)!
+  }
+
+  #mountGroups(node: NodeHost): MachineGroups {
+    const timers = new DiskTimers()
+    node.mount(diskWire, timers, () => undefined)
+    const disks = this.#groupDisks.get(node.self) ?? new Map<string, MemoryDisk>()
+    this.#groupDisks.set(node.self, disks)
+    return new MachineGroups({ node, timers, disks, directory: this.#directory, onEvent: () => {} })
+  }
+
   #machineOf(id: PeerId, cores: number): Machine {
     const known = this.machines.get(id)
     if (known !== undefined) return known
@@ -165,6 +242,9 @@ export class JobNodes implements JobsGrid {
   }
 }
 
+/** On a node's disk once its board has its jobs. */
+const ON_BOARD = 'on-board'
+const COPIES_COUNT = 3
 /** Cores are what is scarce. */
 const MEMORY_BYTES = 2 ** 40
 /** How long a user waits for an answer. */

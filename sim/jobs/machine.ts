@@ -75,6 +75,8 @@ export class Machine {
   /** Those that end nothing. */
   readonly signals: { readonly unitId: UnitId; readonly signal: string }[] = []
   readonly work = new SavedWork()
+  /** Of all its logs. */
+  writeCount = 0
   /** The share of all writes that fail, and of those that land but seem to have failed. */
   diskFaultShare = 0.01
   /** Whatever is started here fails at once. */
@@ -160,6 +162,7 @@ export class Machine {
       log.length = Math.min(log.length, events[0]!.number - 1)
       for (const event of events) if (!drops.includes(event.type)) log[event.number - 1] = this.#kept(event)
       logs.set(id, log)
+      this.writeCount++
     }
     return {
       append: async (id, events) => {

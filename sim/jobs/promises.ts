@@ -17,6 +17,7 @@ import {
   type UnitEvent,
   type UnitId,
   type UnitOrder,
+  type UsageRecord,
 } from '../../aem/protocol/index.ts'
 import { usedMs, type Machine, type Process } from './machine.ts'
 import { workKey } from './saved-work.ts'
@@ -24,7 +25,7 @@ import { workKey } from './saved-work.ts'
 /** Machines that run jobs, as far as what must hold of them can be seen from outside. */
 export interface JobsGrid {
   readonly machines: ReadonlyMap<PeerId, Machine>
-  /** Of the daemons that are up. */
+  /** Of the daemons that are up. In the end those that are not are gone for good, and owe nothing. */
   readonly services: ReadonlyMap<PeerId, JobService>
   /** Submissions that were acknowledged, with the node that did. */
   readonly acknowledged: ReadonlyMap<JobId, PeerId>
@@ -32,8 +33,8 @@ export interface JobsGrid {
   readonly keys: ReadonlyMap<JobId, string>
   /** What those got who watch a job. */
   readonly feeds: ReadonlyMap<JobId, readonly JobEvent[]>
-  /** Who may control the jobs of a home. */
-  holdersOf(home: PeerId): readonly PeerId[]
+  /** Who may control the jobs of a home, after those who could before. */
+  holdersOf(home: PeerId): readonly (readonly PeerId[])[]
   /** What the disks have of a job. */
   logOf(jobId: JobId): readonly JobEvent[] | undefined
 }
@@ -60,16 +61,16 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       return other && `${unitId} and ${other.order.unitId} ran at the same time`
     }
   }),
-  'what is submitted under one key runs once': (grid) => {
+  'what is submitted under one key runs once': ofEachStart((grid) => {
     const ran = new Map<string, JobId>()
-    for (const id of ranJobs(grid)) {
+    return ({ order }) => {
+      const id = submittedIdOf(order.jobId)
       const key = grid.keys.get(id)
-      if (key === undefined) continue
-      if (ran.has(key)) return `${id} and ${ran.get(key)} run under the key ${key}`
-      ran.set(key, id)
+      if (key === undefined) return undefined
+      if (!ran.has(key)) ran.set(key, id)
+      return ran.get(key) === id ? undefined : `${id} and ${ran.get(key)} run under the key ${key}`
     }
-    return undefined
-  },
+  }),
   'a job starts after those that it comes after': ofEachStart((grid) => ({ order }) => {
     const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
     for (const { job, on } of (submitted && viewOf([submitted])?.description.after) ?? []) {
@@ -80,42 +81,41 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     }
     return undefined
   }),
-  'no core is promised twice': (grid) => {
-    for (const [id, machine] of grid.machines) {
-      const cores = promisedOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
-      if (cores > machine.cores) return `${id} has ${machine.cores} cores and promised ${cores}`
+  'no core is promised twice': ofEachWrite((id, machine) => {
+    const cores = promisedOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
+    return cores > machine.cores ? `${id} has ${machine.cores} cores and promised ${cores}` : undefined
+  }),
+  'no core is promised twice for a time to come': ofEachWrite((id, machine) => {
+    const promised = promisedOn(machine)
+    const reserved = promised.flatMap((order) => order.reserved ?? [])
+    if (reserved.length === 0) return undefined
+    // What began earlier counts from the last promise on.
+    const sinceMs = Math.max(...promised.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
+    for (const { fromMs } of reserved) {
+      const atMs = Math.max(fromMs, sinceMs)
+      const cores = promised.reduce((sum, order) => sum + coresAt(order, atMs, machine), 0)
+      if (cores > machine.cores) return `${id} has ${machine.cores} cores and promised ${cores} at ${atMs}`
     }
     return undefined
-  },
-  'no core is promised twice for a time to come': (grid) => {
-    for (const [id, machine] of grid.machines) {
-      const promised = promisedOn(machine)
-      const reserved = promised.flatMap((order) => order.reserved ?? [])
-      if (reserved.length === 0) continue
-      // What began earlier counts from the last promise on.
-      const sinceMs = Math.max(...promised.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
-      for (const { fromMs } of reserved) {
-        const atMs = Math.max(fromMs, sinceMs)
-        const cores = promised.reduce((sum, order) => sum + coresAt(order, atMs, machine), 0)
-        if (cores > machine.cores) return `${id} has ${machine.cores} cores and promised ${cores} at ${atMs}`
+  }),
+  'a confirmed reservation holds unless its node dies': remembering((grid) => {
+    const others = new Set<JobId>()
+    return () => {
+      for (const jobId of grid.acknowledged.keys()) {
+        const log = others.has(jobId) ? [] : (grid.logOf(jobId) ?? [])
+        if (log.length > 0 && !isReservation(log)) others.add(jobId)
+        const view = isReservation(log) ? viewOf(log) : undefined
+        if (!view?.reserved || view.placement !== 'placed' || view.cancelling || isFinal(view.state)) continue
+        for (const { state, node, unitId, isGivenBack } of view.units) {
+          const kept = grid.machines.get(node!)?.unitLogs.get(unitId!) ?? []
+          const isKept = isPromised(kept) || (kept.at(-1)?.atMs ?? 0) >= view.reserved.untilMs
+          if ((state === 'starting' || state === 'running') && !isGivenBack && !isKept)
+            return `${node} does not keep ${unitId}, and was not lost`
+        }
       }
+      return undefined
     }
-    return undefined
-  },
-  'a confirmed reservation holds unless its node dies': (grid) => {
-    for (const jobId of grid.acknowledged.keys()) {
-      const log = grid.logOf(jobId) ?? []
-      const view = isReservation(log) ? viewOf(log) : undefined
-      if (!view?.reserved || view.placement !== 'placed' || view.cancelling || isFinal(view.state)) continue
-      for (const { state, node, unitId, isGivenBack } of view.units) {
-        const kept = grid.machines.get(node!)?.unitLogs.get(unitId!) ?? []
-        const isKept = isPromised(kept) || (kept.at(-1)?.atMs ?? 0) >= view.reserved.untilMs
-        if ((state === 'starting' || state === 'running') && !isGivenBack && !isKept)
-          return `${node} does not keep ${unitId}, and was not lost`
-      }
-    }
-    return undefined
-  },
+  }),
   'a node that drains takes no unit': (grid) => {
     for (const [id, { maintenance, unitLogs }] of grid.machines)
       for (const { fromMs, untilMs = Infinity } of maintenance)
@@ -182,11 +182,13 @@ export const FINALLY: Readonly<Record<string, Check>> = {
   },
   'whatever ran is accounted for once': (grid) => {
     for (const [node, machine] of grid.machines)
-      for (const process of machine.started) {
+      for (const process of grid.services.has(node) ? machine.started : []) {
         const { unitId, controller: home } = process.order
-        const keepers = grid.holdersOf(home).map((holder) => grid.machines.get(holder)!.ledger.get(unitId))
-        const kept = keepers.filter((record) => record !== undefined)
-        if (2 * kept.length <= keepers.length) return `${kept.length} of ${keepers.length} have a record of ${unitId}`
+        const recordsOf = (holders: readonly PeerId[]): UsageRecord[] =>
+          holders.flatMap((holder) => grid.machines.get(holder)!.ledger.get(unitId) ?? [])
+        const keepers = grid.holdersOf(home).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
+        if (keepers === undefined) return `most of those who control the jobs of ${home} have no record of ${unitId}`
+        const kept = recordsOf(keepers)
         const told = new Set(kept.map((record) => JSON.stringify(record)))
         const { usage, node: toldNode } = kept[0]!
         if (told.size !== 1 || toldNode !== node || usage.userMs !== usedMs(process))
@@ -220,6 +222,8 @@ export const FINALLY: Readonly<Record<string, Check>> = {
       const { retried, state } = view
       const { retries } = view.description
       if (retried.nodeLoss > retries.nodeLoss || retried.exit > retries.exit) return `${jobId} began anew too often`
+      // What ran at its home before there was a board has no lease: nobody else can be sure that it is over.
+      if (view.units.some((unit) => unit.state === 'lost' && !unit.leaseMs && unit.node === view.controller)) continue
       const isLeft = state === 'lost' ? retried.nodeLoss < retries.nodeLoss : retried.exit < retries.exit
       if (isLeft && (state === 'lost' || state === 'failed'))
         return `${jobId} is ${state} after ${JSON.stringify(retried)} of ${JSON.stringify(retries)}`
@@ -241,7 +245,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
   'nothing is left behind': (grid) => {
     for (const [id, machine] of grid.machines) {
       if (machine.running.length > 0) return `${machine.running[0]!.unitId} still runs on ${id}`
-      const free = grid.services.get(id)?.attributes()['FreeCores']
+      const free = grid.services.get(id)?.attributes()['FreeCores'] ?? machine.cores
       if (free !== machine.cores) return `${id} has ${free} of ${machine.cores} cores free`
     }
     return undefined
@@ -255,34 +259,45 @@ export const FINALLY: Readonly<Record<string, Check>> = {
   },
 }
 
-/**
- * A check that looks at each process once, when it has just started: a large grid starts a hundred thousand, and is looked at every second. `make`
- * is called once for a grid. What was broken stays so.
- */
-function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
-  const begin = (grid: JobsGrid): (() => string | undefined) => {
-    const check = make(grid)
-    const seenCounts = new Map<Machine, number>()
-    let broken: string | undefined
-    return () => {
-      for (const machine of grid.machines.values()) {
-        for (const process of machine.started.slice(seenCounts.get(machine))) broken ??= check(process)
-        seenCounts.set(machine, machine.started.length)
-      }
-      return broken
-    }
-  }
-  const looks = new WeakMap<JobsGrid, () => string | undefined>()
+/** A check with a memory for each grid: a large one is looked at every second, and little of it has changed. What was broken stays so. */
+function remembering(begin: (grid: JobsGrid) => () => string | undefined): Check {
+  const looks = new WeakMap<JobsGrid, { readonly look: () => string | undefined; broken?: string | undefined }>()
   return (grid) => {
-    if (!looks.has(grid)) looks.set(grid, begin(grid))
-    return looks.get(grid)!()
+    if (!looks.has(grid)) looks.set(grid, { look: begin(grid) })
+    const memory = looks.get(grid)!
+    return (memory.broken ??= memory.look())
   }
 }
 
-/** Jobs, as they were submitted, of which something was started. */
-function ranJobs(grid: JobsGrid): ReadonlySet<JobId> {
-  const placed = new Set(startedOn(grid).map(({ order }) => order.jobId))
-  return new Set([...placed].map(submittedIdOf))
+/** Looks at each process once, when it has just started. */
+function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
+  return remembering((grid) => {
+    const check = make(grid)
+    const seenCounts: number[] = []
+    return () => {
+      let [at, broken] = [0, undefined as string | undefined]
+      for (const { started } of grid.machines.values()) {
+        for (let next = seenCounts[at] ?? 0; next < started.length; next++) broken ??= check(started[next]!)
+        seenCounts[at++] = started.length
+      }
+      return broken
+    }
+  })
+}
+
+/** Looks at the machines that have written something down. */
+function ofEachWrite(check: (id: PeerId, machine: Machine) => string | undefined): Check {
+  return remembering((grid) => {
+    const seenCounts: number[] = []
+    return () => {
+      let [at, broken] = [0, undefined as string | undefined]
+      for (const [id, machine] of grid.machines) {
+        if (machine.writeCount !== seenCounts[at]) broken ??= check(id, machine)
+        seenCounts[at++] = machine.writeCount
+      }
+      return broken
+    }
+  })
 }
 
 /** What is placed as one: the job itself, or each element of an array, with its log. */

@@ -11,6 +11,9 @@ export interface Comings {
   onPiece(): void
 }
 
+/** What churn does to a grid. */
+export type Churned = Pick<GridNodes, 'nodesCount' | 'upCount' | 'draw' | 'add' | 'crash' | 'restart'>
+
 /** How many nodes are to be up when churn begins. `USAGE` where a trace begins with nobody. */
 export function startCount({ nodesCount, settings: { churn } }: Stage): number {
   if (churn?.kind !== 'trace') return nodesCount
@@ -20,7 +23,7 @@ export function startCount({ nodesCount, settings: { churn } }: Stage): number {
 }
 
 /** Lets nodes come and go from now on, for so many cycles. */
-export function beginChurn(stage: Stage, grid: GridNodes, cycles: number): Comings {
+export function beginChurn(stage: Stage, grid: Churned, cycles: number): Comings {
   const { churn } = stage.settings
   switch (churn?.kind) {
     case undefined:
@@ -38,11 +41,11 @@ const NOBODY: Comings = { onPiece: () => {} }
 
 /** Some crash and as many new ones join, evenly over the cycle. */
 class ShareChurn implements Comings {
-  readonly #grid: GridNodes
+  readonly #grid: Churned
   readonly #perPiece: number
   #due = 0
 
-  constructor(grid: GridNodes, share: number) {
+  constructor(grid: Churned, share: number) {
     this.#grid = grid
     this.#perPiece = (share * grid.upCount) / PIECE_COUNT
   }
@@ -60,7 +63,7 @@ class ShareChurn implements Comings {
  * Machines that are found in the middle of their lives: those that are up have some of their session left, and beside them there are
  * as many that are down as the means of both say. Who has been down comes back with its disk.
  */
-function beginSystem(stage: Stage, grid: GridNodes, { up, down }: SystemChurn, horizonMs: number): Comings {
+function beginSystem(stage: Stage, grid: Churned, { up, down }: SystemChurn, horizonMs: number): Comings {
   const after = timerUntil(stage, horizonMs)
   const { seed } = stage.simulation
   const live = (index: number, rng: Rng, leftMs: number): void =>
@@ -85,7 +88,7 @@ function beginSystem(stage: Stage, grid: GridNodes, { up, down }: SystemChurn, h
 }
 
 /** Each machine follows a node of the trace, which begins now; where there are more machines than nodes, several follow one. */
-function beginTrace(stage: Stage, grid: GridNodes, nodes: readonly (readonly Session[])[], horizonMs: number): Comings {
+function beginTrace(stage: Stage, grid: Churned, nodes: readonly (readonly Session[])[], horizonMs: number): Comings {
   const at = timerUntil(stage, horizonMs)
   const { present, absent } = machinesOf(nodes, stage.nodesCount)
   const follow = (index: number, sessions: readonly Session[]): void => {

@@ -1,5 +1,8 @@
 import type { JobId } from '../../aem/protocol/index.ts'
+import type { PeerId } from '../../overlay/env/index.ts'
+import type { NodeHost, Simulation } from '../engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes } from '../jobs/index.ts'
+import type { KnownNodes } from '../oracle/index.ts'
 import {
   fitWorkload,
   measureSchedule,
@@ -8,11 +11,13 @@ import {
   type Scheduled,
   type WorkloadJob,
 } from '../workload/index.ts'
+import { beginChurn, startCount } from './comings.ts'
 import { CYCLE_MS, runCycles, TELL_MS } from './cycles.ts'
 import { establish } from './established.ts'
 import { DiscoveryGrid } from './grid.ts'
 import { grow } from './growth.ts'
 import { Misfortunes } from './misfortunes.ts'
+import { OracleGrid } from './oracle-grid.ts'
 import type { Scenario, Section, Stage } from './scenario.ts'
 import { Series } from './series.ts'
 
@@ -24,6 +29,8 @@ const UNIT_CORES_MAX = 4
 const WIDEST_SHARE = 0.1
 /** Of a machine whose population says nothing of cores. */
 const CORES = 8
+/** Of the jobs of a user, those that are submitted at any node. */
+const ELSEWHERE_SHARE = 0.03
 /** When nothing goes wrong any more, all jobs must have ended within this, or as many times the time in which they came. */
 const CALM_MS = 600_000
 const CALM_FACTOR = 4
@@ -43,9 +50,11 @@ export const jobs: Scenario = {
     cycles: '24',
     workload: '1000',
     faults: '0.02',
+    churn: '',
     population: 'synthetic',
     latency: 'uniform:1-40',
     loss: '',
+    discovery: 'gossip',
     start: 'grown',
   },
 
@@ -53,13 +62,7 @@ export const jobs: Scenario = {
     const { simulation, nodesCount, settings } = stage
     const cycles = settings.cycles!
     const nodes = new JobNodes(simulation)
-    const grid = new DiscoveryGrid(simulation, {
-      population: settings.population!,
-      keepsDisks: true,
-      onStart: (index, discovery, host) => nodes.mount(host, { discovery, cores: coresOf(grid, index) }),
-    })
-    if (settings.start === 'established') await establish(stage, grid, nodesCount)
-    else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
+    const grid = await gather(stage, nodes)
     const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
     const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
     const workload = fitWorkload(settings.workload!, {
@@ -73,12 +76,15 @@ export const jobs: Scenario = {
 
     const beganMs = simulation.nowMs
     const series = new Series()
-    for (const job of workload) simulation.act(job.submitMs, () => submit(job, grid, nodes))
     const misfortunes = new Misfortunes(simulation, grid, nodes)
+    const homeOf = homesOfUsers(simulation, grid, misfortunes)
+    for (const job of workload) simulation.act(job.submitMs, () => submit(job, homeOf(job.user), nodes))
+    const comings = beginChurn(stage, misfortunes.churned, cycles)
     await runCycles(stage, {
       count: cycles,
       what: `${workload.length} jobs on ${cores} cores of ${nodesCount} nodes`,
       onStart: () => misfortunes.strike(settings.faults!),
+      onPiece: () => comings.onPiece(),
       onEnd: (cycle) => {
         const { begun, running, busyCores } = nodes.census()
         const dueCount = workload.filter(({ submitMs }) => submitMs < simulation.nowMs - beganMs).length
@@ -88,10 +94,17 @@ export const jobs: Scenario = {
     misfortunes.end()
     const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
     const unendedCount = (): number => workload.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
-    await passUntilEnded(stage, unendedCount, CALM_MS + CALM_FACTOR * cycles * CYCLE_MS)
+    await passUntilNone(stage, unendedCount, {
+      what: 'jobs have not ended',
+      boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
+    })
     const openCount = workload.length - nodes.acknowledged.size
     simulation.demand('who submits is answered', openCount === 0, `${openCount} jobs were never acknowledged`)
     await simulation.run(TIDY_MS)
+    const homes = [...nodes.homes.values()]
+    const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
+    await passUntilNone(stage, unmendedCount, { what: 'boards lack a member', boundMs: CALM_MS })
+    simulation.demand('who is gone from a board is replaced', unmendedCount() === 0, `not on ${unmendedCount()} boards`)
     for (const [name, check] of Object.entries({ ...ALWAYS, ...FINALLY })) {
       const broken = check(nodes)
       simulation.demand(name, broken === undefined, broken ?? '')
@@ -102,6 +115,8 @@ export const jobs: Scenario = {
         submitted: workload.length,
         cores,
         ...misfortunes.counts,
+        homes: homes.length,
+        takeovers: homes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
         series: series.document,
       },
       fcfs: figuresOf(centrally(workload, cores, 'fcfs'), cores),
@@ -110,7 +125,39 @@ export const jobs: Scenario = {
   },
 }
 
-function coresOf(grid: DiscoveryGrid, index: number): number {
+type Grid = DiscoveryGrid | OracleGrid
+
+/** Nodes that know of each other as much as they will, and have no jobs yet. */
+async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
+  const { simulation, settings } = stage
+  const nodesCount = startCount(stage)
+  const population = settings.population!
+  const onStart = (index: number, nodes: KnownNodes, host: NodeHost): void =>
+    jobNodes.mount(host, { nodes, cores: coresOf(grid, index) })
+  const grid: Grid =
+    settings.discovery === 'oracle'
+      ? new OracleGrid(simulation, { population, nodesCount, onStart })
+      : new DiscoveryGrid(simulation, { population, keepsDisks: true, onStart })
+  if (grid instanceof OracleGrid) {
+    while (grid.nodesCount < nodesCount) grid.add()
+    await simulation.run(CYCLE_MS)
+  } else if (settings.start === 'established') await establish(stage, grid, nodesCount)
+  else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
+  return grid
+}
+
+/** Where a user submits next: mostly at his usual node, for which he waits when it is down, until that has left the grid. */
+function homesOfUsers({ chance }: Simulation, grid: Grid, misfortunes: Misfortunes): (user: number) => PeerId {
+  const usual = new Map<number, number>()
+  // Where all are down it is tried until the first is back.
+  const any = (): number => grid.draw(1)[0] ?? 0
+  return (user) => {
+    if (!usual.has(user) || misfortunes.hasLeft(usual.get(user)!)) usual.set(user, any())
+    return grid.idAt(chance.real() < ELSEWHERE_SHARE ? any() : usual.get(user)!)
+  }
+}
+
+function coresOf(grid: Grid, index: number): number {
   const { Cores: cores } = grid.attributesAt(index)
   return typeof cores === 'number' ? cores : CORES
 }
@@ -120,9 +167,7 @@ function unitsOf(job: WorkloadJob): { readonly count: number; readonly cores: nu
   return { count, cores: Math.ceil(job.cores / count) }
 }
 
-function submit(job: WorkloadJob, grid: DiscoveryGrid, nodes: JobNodes): void {
-  // Where all are down it is tried until the first is back.
-  const [at = 0] = grid.draw(1)
+function submit(job: WorkloadJob, at: PeerId, nodes: JobNodes): void {
   const { count, cores } = unitsOf(job)
   const description = {
     run: `exit 0 in ${job.runMs}`,
@@ -131,7 +176,7 @@ function submit(job: WorkloadJob, grid: DiscoveryGrid, nodes: JobNodes): void {
     ...(job.limitMs !== undefined && { limits: { time: `${Math.ceil(job.limitMs / 1_000)}s` } }),
     retry: { 'node-loss': RETRY_COUNT },
   }
-  nodes.submit(grid.idAt(at), description, { user: userId(job.user), key: String(job.id) })
+  nodes.submit(at, description, { user: userId(job.user), key: String(job.id) })
 }
 
 /** In the letters of key ids, of which `0` is none. */
@@ -142,12 +187,16 @@ function userId(user: number): string {
 const RETRY_COUNT = 100
 
 /** Looks once a cycle: to look at every job after every event would cost more than the jobs. */
-async function passUntilEnded(stage: Stage, openCount: () => number, boundMs: number): Promise<void> {
+async function passUntilNone(
+  stage: Stage,
+  openCount: () => number,
+  { what, boundMs }: { readonly what: string; readonly boundMs: number },
+): Promise<void> {
   const { simulation, progress } = stage
   const beganMs = simulation.nowMs
   let toldMs = performance.now()
   const tell = (): void =>
-    progress(`calm for ${Math.round((simulation.nowMs - beganMs) / 1_000)} s: ${openCount()} jobs have not ended`)
+    progress(`calm for ${Math.round((simulation.nowMs - beganMs) / 1_000)} s: ${openCount()} ${what}`)
   while (openCount() > 0 && simulation.nowMs < beganMs + boundMs) {
     await simulation.run(CYCLE_MS)
     if (performance.now() - toldMs < TELL_MS) continue

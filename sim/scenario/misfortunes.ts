@@ -1,7 +1,8 @@
 import type { Simulation } from '../engine/index.ts'
 import type { JobNodes } from '../jobs/index.ts'
+import type { Churned } from './comings.ts'
 import { CYCLE_MS } from './cycles.ts'
-import type { DiscoveryGrid } from './grid.ts'
+import type { GridNodes } from './grid-nodes.ts'
 
 /** Back after at most so long: some within the grace that nodes give each other, some within a lease, the others after it. */
 const AWAY_MS_MAX = 45_000
@@ -11,19 +12,30 @@ const JUMP_MS_MAX = 3_600_000
 /** A split strikes all nodes, so a larger grid has no more of them than one of so many: one of a thousand would never be whole. */
 const SPLIT_NODES_COUNT = 50
 
-/** What went wrong how often. */
-type Counts = Record<'crashes' | 'powerCuts' | 'pauses' | 'clockJumps' | 'partitions', number>
+/** Among a thousand nodes chance alone would seldom strike who controls jobs. */
+const CONTROLLERS_SHARE = 0.25
 
-/** What goes wrong with the nodes of a grid that runs jobs. Everyone comes back. */
+/** What went wrong how often. */
+type Counts = Record<'crashes' | 'powerCuts' | 'pauses' | 'clockJumps' | 'partitions' | 'departures', number>
+
+/** What goes wrong with the nodes of a grid that runs jobs. Everyone comes back, but for those whom churn has taken. */
 export class Misfortunes {
-  readonly counts: Readonly<Counts> & Counts = { crashes: 0, powerCuts: 0, pauses: 0, clockJumps: 0, partitions: 0 }
+  readonly counts: Readonly<Counts> & Counts = {
+    crashes: 0,
+    powerCuts: 0,
+    pauses: 0,
+    clockJumps: 0,
+    partitions: 0,
+    departures: 0,
+  }
   readonly #simulation: Simulation
-  readonly #grid: DiscoveryGrid
+  readonly #grid: GridNodes
   readonly #nodes: JobNodes
+  readonly #departed = new Set<number>()
   #isSplit = false
   #isOver = false
 
-  constructor(simulation: Simulation, grid: DiscoveryGrid, nodes: JobNodes) {
+  constructor(simulation: Simulation, grid: GridNodes, nodes: JobNodes) {
     this.#simulation = simulation
     this.#grid = grid
     this.#nodes = nodes
@@ -36,30 +48,73 @@ export class Misfortunes {
       this.#simulation.act(chance.below(CYCLE_MS), () => this.#strikeOne())
   }
 
-  /** From now on nothing does, and everyone is back. */
+  /** The grid for churn to work on: who leaves it switches the machine off. */
+  get churned(): Churned {
+    const grid = this.#grid
+    return {
+      nodesCount: grid.nodesCount,
+      upCount: grid.upCount,
+      draw: (count) => grid.draw(count),
+      add: () => grid.add(),
+      crash: (index) => {
+        this.counts.departures++
+        this.#departed.add(index)
+        this.#stop(index, { withPower: true })
+      },
+      restart: (index) => {
+        this.#departed.delete(index)
+        grid.restart(index)
+      },
+    }
+  }
+
+  hasLeft(index: number): boolean {
+    return this.#departed.has(index)
+  }
+
+  /** From now on nothing does. Of those who have left only these come back without whom nothing is promised of some job. */
   end(): void {
     this.#isOver = true
     this.#simulation.network.heal()
-    for (let index = 0; index < this.#grid.nodesCount; index++) this.#grid.restart(index)
+    for (const home of this.#nodes.homes.values())
+      for (const id of home.needed) this.#departed.delete(this.#grid.indexOf(id))
+    for (let index = 0; index < this.#grid.nodesCount; index++) this.#bringBack(index)
   }
 
   #strikeOne(): void {
     if (this.#isOver) return
     const { chance } = this.#simulation
-    const [victim] = this.#grid.draw(1)
+    const victim = this.#drawVictim()
     const kind = chance.below(12)
     if (victim === undefined) return
     if (kind < 7) this.#crash(victim, { withPower: kind === 0 })
     else if (kind < 9) this.#pause(victim)
     else if (kind < 11) this.#jump(victim)
-    else if (victim < SPLIT_NODES_COUNT) this.#split()
+    else if (chance.below(this.#grid.nodesCount) < SPLIT_NODES_COUNT) this.#split()
+  }
+
+  #drawVictim(): number | undefined {
+    const { chance } = this.#simulation
+    const homes = chance.real() < CONTROLLERS_SHARE ? [...this.#nodes.homes.values()] : []
+    const controllers = homes
+      .map(({ controller }) => this.#grid.indexOf(controller))
+      .filter((index) => this.#grid.isUp(index))
+    return controllers.length > 0 ? controllers[chance.below(controllers.length)] : this.#grid.draw(1)[0]
   }
 
   #crash(victim: number, how: { readonly withPower: boolean }): void {
     this.counts[how.withPower ? 'powerCuts' : 'crashes']++
-    this.#grid.crash(victim)
-    this.#nodes.crash(this.#grid.idAt(victim), how)
-    this.#simulation.act(this.#simulation.chance.below(AWAY_MS_MAX), () => this.#grid.restart(victim))
+    this.#stop(victim, how)
+    this.#simulation.act(this.#simulation.chance.below(AWAY_MS_MAX), () => this.#bringBack(victim))
+  }
+
+  #stop(index: number, how: { readonly withPower: boolean }): void {
+    this.#grid.crash(index)
+    this.#nodes.crash(this.#grid.idAt(index), how)
+  }
+
+  #bringBack(index: number): void {
+    if (!this.#departed.has(index)) this.#grid.restart(index)
   }
 
   #pause(victim: number): void {

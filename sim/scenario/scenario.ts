@@ -33,6 +33,7 @@ export type SettingName =
   | 'loss'
   | 'workload'
   | 'faults'
+  | 'discovery'
   | 'start'
 
 /** The settings of one run, read. Those that a scenario names with a default are there. */
@@ -45,6 +46,7 @@ export interface Settings {
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
   readonly faults?: number
+  readonly discovery?: 'gossip' | 'oracle'
   readonly start?: Start
 }
 

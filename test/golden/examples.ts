@@ -324,6 +324,7 @@ const jobReply: Examples<JobReply> = {
   'given-up': { type: 'given-up', reason: 'the unit was lost' },
   events: { type: 'events', events: news },
   controls: { type: 'controls', epoch: 7, mandate },
+  holders: { type: 'holders', holders: [peer, other] },
   renewed: { type: 'renewed', unwanted: [unitId] },
 }
 const jobEvent: Examples<JobEvent> = {
@@ -343,6 +344,7 @@ const jobEvent: Examples<JobEvent> = {
   moved: { ...base, type: 'moved', units: [2], reserved, statement },
   delayed: { ...base, type: 'delayed', reason: 'no nodes' },
   awaited: { ...base, type: 'awaited', job: jobId, state: 'done' },
+  'taken-over': { ...base, type: 'taken-over', from: peer, controller: other },
   held: { ...base, type: 'held', by: other, reason },
   released: { ...base, type: 'released', by: other },
   retrying: { ...base, type: 'retrying', attempt: 1, cause: 'node-loss', reason: 'unit 0: away', checkpoint: 4 },

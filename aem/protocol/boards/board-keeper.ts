@@ -1,6 +1,7 @@
 import { asRoostError, type CallEnv, type PeerId } from '../../../overlay/index.ts'
 import type { JobService } from '../job-service.ts'
 import type { JobStore } from '../stores.ts'
+import type { Tenure } from '../tenure.ts'
 import { BOARD_ASK_MS, BoardStore, type BoardAsker } from './board-store.ts'
 import type { JobBoard } from './board.ts'
 
@@ -68,7 +69,8 @@ export class BoardKeeper {
   }
 
   async #take({ name, board, asker }: BoardReplica, holding: Holding): Promise<void> {
-    const { epoch } = await asker.execute({ type: 'lead' }, { timeoutMs: BOARD_ASK_MS })
+    const before = board!.head!.holder
+    const { epoch, holder } = await asker.execute({ type: 'lead' }, { timeoutMs: BOARD_ASK_MS })
     const { home } = board!.head!.mandate
     if (this.#held.get(name) !== holding) return
     holding.home = home
@@ -76,9 +78,16 @@ export class BoardKeeper {
     const onSuperseded = (): void => this.#letGo(name, holding)
     const store = new BoardStore(board!, asker, { epoch, onSuperseded })
     await this.#actions.onTaken?.(home, store)
-    // The home may have named others meanwhile.
-    const { mandate } = board!.head!
-    if (this.#held.get(name) === holding) await this.#service.lead({ home, epoch, mandate }, store)
+    const tenure: Tenure = {
+      home,
+      epoch,
+      predecessor: before === holder ? undefined : before,
+      // The home names others whenever a member is replaced.
+      get mandate() {
+        return board!.head!.mandate
+      },
+    }
+    if (this.#held.get(name) === holding) await this.#service.lead(tenure, store)
   }
 
   /** Unless it was let go before, and perhaps taken again. */

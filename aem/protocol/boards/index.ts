@@ -1,11 +1,6 @@
+export { boardNameOf, BOARDS_KIND } from './board-group.ts'
 export { BoardKeeper, type BoardReplica } from './board-keeper.ts'
 export type { BoardAsker } from './board-store.ts'
-export {
-  boardReply,
-  inAppends,
-  JobBoard,
-  type BoardCommand,
-  type BoardHead,
-  type BoardHears,
-  type BoardReply,
-} from './board.ts'
+export { boardReply, JobBoard, type BoardCommand, type BoardHead, type BoardReply } from './board.ts'
+export { Boards, type BoardInputs } from './boards.ts'
+export { LoneJobs, type BoardMark } from './lone-jobs.ts'

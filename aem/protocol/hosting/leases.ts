@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { Backoff } from '../backoff.ts'
 import { inBackground, isStopping, surely } from '../background.ts'
-import { seekController, type Governed } from './controller-search.ts'
+import { seekController, type Obedience } from './controller-search.ts'
 import type { Launcher } from '../launcher.ts'
 import { RENEWED_COUNT_MAX } from '../messages.ts'
 import type { JobWorld } from '../ports.ts'
@@ -96,7 +96,7 @@ export class UnitLeases {
       return true
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      await seekController(this.#world, order, this.#actions.governed)
+      await seekController(this.#world, order, this.#actions)
       return false
     }
   }
@@ -122,11 +122,9 @@ function renewalDueMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number 
   return leasedUntilMs - order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
 }
 
-export interface LeaseActions {
+export interface LeaseActions extends Obedience {
   /** Units of this home that are started, or about to be, and are to go on. */
   leasedOf(home: PeerId): readonly UnitRecord[]
-  controllerOf(home: PeerId): PeerId
-  readonly governed: Governed
   /** Ends a unit that its controller does not want any more. */
   giveUp(unit: UnitRecord, reason: string): Promise<void>
 }

@@ -1,8 +1,7 @@
-import type { PeerId } from '../../../overlay/index.ts'
 import { recordOf, type UsageRecord } from '../accounting/index.ts'
 import { Backoff } from '../backoff.ts'
 import { isStopping, surely } from '../background.ts'
-import { seekController, type Governed } from './controller-search.ts'
+import { seekController, type Obedience } from './controller-search.ts'
 import type { JobWorld } from '../ports.ts'
 import type { LedgerStore } from '../stores.ts'
 import { CONFIRMED_ASK_MS, CONFIRMED_MS_MAX, REPEAT_BACKOFF, STARTED_TELL_MS } from '../timing.ts'
@@ -81,7 +80,7 @@ export class UnitReporter {
       return true
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      await seekController(this.#world, unit.order, this.#actions.governed)
+      await seekController(this.#world, unit.order, this.#actions)
       return false
     }
   }
@@ -92,10 +91,7 @@ export class UnitReporter {
   }
 }
 
-export interface ReporterActions {
-  /** Who wants to hear of it, as far as this node knows at the moment. */
-  controllerOf(home: PeerId): PeerId
-  readonly governed: Governed
+export interface ReporterActions extends Obedience {
   readonly ledger: LedgerStore
   /** Ends a unit that its controller does not want any more. */
   giveUp(unit: UnitRecord, reason: string): Promise<void>

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { inAppends, JobBoard, type BoardCommand, type JobEvent } from '../../../aem/protocol/index.ts'
+import { inAppends } from '../../../aem/protocol/boards/board.ts'
+import { JobBoard, type BoardCommand, type JobEvent } from '../../../aem/protocol/index.ts'
 import { BoardStore } from '../../../aem/protocol/boards/board-store.ts'
 
 const HOME = '12D3KooWJ2sZ9LSRm3Hnkhome11111111111111111111111111'

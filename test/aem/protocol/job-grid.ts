@@ -291,7 +291,7 @@ export class JobGrid {
   inChargeMs(jobId: JobId): number {
     const home = this.#homes.get(jobId)!
     const service = this.#holderOf(home)
-    const holders = this.holdersOf(home)
+    const holders = this.holdersOf(home)[0]!
     const upCount = holders.filter((id) => this.sim.isUp(id) && !this.#paused.has(id)).length
     const isAble = service !== undefined && this.#sides.length === 0 && 2 * upCount > holders.length
     const known = this.#inCharge.get(home)
@@ -312,9 +312,9 @@ export class JobGrid {
     return this.controls(home, home) && this.#boards!.isWhole(home)
   }
 
-  /** Who may control the jobs of a home. */
-  holdersOf(home: PeerId): readonly PeerId[] {
-    return this.#boards?.membersOf(home) ?? [home]
+  /** Who may control the jobs of a home: always the same. */
+  holdersOf(home: PeerId): readonly (readonly PeerId[])[] {
+    return [this.#boards?.membersOf(home) ?? [home]]
   }
 
   /** Who controls the jobs of a home at the moment. */

@@ -29,7 +29,7 @@ async function cutOff({ boards = false, bugs = {}, job = {}, clusters = false }:
   const ids = Array.from({ length: 8 }, () => grid.submit(home, { run: 'exit 0 after 120000', ...job }))
   const views = (): JobView[] => ids.map((id) => viewOf(grid.logOf(id) ?? [])!)
   await grid.sim.until(() => ids.every((id) => grid.view(id)?.state === 'running'), 10_000)
-  const victim = views().find(({ units }) => !grid.holdersOf(home).includes(units[0]!.node!))!.units[0]!.node!
+  const victim = views().find(({ units }) => !grid.holdersOf(home)[0]!.includes(units[0]!.node!))!.units[0]!.node!
   const isThere = new Set(views().flatMap(({ id, units }) => (units[0]!.node === victim ? [id] : [])))
   expect(isThere.size).toBeGreaterThan(0)
   grid.partition([boards ? [home, victim] : [victim]])

@@ -126,6 +126,16 @@ test('jobs: all run once and end, whatever goes wrong, about as soon as one mach
   expect(calm).toMatchObject({ ran: 120, crashes: 0 })
 })
 
+test('jobs: with an oracle for discovery too, while controllers crash and nodes leave for good', async () => {
+  const given = { cycles: '12', workload: '60', faults: '0.05', churn: '0.02', discovery: 'oracle' }
+  const { sections, settings } = await run('jobs', 40, given)
+  const { ran, departures, takeovers } = sections['jobs']! as Record<string, number>
+  expect({ ran, departures }).toEqual({ ran: 60, departures: 9 })
+  expect(takeovers).toBeGreaterThan(0)
+  expect(settings).not.toHaveProperty('start')
+  await expect(run('jobs', 40, { ...given, start: 'grown' })).rejects.toMatchObject({ code: 'USAGE' })
+})
+
 test('what is set of queries that are made up is no setting of those of a file', () => {
   const { selection } = Object.fromEntries(SCENARIOS)
   expect(settingsInForce(selection!, { want: '5' })).toMatchObject({ constrain: '3', share: '0.0125', want: '5' })

@@ -1,13 +1,13 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Boards } from '../../../aem/service/boards.ts'
+import { Boards } from '../../../aem/protocol/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../../overlay/descriptor/hand-env.ts'
 
 test('who submits while the jobs of a node go onto its board waits until they are there', async () => {
   const [self] = peerIds(1)
   const loneJobs = { isClosed: false }
-  const service: { tenures: object[]; yield: () => void } = { tenures: [{ home: self }], yield: () => {} }
+  const service = { tenures: [{ home: self }] as object[], views: () => [], yield: () => {} }
   const host = {
     self,
     nodes: { list: () => [], get: () => undefined },

@@ -1,29 +1,30 @@
-import { RoostError } from '../../overlay/index.ts'
-import type { JobEvent, JobId, JobStore } from '../protocol/index.ts'
-import { storeError, type Database } from './database.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import type { JobEvent } from '../events.ts'
+import type { JobId } from '../ids.ts'
+import type { JobStore } from '../stores.ts'
 
-/** Stands in the database when the board has the jobs. */
-const MARK = 'on-board'
+/** What stands on the disk once the board has the jobs. */
+export interface BoardMark {
+  /** When the daemon started. */
+  readonly isSet: boolean
+  /** On the disk when it resolves. */
+  set(): Promise<void>
+}
 
 /**
  * The logs of the jobs that this node keeps alone. Its board takes them over once and for good, which is written down before it has the first: from then on
  * a controller that still believes in them is refused, and a node that has lost its board does not take itself for one without jobs.
  */
 export class LoneJobs implements JobStore {
-  readonly #database: Database
   readonly #logs: JobStore
+  readonly #mark: BoardMark
   readonly #writing = new Set<Promise<void>>()
   #isClosed: boolean
 
-  private constructor(database: Database, logs: JobStore, isClosed: boolean) {
-    this.#database = database
+  constructor(logs: JobStore, mark: BoardMark) {
     this.#logs = logs
-    this.#isClosed = isClosed
-  }
-
-  static async open(database: Database, logs: JobStore): Promise<LoneJobs> {
-    const marks = await database.keys({ gte: MARK, lt: `${MARK}!` })
-    return new LoneJobs(database, logs, marks.length > 0)
+    this.#mark = mark
+    this.#isClosed = mark.isSet
   }
 
   /** Whether the board has taken them over. */
@@ -50,11 +51,7 @@ export class LoneJobs implements JobStore {
   /** Nothing is written to them any more when it resolves. Where that cannot be written down they stay open. */
   async close(): Promise<void> {
     if (this.#isClosed) return
-    try {
-      await this.#database.write([{ type: 'put', key: MARK, value: new Uint8Array() }])
-    } catch (thrown) {
-      throw storeError(thrown, 'that a board has the jobs of this node could not be written down')
-    }
+    await this.#mark.set()
     this.#isClosed = true
     await Promise.allSettled(this.#writing)
   }

@@ -1,7 +1,7 @@
-import type { GroupState, Host } from '../../overlay/contract/index.ts'
-import { RoostError, sample, type PeerId, type Rng } from '../../overlay/index.ts'
-import { HOLDERS_COUNT_MAX, signMandate, type BoardHead } from '../protocol/index.ts'
-import { BOARDS_KIND, type GroupOfBoard } from './board-group.ts'
+import { RoostError, sample, type GroupState, type PeerId, type Rng } from '../../../overlay/index.ts'
+import { HOLDERS_COUNT_MAX, signMandate } from '../mandate.ts'
+import { BOARDS_KIND, type BoardHost, type GroupOfBoard } from './board-group.ts'
+import type { BoardHead } from './board.ts'
 
 /** How long members may take to come in, until others are tried. Nobody waits for that: jobs are taken alone meanwhile. */
 const JOIN_MS_MAX = 60_000
@@ -13,7 +13,7 @@ const SHRINK_MS = 10 * 60_000
 const ASK_MS = 10_000
 
 export interface OwnBoardDependencies {
-  readonly host: Pick<Host, 'self' | 'nodes' | 'groups' | 'surroundings' | 'log'>
+  readonly host: BoardHost
   /** The group that the board is to be. */
   readonly name: string
   readonly asker: () => GroupOfBoard
@@ -29,6 +29,8 @@ export interface OwnBoardDependencies {
 /** The board of this very node: made once, and kept by as many nodes as it is to be, as far as there are any. */
 export class OwnBoard {
   readonly #dependencies: OwnBoardDependencies
+  /** Of members. */
+  readonly #unknownSinceMs = new Map<PeerId, number>()
 
   constructor(dependencies: OwnBoardDependencies) {
     this.#dependencies = dependencies
@@ -86,14 +88,17 @@ export class OwnBoard {
     const members = this.#members()
     if (!this.isShared && members.length > 1) return
     const others = members.filter((peer) => peer !== host.self)
+    for (const peer of this.#unknownSinceMs.keys()) if (!others.includes(peer)) this.#unknownSinceMs.delete(peer)
     const { reachableCount } = this
     const { fresh, leaving } = nextChange(others, {
       awayMs: (peer) => this.#awayMs(peer),
       spares: this.#choose(reachableCount, new Set(members)),
       reachableCount,
     })
+    const holders = [...members.filter((peer) => peer !== leaving), ...fresh]
+    // Also where a change broke off after the word for it: a member that may not hold the board can come to lead it.
+    if (!this.#isMandated(holders)) await this.#mandate(holders)
     if (fresh.length === 0 && leaving === undefined) return
-    await this.#mandate([...members.filter((peer) => peer !== leaving), ...fresh])
     if (leaving !== undefined) await asker().change('remove', leaving, { timeoutMs: ASK_MS })
     await this.#change('add', fresh)
     host.log.info({ fresh, leaving }, 'the board of jobs has other members')
@@ -124,19 +129,24 @@ export class OwnBoard {
     await Promise.all(peers.map((peer) => asker().change(action, peer, { timeoutMs: ASK_MS })))
   }
 
-  /** Until all members count. Those who do not in time make room for others, who are tried the next time. */
+  /** Until all members count. Those who do not in time, or are gone, make room for others, who are tried the next time. */
   async #joined(): Promise<void> {
     const { host, sleep, name } = this.#dependencies
     const untilMs = host.surroundings.nowMs + JOIN_MS_MAX
     for (;;) {
       const { voters = [], learners = [] } = this.group?.configuration ?? {}
       if (voters.length > 1 && voters.length % 2 === 1 && learners.length === 0) return
-      if (host.surroundings.nowMs > untilMs) {
+      if (host.surroundings.nowMs > untilMs || learners.some((peer) => this.#awayMs(peer) > 0)) {
         await this.#change('remove', learners)
         throw new RoostError('GROUP_UNREACHABLE', `${learners.length} nodes did not come into the group ${name}`)
       }
       await sleep(POLL_MS)
     }
+  }
+
+  #isMandated(holders: readonly PeerId[]): boolean {
+    const named = this.#dependencies.head()!.mandate.holders
+    return named.length === holders.length && holders.every((peer) => named.includes(peer))
   }
 
   async #mandate(holders: readonly PeerId[]): Promise<void> {
@@ -145,11 +155,14 @@ export class OwnBoard {
     await asker().execute({ type: 'found', mandate }, { timeoutMs: ASK_MS })
   }
 
+  /** Of one that membership does not know, since when that was noticed: it died before this node started, or is in another cell by now, where nobody would tell. */
   #awayMs(peer: PeerId): number {
     const { nodes, surroundings } = this.#dependencies.host
     const node = nodes.get(peer)
-    if (node === undefined || node.state === 'alive' || node.state === 'suspect') return 0
-    return surroundings.nowMs - node.sinceMs
+    if (node !== undefined) this.#unknownSinceMs.delete(peer)
+    else if (!this.#unknownSinceMs.has(peer)) this.#unknownSinceMs.set(peer, surroundings.nowMs)
+    if (node?.state === 'alive' || node?.state === 'suspect') return 0
+    return surroundings.nowMs - (node?.sinceMs ?? this.#unknownSinceMs.get(peer)!)
   }
 
   #choose(count: number, except: ReadonlySet<PeerId>): readonly PeerId[] {

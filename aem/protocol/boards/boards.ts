@@ -1,31 +1,24 @@
-import type { GroupState, Host } from '../../overlay/contract/index.ts'
-import { asRoostError, RoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
 import {
-  BoardKeeper,
-  boardReply,
-  BOARD_STATEMENT_BYTES_MAX,
-  elementEvents,
-  inAppends,
-  isFinal,
-  JobBoard,
-  parseElementId,
-  plainBytes,
-  submittedIdOf,
-  viewOf,
-  type BoardHears,
-  type BoardReplica,
-  type JobId,
-  type JobService,
-  type JobStore,
-  type JobView,
-  type Mandate,
-} from '../protocol/index.ts'
-import { expired, JOB_RETENTION, type InputFiles, type LoneJobs } from '../store/index.ts'
-import { boardNameOf, BOARDS_KIND, type GroupOfBoard } from './board-group.ts'
-import type { Controllers } from './controllers.ts'
+  asRoostError,
+  RoostError,
+  type CallEnv,
+  type GroupState,
+  type PeerId,
+  type Plain,
+} from '../../../overlay/index.ts'
+import { isFinal } from '../events.ts'
+import { parseElementId, submittedIdOf, type JobId } from '../ids.ts'
+import type { JobService } from '../job-service.ts'
+import { viewOf, type JobView } from '../job-view.ts'
+import type { Mandate } from '../mandate.ts'
+import { elementEvents } from '../orchestration/index.ts'
+import { BOARD_STATEMENT_BYTES_MAX, plainBytes } from '../shapes.ts'
+import type { JobStore } from '../stores.ts'
+import { boardNameOf, BOARDS_KIND, type BoardHost, type GroupOfBoard } from './board-group.ts'
+import { BoardKeeper, type BoardReplica } from './board-keeper.ts'
+import { boardReply, inAppends, JobBoard, type BoardHears } from './board.ts'
+import type { LoneJobs } from './lone-jobs.ts'
 import { oddUpTo, OwnBoard } from './own-board.ts'
-import { spreadInputs } from './spread-inputs.ts'
-import { keptForm } from './submitted-form.ts'
 
 /** How long a submission waits for somebody who controls the jobs of this node. On a busy machine an election alone may take 13 s. */
 const READY_MS_MAX = 30_000
@@ -43,7 +36,7 @@ const ADOPTED_COUNT_MAX = 64
 type Sleeper = Pick<CallEnv<never, never>, 'sleep'>
 
 export interface BoardsDependencies {
-  readonly host: Pick<Host, 'self' | 'nodes' | 'groups' | 'surroundings' | 'log'>
+  readonly host: BoardHost
   readonly service: JobService
   /** Nodes that are to keep the log of each job, this one among them. */
   readonly copiesCount: number
@@ -51,8 +44,19 @@ export interface BoardsDependencies {
   readonly loneJobs: LoneJobs
   /** The same logs, for what the board has taken over to be removed from. */
   readonly jobLogs: JobStore
-  readonly inputs: InputFiles
-  readonly controllers: Controllers
+  readonly inputs: BoardInputs
+  /** Those of a board's jobs that have ended which are kept no longer. */
+  readonly expired: (ended: readonly JobView[]) => readonly JobId[]
+}
+
+/** The files that jobs came with. */
+export interface BoardInputs {
+  /** Gives those of a job to others, and says how many of these have them then. */
+  spread(
+    job: Pick<JobView, 'id' | 'inputs'> & { readonly statement: Plain & {} },
+    others: readonly PeerId[],
+  ): Promise<number>
+  remove(jobId: JobId): Promise<void>
 }
 
 /**
@@ -69,6 +73,7 @@ export class Boards {
   #keeper: BoardKeeper | undefined
   /** Jobs and the others who have been given their input files, until the next look after the board. */
   readonly #given = new Set<string>()
+  #isLooking = false
   #isFounding = false
   /** Until when submissions wait for the board that is being made. */
   #foundUntilMs: number | undefined
@@ -116,18 +121,28 @@ export class Boards {
         inputs.remove(jobId).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'input files stay'))
       },
     }
-    await host.groups.register(BOARDS_KIND, () => new JobBoard(hears))
     const keeper = (this.#keeper = new BoardKeeper(service, () => this.#replicas(), {
       onTrouble: (board, error) => this.#trouble(board, error),
       onTaken: (home, store) => (home === host.self ? this.#adopt(store) : Promise.resolve()),
     }))
-    for (const work of [keeper.run(env), this.#tend(env)])
-      work.catch((thrown: unknown) => this.#trouble(this.#own, thrown))
+    await host.groups.register(BOARDS_KIND, () => {
+      this.#beginLooking()
+      return new JobBoard(hears)
+    })
+    if (this.#unfinished().length > 0) this.#beginLooking()
     const untilMs = host.surroundings.nowMs + TAKE_UP_MS_MAX
     while (loneJobs.isClosed && this.#holder() === undefined && host.surroundings.nowMs < untilMs) {
       keeper.look()
       await env.sleep(POLL_MS)
     }
+  }
+
+  /** Most nodes keep no board and are submitted no job: they have nothing to wake up for. */
+  #beginLooking(): void {
+    if (this.#isLooking) return
+    this.#isLooking = true
+    for (const work of [this.#keeper!.run(this.#env!), this.#tend(this.#env!)])
+      work.catch((thrown: unknown) => this.#trouble(this.#own, thrown))
   }
 
   /**
@@ -136,6 +151,7 @@ export class Boards {
    */
   async ownHolder(): Promise<PeerId> {
     const { host, loneJobs } = this.#dependencies
+    this.#beginLooking()
     if (!loneJobs.isClosed && this.#ownBoard.reachableCount > 1) await this.#founded()
     const untilMs = host.surroundings.nowMs + READY_MS_MAX
     for (;;) {
@@ -201,7 +217,10 @@ export class Boards {
     // While its jobs go onto the board this node still controls them as one that keeps them alone, and can write none.
     if (own !== undefined && (own.mandate !== undefined || !loneJobs.isClosed)) return host.self
     const holder = this.#boards.get(this.#own)?.head?.holder
-    return holder !== host.self && host.nodes.get(holder ?? '')?.state === 'alive' ? holder : undefined
+    if (holder === undefined || holder === host.self) return undefined
+    // Membership knows nothing of one that is in another cell by now.
+    const state = host.nodes.get(holder)?.state
+    return state === 'alive' || (state === undefined && this.#ownBoard.group?.leader === holder) ? holder : undefined
   }
 
   /** Whose jobs this node may come to control, itself included. */
@@ -268,7 +287,7 @@ export class Boards {
 
   /** Whoever goes on with a job needs the files that it came with. What was given before the jobs went onto the board is not given again. */
   async #spreadInputs(others: readonly PeerId[]): Promise<void> {
-    const { host, inputs, controllers, jobLogs } = this.#dependencies
+    const { host, inputs, jobLogs } = this.#dependencies
     if (others.length === 0) return
     const board = this.#boards.get(this.#own)
     for (const id of new Set([...(await jobLogs.list()), ...(board?.jobs() ?? [])])) {
@@ -279,8 +298,7 @@ export class Boards {
       const given = [id, ...others].join(' ')
       if (first?.type !== 'submitted' || view === undefined || view.inputs.length === 0) continue
       if (isFinal(view.state) || this.#given.has(given)) continue
-      const form = await keptForm({ id, statement: first.statement!, inputs: view.inputs }, inputs)
-      const copiesCount = 1 + (await spreadInputs(form, others, controllers))
+      const copiesCount = 1 + (await inputs.spread({ id, statement: first.statement!, inputs: view.inputs }, others))
       host.log.info({ job: id, copiesCount }, 'input files are kept by several nodes')
       if (2 * copiesCount <= 1 + others.length)
         throw new RoostError('GROUP_UNREACHABLE', `only ${copiesCount} nodes keep the input files of job ${id}`)
@@ -355,16 +373,11 @@ export class Boards {
 
   /** Ended jobs beyond their count and age, of every board that is held here. */
   async #forgetOld(): Promise<void> {
-    const { service, host } = this.#dependencies
+    const { service, expired } = this.#dependencies
     for (const { home, mandate } of service.tenures) {
       if (!mandate) continue
       const ended = service.views().filter((view) => view.controller === home && isFinal(view.state))
-      const old = expired(
-        ended.map(({ id, endedAtMs = 0 }) => ({ id, endedAtMs })),
-        JOB_RETENTION,
-        host.surroundings.wallMs,
-      )
-      for (const jobId of old) await service.forget(jobId)
+      for (const jobId of expired(ended)) await service.forget(jobId)
     }
   }
 

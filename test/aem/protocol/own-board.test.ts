@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { likelyToStay, nextChange } from '../../../aem/service/own-board.ts'
+import { likelyToStay, nextChange } from '../../../aem/protocol/boards/own-board.ts'
 import { seededRng } from '../../../overlay/index.ts'
 
 const awayFor = (minutes: number) => (peer: string) => (peer === 'a' ? minutes * 60_000 : 0)

@@ -1,6 +1,14 @@
-import type { GroupAsker } from '../../overlay/contract/index.ts'
-import type { Crypto, PeerId } from '../../overlay/index.ts'
-import type { BoardCommand, BoardReply } from '../protocol/index.ts'
+import type { Crypto, GroupAsker, Groups, Log, Nodes, PeerId, Surroundings } from '../../../overlay/index.ts'
+import type { BoardCommand, BoardReply } from './board.ts'
+
+/** What boards need of the node that keeps them. */
+export interface BoardHost {
+  readonly self: PeerId
+  readonly nodes: Pick<Nodes, 'list' | 'get'>
+  readonly groups: Groups
+  readonly surroundings: Surroundings
+  readonly log: Log
+}
 
 /** What replica groups of boards are called. */
 export const BOARDS_KIND = 'jobs'

@@ -1,0 +1,18 @@
+import type { BoardMark } from '../protocol/index.ts'
+import { storeError, type Database } from './database.ts'
+
+const MARK = 'on-board'
+
+export async function openBoardMark(database: Database): Promise<BoardMark> {
+  const marks = await database.keys({ gte: MARK, lt: `${MARK}!` })
+  return {
+    isSet: marks.length > 0,
+    async set() {
+      try {
+        await database.write([{ type: 'put', key: MARK, value: new Uint8Array() }])
+      } catch (thrown) {
+        throw storeError(thrown, 'that a board has the jobs of this node could not be written down')
+      }
+    },
+  }
+}

@@ -1,0 +1,1 @@
+export { Oracle, type KnownNodes } from './oracle.ts'

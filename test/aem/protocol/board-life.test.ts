@@ -1,0 +1,191 @@
+import { expect, test } from 'vitest'
+import type { JobEvent, JobId } from '../../../aem/protocol/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
+import { Simulation } from '../../../sim/engine/index.ts'
+import { ALWAYS, FINALLY, JobNodes } from '../../../sim/jobs/index.ts'
+import { uniformPopulation } from '../../../sim/population/index.ts'
+import { OracleGrid } from '../../../sim/scenario/oracle-grid.ts'
+import { USER } from './job-grid.ts'
+
+/** Within this a member that is gone is replaced. */
+const MEND_MS = 100_000
+const TAKEOVER_MS = 10_000
+
+/** Nine nodes, of which the first has a board and no cores, and the last alone has cores. */
+class Grid {
+  readonly sim = new Simulation({ seed: 3, passage: 'strict' })
+  readonly nodes = new JobNodes(this.sim)
+  /** Whom the membership of others knows nothing of. Nobody chooses the worker for a board. */
+  readonly unknown = new Set<PeerId>()
+  readonly #grid = new OracleGrid(this.sim, {
+    population: uniformPopulation(1, 1),
+    nodesCount: 9,
+    onStart: (index, nodes, host) => {
+      const list = () => nodes.list().filter(({ id }) => !this.unknown.has(id))
+      const get = (id: PeerId) => (this.unknown.has(id) ? undefined : nodes.get(id))
+      this.nodes.mount(host, { nodes: { ...nodes, list, get }, cores: index === 8 ? 1 : 0 })
+    },
+  })
+  readonly home: PeerId
+  readonly worker: PeerId
+
+  private constructor() {
+    while (this.#grid.nodesCount < 9) this.#grid.add()
+    this.home = this.sim.ids[0]!
+    this.worker = this.sim.ids[8]!
+    this.unknown.add(this.worker)
+  }
+
+  static async withBoard(): Promise<Grid> {
+    const grid = new Grid()
+    await grid.sim.run(1_000)
+    await grid.submit(10)
+    await grid.sim.run(5_000)
+    expect(grid.others).toHaveLength(2)
+    return grid
+  }
+
+  /** Who may hold the board, beside its home. */
+  get others(): PeerId[] {
+    return this.nodes.homes.get(this.home)!.board!.head!.mandate.holders.filter((id) => id !== this.home)
+  }
+
+  get controller(): PeerId | undefined {
+    return [...this.nodes.services].find(([, { tenures }]) => tenures.some(({ home }) => home === this.home))?.[0]
+  }
+
+  /** Acknowledged within five seconds. */
+  async submit(runMs: number): Promise<JobId> {
+    const { acknowledged } = this.nodes
+    const count = acknowledged.size
+    this.nodes.submit(
+      this.home,
+      { run: `exit 0 in ${runMs}`, retry: { 'node-loss': 9 } },
+      { user: USER, key: `k${count}` },
+    )
+    expect(await this.sim.until(() => acknowledged.size > count, 5_000)).toBe(true)
+    return [...acknowledged.keys()].at(-1)!
+  }
+
+  crash(id: PeerId): void {
+    this.#grid.crash(this.#grid.indexOf(id))
+    this.nodes.crash(id, { withPower: false })
+  }
+
+  restart(id: PeerId): void {
+    this.#grid.restart(this.#grid.indexOf(id))
+  }
+
+  /** The home is away until another controls its jobs. */
+  async takeOver(): Promise<void> {
+    this.crash(this.home)
+    await this.sim.run(TAKEOVER_MS)
+    this.restart(this.home)
+    await this.sim.run(TAKEOVER_MS)
+    expect(this.others).toContain(this.controller)
+  }
+
+  async replaceBoth(): Promise<void> {
+    const former = this.others
+    for (const member of former) {
+      this.crash(member)
+      await this.sim.run(MEND_MS)
+    }
+    expect(new Set([...former, ...this.others]).size).toBe(4)
+  }
+
+  get broken(): string[] {
+    return Object.values({ ...ALWAYS, ...FINALLY }).flatMap((check) => check(this.nodes) ?? [])
+  }
+}
+
+const takeoversIn = (log: readonly JobEvent[] = []) => log.filter(({ type }) => type === 'taken-over')
+
+test('a takeover stands in the logs of jobs that run or wait, and not of those that have ended', async () => {
+  const grid = await Grid.withBoard()
+  const [ended] = grid.nodes.acknowledged.keys()
+  const unfinished = [await grid.submit(60_000), await grid.submit(60_000)]
+  await grid.takeOver()
+  for (const jobId of unfinished)
+    expect(takeoversIn(grid.nodes.logOf(jobId))).toMatchObject([{ from: grid.home, controller: grid.controller }])
+  expect(takeoversIn(grid.nodes.logOf(ended!))).toEqual([])
+})
+
+test('when both other members have been replaced, new units know of the new ones, and those keep what was used', async () => {
+  const grid = await Grid.withBoard()
+  await grid.replaceBoth()
+  await grid.submit(10)
+  await grid.sim.run(5_000)
+  const { order } = grid.nodes.machines.get(grid.worker)!.started.at(-1)!
+  expect(order.holders).toEqual([grid.home, ...grid.others])
+  expect(grid.others.map((id) => grid.nodes.machines.get(id)!.ledger.has(order.unitId))).toEqual([true, true])
+})
+
+test('a node that was away while the board got other members and another controller finds that one', async () => {
+  const grid = await Grid.withBoard()
+  const jobId = await grid.submit(5_000)
+  await grid.sim.run(2_000)
+  grid.crash(grid.worker)
+  await grid.replaceBoth()
+  await grid.takeOver()
+  // Otherwise the controller would come to it by itself, with the next attempt.
+  await grid.sim.converse(() => {
+    const statement = { action: 'job.cancel', body: { jobId }, signer: USER }
+    return grid.nodes.services.get(grid.controller!)!.cancel(jobId, statement)
+  }, 5_000)
+  await grid.sim.run(5_000)
+  grid.restart(grid.worker)
+  await grid.sim.run(30_000)
+  expect(grid.broken).toEqual([])
+})
+
+test('a member that died before its home restarted is replaced', async () => {
+  const grid = await Grid.withBoard()
+  const [gone] = grid.others
+  grid.crash(gone!)
+  await grid.sim.run(20_000)
+  grid.crash(grid.home)
+  grid.restart(grid.home)
+  await grid.sim.run(MEND_MS)
+  expect(grid.others).toHaveLength(2)
+  expect(grid.others).not.toContain(gone)
+})
+
+test('a home takes jobs though their controller is in another cell by now, and gets a member that it can watch', async () => {
+  const grid = await Grid.withBoard()
+  await grid.takeOver()
+  const far = grid.controller!
+  grid.unknown.add(far)
+  await grid.submit(10)
+  await grid.sim.run(MEND_MS)
+  expect(grid.others).not.toContain(far)
+  await grid.submit(10)
+  await grid.sim.run(5_000)
+  expect(grid.broken).toEqual([])
+})
+
+test('a member that is back while its home broke off replacing it may hold the board again', async () => {
+  const grid = await Grid.withBoard()
+  const members = grid.others
+  grid.crash(members[0]!)
+  await grid.sim.until(() => !grid.others.includes(members[0]!), MEND_MS)
+  grid.crash(grid.home)
+  grid.restart(members[0]!)
+  await grid.sim.run(TAKEOVER_MS)
+  grid.restart(grid.home)
+  await grid.sim.run(MEND_MS)
+  expect(grid.others.toSorted()).toEqual(members.toSorted())
+})
+
+test('a board is made without waiting long for a node that died when it was chosen', async () => {
+  const grid = await Grid.withBoard()
+  const second = grid.sim.ids.find((id) => ![grid.home, grid.worker, ...grid.others].includes(id))!
+  const dead = grid.sim.ids.filter((id) => ![second, grid.worker, ...grid.others].includes(id))
+  for (const id of dead) grid.crash(id)
+  grid.nodes.submit(second, { run: 'exit 0 in 600000' }, { user: USER, key: 'second' })
+  const copiesCount = (): number => grid.nodes.homes.get(second)!.board?.head?.mandate.holders.length ?? 1
+  await grid.sim.run(5_000)
+  expect(copiesCount()).toBe(1)
+  await grid.sim.run(25_000)
+  expect(copiesCount()).toBe(3)
+})
