@@ -91,7 +91,7 @@ export const jobs: Scenario = {
         series.add(cycle, { waiting: dueCount - begun, running, busyShare: busyCores / cores })
       },
     })
-    misfortunes.end()
+    await misfortunes.end()
     const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
     const unendedCount = (): number => workload.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
     await passUntilNone(stage, unendedCount, {

@@ -4,10 +4,10 @@ import type { Churned } from './comings.ts'
 import { CYCLE_MS } from './cycles.ts'
 import type { GridNodes } from './grid-nodes.ts'
 
-/** Back after at most so long: some within the grace that nodes give each other, some within a lease, the others after it. */
-const AWAY_MS_MAX = 45_000
-const PAUSE_MS_MAX = 15_000
-const SPLIT_MS_MAX = 15_000
+/** Most faults are over within the grace that nodes give each other, or a lease. The others may outlast that, and the time in which its units have ended. */
+const SHORT_MS_MAX = 20_000
+const LONG_MS_MAX = 90_000
+const LONG_SHARE = 0.25
 const JUMP_MS_MAX = 3_600_000
 /** A split strikes all nodes, so a larger grid has no more of them than one of so many: one of a thousand would never be whole. */
 const SPLIT_NODES_COUNT = 50
@@ -34,6 +34,8 @@ export class Misfortunes {
   readonly #departed = new Set<number>()
   #isSplit = false
   #isOver = false
+  /** When the last fault so far ends. */
+  #overMs = 0
 
   constructor(simulation: Simulation, grid: GridNodes, nodes: JobNodes) {
     this.#simulation = simulation
@@ -72,10 +74,10 @@ export class Misfortunes {
     return this.#departed.has(index)
   }
 
-  /** From now on nothing does. Of those who have left only these come back without whom nothing is promised of some job. */
-  end(): void {
+  /** Nothing more does, and what has runs its course. Of those who have left only these come back then without whom nothing is promised of some job. */
+  async end(): Promise<void> {
     this.#isOver = true
-    this.#simulation.network.heal()
+    await this.#simulation.run(Math.max(0, this.#overMs - this.#simulation.nowMs))
     for (const home of this.#nodes.homes.values())
       for (const id of home.needed) this.#departed.delete(this.#grid.indexOf(id))
     for (let index = 0; index < this.#grid.nodesCount; index++) this.#bringBack(index)
@@ -102,10 +104,17 @@ export class Misfortunes {
     return controllers.length > 0 ? controllers[chance.below(controllers.length)] : this.#grid.draw(1)[0]
   }
 
+  #drawDuration(): number {
+    const { chance } = this.#simulation
+    const durationMs = chance.below(chance.real() < LONG_SHARE ? LONG_MS_MAX : SHORT_MS_MAX)
+    this.#overMs = Math.max(this.#overMs, this.#simulation.nowMs + durationMs)
+    return durationMs
+  }
+
   #crash(victim: number, how: { readonly withPower: boolean }): void {
     this.counts[how.withPower ? 'powerCuts' : 'crashes']++
     this.#stop(victim, how)
-    this.#simulation.act(this.#simulation.chance.below(AWAY_MS_MAX), () => this.#bringBack(victim))
+    this.#simulation.act(this.#drawDuration(), () => this.#bringBack(victim))
   }
 
   #stop(index: number, how: { readonly withPower: boolean }): void {
@@ -119,7 +128,7 @@ export class Misfortunes {
 
   #pause(victim: number): void {
     this.counts.pauses++
-    this.#nodes.pause(this.#grid.idAt(victim), this.#simulation.chance.below(PAUSE_MS_MAX))
+    this.#nodes.pause(this.#grid.idAt(victim), this.#drawDuration())
   }
 
   #jump(victim: number): void {
@@ -134,7 +143,7 @@ export class Misfortunes {
     this.counts.partitions++
     this.#isSplit = true
     network.partition([ids.filter(() => chance.below(2) === 0)])
-    this.#simulation.act(chance.below(SPLIT_MS_MAX), () => {
+    this.#simulation.act(this.#drawDuration(), () => {
       this.#isSplit = false
       network.heal()
     })
