@@ -33,7 +33,8 @@ export class Following {
     if (this.#take(entries) === 'refused')
       return this.#refuse('would cut what it had sent before, or what is committed')
     this.#verified = Math.max(this.#verified, prevIndex + entries.length)
-    this.#core.commit(Math.min(commit, this.#verified))
+    const committed = Math.min(commit, this.#verified)
+    if (committed - this.#core.commitIndex >= this.#core.options.gatheredCount) this.#core.commit(committed)
     // What was written now is acknowledged when it is on the disk.
     if (this.#match === this.#verified) this.#sendAck()
   }

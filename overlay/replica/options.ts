@@ -25,6 +25,11 @@ export interface ReplicaOptions {
   readonly keepWeight: number
   /** Entries that are applied in one go; a timer goes on with the rest, so that a long log does not stop the node. */
   readonly applyCountMax: number
+  /**
+   * Nobody waits for a follower to apply, while the leader waits for its disk: it leaves the commits that come with entries until they are so many, which cost little
+   * more than one. The next heartbeat tells of the rest.
+   */
+  readonly gatheredCount: number
 }
 
 /**
@@ -45,4 +50,5 @@ export const REPLICA_DEFAULTS: ReplicaOptions = {
   logWeightMax: 268_435_456,
   keepWeight: 1_048_576,
   applyCountMax: 1_024,
+  gatheredCount: 32,
 }

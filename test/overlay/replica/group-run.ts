@@ -71,6 +71,8 @@ const SHORT: Partial<ReplicaOptions> = {
   logWeightMax: 6_000,
   keepWeight: 300,
   applyCountMax: 4,
+  // A follower that commits at once shows a wrong commit soonest.
+  gatheredCount: 1,
 }
 
 export type NoteClient = GroupClient<NoteCommand, string, NoteQuery>
