@@ -53,15 +53,24 @@ export function createSurface({ core, applications, plugins, metrics, version, l
   app.all('/:plugin/*', (context) =>
     toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log }),
   )
+  const ownNames = new Set(app.routes.map(({ path }) => path.split('/')[1]))
   return async (request, caller, chunks) => {
     try {
       demandJobAccess(request, caller)
-      return await app.fetch(request, { caller, chunks })
+      const bindings = { caller, chunks }
+      // Most requests are of this kind, and have no need to be routed twice.
+      const [, , name = ''] = HEAD.exec(request.url) ?? []
+      if (isShort(request) && !ownNames.has(name) && plugins.running(name))
+        return await toPlugin(request, name, bindings, { plugins, log })
+      return await app.fetch(request, bindings)
     } catch (error) {
       return errorResponse(error, log)
     }
   }
 }
+
+/** Of a URL: its origin, and the first segment of its path. */
+const HEAD = /^(\w+:\/\/[^/]*)\/([^/?#]*)\/?/
 
 /** Whether its head says that its body is within bounds. To look at the body would make a stream of it, which takes longer than most answers. */
 function isShort({ method, headers }: Request): boolean {
@@ -99,14 +108,13 @@ async function toPlugin(
       log,
     )
   const app = plugins.running(name)?.routes?.app
-  const url = new URL(request.url)
-  if (!app) return errorResponse(routeNotFound(request.method, url.pathname), log)
+  if (!app) return errorResponse(routeNotFound(request.method, new URL(request.url).pathname), log)
   // A plugin's own app would answer failures in words of its own.
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(routeNotFound(context.req.method, `/${name}${context.req.path}`), log))
-  url.pathname = url.pathname.slice(name.length + 1)
+  const url = request.url.replace(HEAD, '$1/')
   // The same request under another address: a new one would have the body piped through it.
-  return app.fetch(Object.defineProperty(request, 'url', { value: url.href }), bindings)
+  return app.fetch(Object.defineProperty(request, 'url', { value: url }), bindings)
 }
 
 /** Routes that know how to describe themselves, whichever they are. */
