@@ -32,7 +32,7 @@ export class Home {
   /** As the member has it that is up and has applied most. */
   get board(): JobBoard | undefined {
     let furthest: { readonly groups: MachineGroups; readonly appliedIndex: number } | undefined
-    for (const member of this.#members) {
+    for (const member of this.members) {
       const groups = this.#sight.groupsAt(member)
       const appliedIndex = groups?.list().find(({ id }) => id === this.#group)?.appliedIndex ?? -1
       if (appliedIndex > (furthest?.appliedIndex ?? -1)) furthest = { groups: groups!, appliedIndex }
@@ -42,7 +42,7 @@ export class Home {
 
   /** Those without whom nothing is promised: the home while nobody else may control its jobs or a user waits for it, and all members where most are down. */
   get needed(): readonly PeerId[] {
-    const members = this.#members
+    const members = this.members
     const isShared = (this.board?.head?.mandate.holders.length ?? 0) > 1
     const areMostUp = 2 * members.filter(this.#isUp).length > members.length
     return [...(isShared && this.unansweredCount === 0 ? [] : [this.id]), ...(areMostUp ? [] : members)]
@@ -50,7 +50,7 @@ export class Home {
 
   /** Whether it is up, and a member of its board is not. */
   get isUnmended(): boolean {
-    return this.#isUp(this.id) && !this.#members.every(this.#isUp)
+    return this.#isUp(this.id) && !this.members.every(this.#isUp)
   }
 
   /** A node has written an event of one of its jobs. */
@@ -61,7 +61,7 @@ export class Home {
   }
 
   /** As their leader has said last. */
-  get #members(): readonly PeerId[] {
+  get members(): readonly PeerId[] {
     return [...new Set(this.#sight.directory.get(this.#group)?.members)]
   }
 

@@ -365,7 +365,7 @@ export class Boards {
     } else if (
       !this.#dependencies.loneJobs.isClosed &&
       this.#ownBoard.reachableCount > 1 &&
-      this.#unfinished().length > 0
+      (this.#unfinished().length > 0 || this.#ownBoard.group !== undefined)
     )
       this.#found()
     await this.#forgetOld()

@@ -79,14 +79,17 @@ export class OwnBoard {
     await this.#mandate(members)
   }
 
-  /**
-   * Brings the members to as many as there can be, and finds another for one that is away for long. One change at a time, each by word of the
-   * home.
-   */
+  /** Brings the members to as many as there can be, and finds another for one that is away for long. */
   async mend(): Promise<void> {
-    const { host, asker } = this.#dependencies
+    if (!this.isShared && this.#members().length > 1) return
+    // Who is replaced leaves when the other has come.
+    if (await this.#changeOnce()) await this.#changeOnce()
+  }
+
+  /** By word of the home. False where there is nothing to change. */
+  async #changeOnce(): Promise<boolean> {
+    const { host } = this.#dependencies
     const members = this.#members()
-    if (!this.isShared && members.length > 1) return
     const others = members.filter((peer) => peer !== host.self)
     for (const peer of this.#unknownSinceMs.keys()) if (!others.includes(peer)) this.#unknownSinceMs.delete(peer)
     const { reachableCount } = this
@@ -98,11 +101,11 @@ export class OwnBoard {
     const holders = [...members.filter((peer) => peer !== leaving), ...fresh]
     // Also where a change broke off after the word for it: a member that may not hold the board can come to lead it.
     if (!this.#isMandated(holders)) await this.#mandate(holders)
-    if (fresh.length === 0 && leaving === undefined) return
-    if (leaving !== undefined) await asker().change('remove', leaving, { timeoutMs: ASK_MS })
-    await this.#change('add', fresh)
+    if (fresh.length === 0 && leaving === undefined) return false
+    await (leaving === undefined ? this.#change('add', fresh) : this.#change('remove', [leaving]))
     host.log.info({ fresh, leaving }, 'the board of jobs has other members')
     await this.#equip(fresh)
+    return true
   }
 
   /** Makes it with others, for this node to hold; once at a time. `GROUP_UNREACHABLE` where they do not come in. */
@@ -178,8 +181,8 @@ export class OwnBoard {
 }
 
 /**
- * Who comes into a board and who leaves it next, beside its home and these others. Where nobody can take the place of one that is gone, an
- * even number is left, and another one leaves too.
+ * Who comes into a board or who leaves it next, beside its home and these others. One that is gone leaves when another has come, where there is one: were it
+ * back just then, and another gone, the rest would never be most again. Of an even number one leaves too.
  */
 export function nextChange(
   others: readonly PeerId[],
@@ -190,10 +193,13 @@ export function nextChange(
   }: { awayMs?: (peer: PeerId) => number; spares?: readonly PeerId[]; reachableCount: number },
 ): { readonly fresh: readonly PeerId[]; readonly leaving?: PeerId | undefined } {
   const count = 1 + others.length
-  const gone = others.find((peer) => awayMs(peer) > (spares.length > 0 ? REPLACE_MS : SHRINK_MS))
-  if (gone !== undefined) return { fresh: spares.slice(0, 1), leaving: gone }
   if (count < reachableCount) return { fresh: spares.slice(0, reachableCount - count) }
-  return { fresh: [], ...(count % 2 === 0 && { leaving: others[0] }) }
+  const [longest] = others.toSorted((one, other) => awayMs(other) - awayMs(one))
+  const isGone = longest !== undefined && awayMs(longest) > (spares.length > 0 ? REPLACE_MS : SHRINK_MS)
+  const isEven = count % 2 === 0
+  if (isGone && !isEven && spares.length > 0 && count < HOLDERS_COUNT_MAX) return { fresh: spares.slice(0, 1) }
+  const stayingCount = 1 + others.filter((peer) => peer !== longest && awayMs(peer) === 0).length
+  return { fresh: [], ...((isGone || isEven) && 2 * stayingCount > count - 1 && { leaving: longest }) }
 }
 
 /**

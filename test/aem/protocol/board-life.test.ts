@@ -164,18 +164,37 @@ test('a home takes jobs though their controller is in another cell by now, and g
   expect(grid.broken).toEqual([])
 })
 
-test('a member that is back while its home broke off replacing it may hold the board again', async () => {
+test('a member that is back while its home broke off letting it go is not left one that may not hold the board', async () => {
   const grid = await Grid.withBoard()
-  const members = grid.others
-  grid.crash(members[0]!)
-  await grid.sim.until(() => !grid.others.includes(members[0]!), MEND_MS)
+  const [first] = grid.others
+  grid.crash(first!)
+  await grid.sim.until(() => !grid.others.includes(first!), MEND_MS)
   grid.crash(grid.home)
-  grid.restart(members[0]!)
+  grid.restart(first!)
   await grid.sim.run(TAKEOVER_MS)
   grid.restart(grid.home)
   await grid.sim.run(MEND_MS)
-  expect(grid.others.toSorted()).toEqual(members.toSorted())
+  expect(grid.nodes.homes.get(grid.home)!.members.toSorted()).toEqual([grid.home, ...grid.others].toSorted())
+  expect(grid.others).toHaveLength(2)
 })
+
+test.each([62_000, 66_000, 70_000, 74_000, 78_000])(
+  'of two members that are gone, one that is back after %i ms saves the board',
+  async (awayMs) => {
+    for (const place of [0, 1]) {
+      const grid = await Grid.withBoard()
+      const members = grid.others
+      grid.crash(members[place]!)
+      await grid.sim.run(2_000)
+      grid.crash(members[1 - place]!)
+      await grid.sim.run(awayMs)
+      grid.restart(members[place]!)
+      await grid.sim.run(MEND_MS)
+      await grid.submit(10)
+      expect(grid.others).not.toContain(members[1 - place])
+    }
+  },
+)
 
 test('a board is made without waiting long for a node that died when it was chosen', async () => {
   const grid = await Grid.withBoard()

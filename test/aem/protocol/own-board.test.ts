@@ -7,11 +7,18 @@ const awayFor = (minutes: number) => (peer: string) => (peer === 'a' ? minutes *
 test.each([
   ['as many as can be there stay', ['a', 'b'], { spares: ['c'], reachableCount: 3 }, { fresh: [] }],
   [
-    'another takes the place of one that is gone',
+    'another comes for one that is gone',
     ['a', 'b'],
     { awayMs: awayFor(1.1), spares: ['c', 'd'], reachableCount: 3 },
-    { fresh: ['c'], leaving: 'a' },
+    { fresh: ['c'] },
   ],
+  [
+    'which leaves then',
+    ['b', 'a', 'c'],
+    { awayMs: awayFor(1.1), spares: ['d'], reachableCount: 3 },
+    { fresh: [], leaving: 'a' },
+  ],
+  ['of two that are gone neither leaves', ['a', 'b'], { awayMs: () => 3_600_000, reachableCount: 1 }, { fresh: [] }],
   [
     'one that is gone leaves without another',
     ['a', 'b'],
