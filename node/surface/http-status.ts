@@ -6,6 +6,7 @@ const BY_CODE: Partial<Record<ErrorCode, number>> = {
   DISK_FULL: 507,
   STORE_FULL: 507,
   EDQUOT: 507,
+  ENOSPC: 507,
   ESTALE: 412,
   EAGAIN: 423,
   MESSAGE_MALFORMED: 400,

@@ -406,6 +406,11 @@ export const ERROR_CODES = {
     meaning: 'a volume has used up its quota',
     hint: '`roost fs df` shows what it has; remove something',
   },
+  ENOSPC: {
+    exit: EXIT.failed,
+    meaning: 'too few of the nodes that keep files have room left',
+    hint: '`roost fs df` shows who has room; remove something, let a machine join, or want fewer copies',
+  },
   ESTALE: {
     exit: EXIT.conflict,
     meaning: 'a file has changed since it was looked at',
@@ -423,7 +428,7 @@ export const ERROR_CODES = {
   },
   STORES_UNREACHABLE: {
     exit: EXIT.unreachable,
-    meaning: 'too few of the nodes that keep the bytes of a file answer, or have room',
+    meaning: 'too few of the nodes that keep the bytes of a file answer',
     hint: '`roost fs df` shows who has room, `roost fs where` who has a file',
   },
   VOLUME_NOT_FOUND: {

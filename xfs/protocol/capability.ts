@@ -13,6 +13,8 @@ export const capabilityShape = shape.record({
   holder: shape.peerId,
   /** Unix time. */
   untilMs: shape.integer(),
+  /** The volume's, which grows when all that were given before are revoked; absent where none ever were. */
+  epoch: shape.optional(shape.integer(1)),
   /** The member of the catalog that says so. */
   signer: shape.peerId,
   signature: shape.bytes(64),
@@ -26,13 +28,13 @@ export const CLOCKS_APART_MS = 2 * 60_000
 
 const CONTEXT = 'roost/xfs/capability/1'
 
-export type Grant = Pick<Capability, 'volume' | 'right' | 'holder' | 'untilMs'>
+export type Grant = Pick<Capability, 'volume' | 'right' | 'holder' | 'untilMs' | 'epoch'>
 
 export function signCapability(
-  { volume, right, holder, untilMs }: Grant,
+  { volume, right, holder, untilMs, epoch }: Grant,
   { self, crypto }: { readonly self: PeerId; readonly crypto: Pick<Crypto, 'sign'> },
 ): Capability {
-  const granted = { volume, right, holder, untilMs, signer: self }
+  const granted = { volume, right, holder, untilMs, ...(epoch && { epoch }), signer: self }
   return { ...granted, signature: crypto.sign(CONTEXT, granted) }
 }
 

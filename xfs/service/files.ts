@@ -190,6 +190,6 @@ export function told({ attributes = {}, ...entry }: Entry): FileEntry {
 }
 
 /** A volume as people are told of it. */
-export function reported(name: string, { type: _type, keyId, ...info }: VolumeInfo): VolumeReport {
+export function reported(name: string, { type: _type, epoch: _epoch, keyId, ...info }: VolumeInfo): VolumeReport {
   return { name, ...info, ...(keyId && { keyId: Buffer.from(keyId).toString('hex') }) }
 }

@@ -17,5 +17,5 @@ export function offerOf(
 ): Readonly<Record<string, number | boolean>> {
   const { freeBytes, objectsCount } = store.usage
   if (!isLeaving(host, capacityBytes)) return { [ROOM_ATTRIBUTE]: freeBytes }
-  return { [ROOM_ATTRIBUTE]: 0, ...(objectsCount > 0 && { [LEAVING_ATTRIBUTE]: true }) }
+  return { [ROOM_ATTRIBUTE]: 0, [LEAVING_ATTRIBUTE]: objectsCount > 0 }
 }

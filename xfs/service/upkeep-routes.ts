@@ -47,6 +47,14 @@ const routes = {
     request: { params: volumeParamsSchema },
     responses: json(tendedSchema, 'It is about to begin'),
   }),
+  revoke: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/revocations',
+    summary: 'Revokes the capabilities that were given for a volume: who may still use it gets new ones',
+    description: SIGNED,
+    request: { params: volumeParamsSchema },
+    responses: json(z.object({}), 'Within a minute no store takes them'),
+  }),
   replica: createRoute({
     method: 'post',
     path: '/volumes/{volume}/replicas',
@@ -96,6 +104,11 @@ export function upkeepRoutes({ upkeep, scrubbing, members }: UpkeepAnswering) {
     .openapi(routes.rebalance, async (context) => {
       const { volume } = context.req.valid('param')
       return context.json(await upkeep.rebalance(volume, members.memberOf(volume, context)), 200)
+    })
+    .openapi(routes.revoke, async (context) => {
+      const { volume } = context.req.valid('param')
+      await upkeep.revoke(volume, members.memberOf(volume, context))
+      return context.json({}, 200)
     })
     .openapi(routes.replica, async (context) => {
       const { volume } = context.req.valid('param')

@@ -34,6 +34,10 @@ export class Upkeep {
     return this.tend(name)
   }
 
+  async revoke(name: string, member: Member): Promise<void> {
+    await this.#use(name, member).tell('done', { type: 'revoke' })
+  }
+
   async tend(name: string): Promise<{ atMs: number }> {
     const { atMs } = await this.#dependencies.volumes.of(name).ask('tended', { type: 'tend' })
     return { atMs }

@@ -129,6 +129,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'rebalance':
         this.rows.volume.set('', { ...this.#demandOwned(by), isUneven: true })
         return { type: 'done' }
+      case 'revoke': {
+        const volume = this.#demandOwned(by)
+        this.rows.volume.set('', { ...volume, epoch: (volume.epoch ?? 0) + 1 })
+        return { type: 'done' }
+      }
       case 'remove-volume':
         return this.#removeVolume(command, by)
       case 'make-snapshot': {
@@ -192,9 +197,18 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'volume':
         return { type: 'volume', ...this.#volumeAsTold(volume) }
       case 'signers':
-        return { type: 'signers', id: volume.id, signers: this.#keeper.members(volume.id) }
+        return {
+          type: 'signers',
+          id: volume.id,
+          signers: this.#keeper.members(volume.id),
+          ...(volume.epoch && { epoch: volume.epoch }),
+        }
       case 'permit':
         return this.#permit(volume, query, peer)
+      case 'writable':
+        this.#demandAllowed('fs.write', query.by, peer)
+        this.#demandReplaceable(query, this.#peers.find(query.by) ?? -1)
+        return { type: 'done' }
       case 'held':
         return this.#held(query.from, peer)
       case 'damaged':
@@ -545,10 +559,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     { index, atMs: groupMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
     if (map !== undefined) this.#demandStaged(map, by)
-    const target = this.#demandWritable(place, by, sizeBytes)
-    const version = target.inode === undefined ? 0 : this.tree.inode(target.inode).version
-    if (ifVersion !== undefined && ifVersion !== version)
-      throw posixError(ifVersion === 0 ? 'EEXIST' : 'ESTALE', place.path)
+    const target = this.#demandReplaceable({ place, sizeBytes, ifVersion }, by)
     const written = map ?? index
     if (!this.maps.finish(written, this.#numbered(attested), sizeBytes))
       throw posixError('EINVAL', place.path, `these are not the pieces of ${sizeBytes} bytes`)
@@ -607,6 +618,21 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   #holder({ inode, handle }: Pick<LockHolder, 'inode' | 'handle'>, member: number, peer: PeerId): LockHolder {
     return { inode, handle, member, node: this.#peers.numberOf(peer) }
+  }
+
+  /** Where a member may put a whole file, in the place of one of this version. */
+  #demandReplaceable(
+    {
+      place,
+      sizeBytes,
+      ifVersion,
+    }: { readonly place: Place; readonly sizeBytes: number; readonly ifVersion?: number | undefined },
+    by: number,
+  ): Spot {
+    const target = this.#demandWritable(place, by, sizeBytes)
+    const version = target.inode === undefined ? 0 : this.tree.inode(target.inode).version
+    if (ifVersion === undefined || ifVersion === version) return target
+    throw posixError(ifVersion === 0 ? 'EEXIST' : 'ESTALE', place.path)
   }
 
   /** Where a member may put a file of this size: one that is there, or a free name. */
@@ -706,12 +732,19 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { type: 'held', hashes }
   }
 
-  #permit({ id }: Volume, { right, by }: Extract<CatalogQuery, { type: 'permit' }>, holder: PeerId): CatalogReply {
+  #permit(
+    { id, epoch }: Volume,
+    { right, by }: Extract<CatalogQuery, { type: 'permit' }>,
+    holder: PeerId,
+  ): CatalogReply {
     const { surroundings, members } = this.#keeper
     // Those who keep the catalog mend its files in nobody's name.
     if (!members(id).includes(holder)) this.#demandAllowed(`fs.${right}`, by, holder)
     const untilMs = Math.floor(surroundings.wallMs + CAPABILITY_MS)
-    return { type: 'permit', capability: signCapability({ volume: id, right, holder, untilMs }, surroundings) }
+    return {
+      type: 'permit',
+      capability: signCapability({ volume: id, right, holder, untilMs, ...(epoch && { epoch }) }, surroundings),
+    }
   }
 
   /** What a member wants to know, by way of a node. */

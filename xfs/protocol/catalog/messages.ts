@@ -111,6 +111,8 @@ export const catalogCommand = shape.union({
   }),
   /** The volume of this id, with all that is in it. */
   'remove-volume': shape.record({ ...by, id: text }),
+  /** Capabilities that were given so far count no more. */
+  revoke: shape.record(by),
   /** The node that sends this may act for `by`, who has signed for it. */
   vouch: shape.record({ ...by, word: wordShape }),
   /** The same, since `by` has lent the volume to whoever has this. */
@@ -266,6 +268,8 @@ export const catalogQuery = shape.union({
     where: shape.text(WHERE_CHARS_MAX),
     after: shape.text(PATH_CHARS_MAX),
   }),
+  /** Refused as a `write` of so many bytes would be now. */
+  writable: shape.record({ by: shape.peerId, place, sizeBytes: number, ifVersion: shape.optional(number) }),
   /** A file for reading, with its first block. */
   open: shape.record({ by: shape.peerId, place }),
   /** The next ones, by the key that came with the first: also of a file that is gone or another one meanwhile. */
@@ -307,6 +311,7 @@ export const catalogReply = shape.union({
     ...tuning,
     quotaBytes: shape.optional(number),
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
+    epoch: shape.optional(number),
     usedBytes: number,
     inodesCount: number,
     reservations: shape.optional(
@@ -314,7 +319,7 @@ export const catalogReply = shape.union({
     ),
   }),
   permit: shape.record({ capability: capabilityShape }),
-  signers: shape.record({ id: text, signers: shape.list(shape.peerId, VOTERS_MAX) }),
+  signers: shape.record({ id: text, signers: shape.list(shape.peerId, VOTERS_MAX), epoch: shape.optional(number) }),
   /** When, by the clock of who leads the catalog. */
   tended: shape.record({ atMs: number }),
   groups: shape.record({ names: shape.list(groupName, GROUPS_COUNT_MAX) }),

@@ -28,6 +28,8 @@ export interface Volume extends Tuning {
   readonly keyId?: Uint8Array
   /** Signatures of stores and the key of keepers are asked for. Not of volumes of earlier versions, whose logs have neither and are read again at each start. */
   readonly isAttested?: boolean
+  /** How often its capabilities were revoked; absent where never. */
+  readonly epoch?: number
   readonly usedBytes: number
   readonly nextInode: number
   /** Fewer copies are wanted than before: those that are too many are to go. */
@@ -139,6 +141,7 @@ const volume = shape.record({
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
   usedBytes: number,
   nextInode: number,
+  epoch: shape.optional(number),
   isAttested: shape.optional(shape.boolean),
   isUneven: shape.optional(shape.boolean),
   hasSurplus: shape.optional(shape.boolean),

@@ -73,6 +73,7 @@ const ACTIONS: Readonly<
   pin: 'fs.write',
   reserve: 'fs.write',
   rebalance: 'fs.configure',
+  revoke: 'fs.configure',
   lock: 'fs.read',
   'renew-locks': 'fs.read',
   remove: 'fs.remove',

@@ -5,7 +5,7 @@ import type { DataHost } from './data-host.ts'
 import type { CheckCapability } from './objects.ts'
 import type { Volumes } from './volumes.ts'
 
-/** How long it is believed who keeps a catalog. */
+/** How long it is believed who keeps a catalog, and its epoch: a capability that was revoked is taken for so long at most. */
 const SIGNERS_MS = 60_000
 /** How often a volume is asked for signers that it did not have, at most: whoever brings false ones makes no more work than this. */
 const AGAIN_MS = 1_000
@@ -14,11 +14,16 @@ const VOLUMES_COUNT_MAX = 1_000
 /** Capabilities whose signatures are known to be good; beyond it the first one is looked at anew. */
 const VERIFIED_COUNT_MAX = 1_000
 
+interface Signers {
+  readonly signers: readonly PeerId[]
+  readonly epoch: number
+}
+
 /** Checks what other nodes show to use objects of this one: a word of the volume's catalog, by one who keeps it. */
 export class Capabilities {
   readonly #host: Pick<DataHost, 'surroundings'>
   readonly #volumes: Volumes
-  readonly #signers = new Map<VolumeId, { readonly signers: Promise<readonly PeerId[]>; readonly atMs: number }>()
+  readonly #signers = new Map<VolumeId, { readonly signers: Promise<Signers>; readonly atMs: number }>()
   readonly #verified = new Set<string>()
 
   constructor(host: Pick<DataHost, 'surroundings'>, volumes: Volumes) {
@@ -30,10 +35,11 @@ export class Capabilities {
     const capability = read(shown, name.volume)
     const { wallMs } = this.#host.surroundings
     checkCapability(capability, { caller, name, right }, { wallMs, crypto: { verify: this.#verify } })
-    const { signer, volume } = capability
-    if ((await this.#signersOf(volume, SIGNERS_MS)).includes(signer)) return
-    if (!(await this.#signersOf(volume, AGAIN_MS)).includes(signer))
-      throw denied(volume, 'whoever signed it does not keep the catalog')
+    const { signer, volume, epoch = 0 } = capability
+    let known = await this.#signersOf(volume, SIGNERS_MS)
+    if (!known.signers.includes(signer)) known = await this.#signersOf(volume, AGAIN_MS)
+    if (!known.signers.includes(signer)) throw denied(volume, 'whoever signed it does not keep the catalog')
+    if (epoch < known.epoch) throw denied(volume, 'it was revoked')
   }
 
   /** A node shows the same one with each object, for minutes. */
@@ -46,7 +52,7 @@ export class Capabilities {
     return true
   }
 
-  #signersOf(volume: VolumeId, ageMsMax: number): Promise<readonly PeerId[]> {
+  #signersOf(volume: VolumeId, ageMsMax: number): Promise<Signers> {
     const { nowMs } = this.#host.surroundings
     const before = this.#signers.get(volume)
     if (before && nowMs - before.atMs < ageMsMax) return before.signers
@@ -58,10 +64,10 @@ export class Capabilities {
   }
 
   /** A volume that was made anew under its name has another id, and says nothing for the former. */
-  async #ask(volume: VolumeId): Promise<readonly PeerId[]> {
-    const { id, signers } = await this.#volumes.of(volumeNameOf(volume)).ask('signers', { type: 'signers' })
+  async #ask(volume: VolumeId): Promise<Signers> {
+    const { id, signers, epoch = 0 } = await this.#volumes.of(volumeNameOf(volume)).ask('signers', { type: 'signers' })
     if (id !== volume) throw denied(volume, 'there is no such volume any more')
-    return signers
+    return { signers, epoch }
   }
 }
 

@@ -89,10 +89,12 @@ export class FileReader {
     signal: AbortSignalLike,
   ): Promise<Uint8Array> {
     const { objects, stores, host } = this.#dependencies
-    const [{ id }, capability] = await Promise.all([volume.known(), volume.capability('read')])
+    const [{ id }] = await Promise.all([volume.known(), volume.capability('read')])
     const name = { volume: id, hash }
     const get = (store: PeerId, ending: AbortSignalLike): Promise<Uint8Array> =>
-      objects.get(store, name, { capability, timeoutMs: GET_MS, signal: ending })
+      volume.withCapability('read', (capability) =>
+        objects.get(store, name, { capability, timeoutMs: GET_MS, signal: ending }),
+      )
     const onFailure = (store: PeerId, thrown: unknown): void => {
       const error = asRoostError(thrown)
       // One bad object is no reason to send its new copy, and all that is written meanwhile, to another zone.
@@ -103,7 +105,7 @@ export class FileReader {
     try {
       stored = await this.hedging.first(this.nearestFirst(places), get, { signal, onFailure })
     } catch (cause) {
-      if (signal.aborted) throw cause
+      if (signal.aborted || asRoostError(cause).code === 'DENIED') throw cause
       throw new RoostError('STORES_UNREACHABLE', `none of ${places.length} stores gives a piece of this file`, {
         cause,
         hint: '`roost fs where` names them; it can be read again when one of them is back',

@@ -8,6 +8,7 @@ import { cut } from './cut.ts'
 import type { DataHost } from './data-host.ts'
 import { Ending } from './ending.ts'
 import type { Objects } from './objects.ts'
+import { Resumption } from './resumption.ts'
 import type { Stores } from './stores.ts'
 import type { UsedVolume } from './used-volume.ts'
 
@@ -26,6 +27,8 @@ const UNNAMED_MS_MAX = ORPHAN_MS / 2
 /** How long the last copies are waited for, once as many are there as must be. What comes later is not known to the catalog. */
 const LATE_COPIES_MS = 2_000
 
+const FULL_CODES: ReadonlySet<string> = new Set(['STORE_FULL', 'DISK_FULL'])
+
 export interface FileWriterDependencies {
   readonly host: Pick<DataHost, 'surroundings' | 'log' | 'sleep' | 'hash'>
   readonly objects: Objects
@@ -37,6 +40,8 @@ export interface WriteOptions {
   readonly mode: number
   /** The version that it must have now; 0 where it must not be there. */
   readonly ifVersion?: number | undefined
+  /** How long it is going to be, where that is known: what cannot fit is refused before it is sent. */
+  readonly expectedBytes?: number | undefined
   readonly signal: AbortSignalLike
 }
 
@@ -45,6 +50,7 @@ export interface Way {
   /** Of their file. */
   readonly path: string
   readonly offers: readonly StoreOffer[]
+  readonly resumption?: Resumption | undefined
   readonly signal: AbortSignalLike
 }
 
@@ -82,7 +88,7 @@ export class FileWriter {
     volume: UsedVolume,
     path: string,
     body: AsyncIterable<Uint8Array>,
-    { mode, ifVersion, signal }: WriteOptions,
+    { mode, ifVersion, expectedBytes = 0, signal }: WriteOptions,
   ): Promise<Entry> {
     const ending = new Ending(signal)
     let failure: unknown
@@ -94,6 +100,7 @@ export class FileWriter {
     let unnamed: Sent[] = []
     let map: number | undefined
     let sizeBytes = 0
+    let resumption: Resumption | undefined
     try {
       for await (const bytes of cut(body, () => this.#free.pop() ?? new Uint8Array(OBJECT_BYTES_MAX))) {
         if (unnamed.length === ATTESTED_COUNT_MAX) {
@@ -102,7 +109,16 @@ export class FileWriter {
           unnamed = []
           if (sizeBytes % BLOCK_BYTES === 0) offers = await stores.offers()
         }
-        const sent = await this.begin(volume, bytes, { path, offers, signal: ending })
+        // For a small file to ask first costs as much as to try.
+        if (unnamed.length === 0 && bytes.length === OBJECT_BYTES_MAX) {
+          await demandWritable(volume, {
+            path,
+            sizeBytes: Math.max(expectedBytes, sizeBytes + bytes.length),
+            ifVersion,
+          })
+          resumption ??= new Resumption()
+        }
+        const sent = await this.begin(volume, bytes, { path, offers, resumption, signal: ending })
         sent.all.then(() => this.#takeBack(bytes)).catch(() => {})
         sent.enough.catch((thrown: unknown) => {
           failure ??= thrown
@@ -147,13 +163,13 @@ export class FileWriter {
   }
 
   /** Gives an object to its stores, the next ones in turn where some fail. What is nothing but zeros needs none. */
-  async #send(volume: UsedVolume, bytes: Uint8Array, { path, offers, signal }: Way): Promise<Sent> {
+  async #send(volume: UsedVolume, bytes: Uint8Array, { path, offers, resumption, signal }: Way): Promise<Sent> {
     const { objects, stores, host } = this.#dependencies
     const sinceMs = host.surroundings.nowMs
-    const [{ id, copiesCount, quorumCount, stripeCount }, capability, sealer] = await Promise.all([
+    const [{ id, copiesCount, quorumCount, stripeCount }, sealer] = await Promise.all([
       volume.known(),
-      volume.capability('write'),
       volume.sealer(),
+      volume.capability('write'),
     ])
     // Of an encrypted file nobody learns where it is empty.
     if (sealer.isPlain && isZeros(bytes)) {
@@ -171,13 +187,14 @@ export class FileWriter {
     const { promise: enough, resolve, reject } = Promise.withResolvers<void>()
     let failure: unknown
     let busyCount = 0
+    const full = new Set<PeerId>()
     const copy = async (): Promise<void> => {
       for (let place = places.shift(); place !== undefined && !signal.aborted; place = places.shift())
         try {
-          const { signature } = await objects.put(place, { volume: id, hash }, object, {
-            capability,
-            timeoutMs: PUT_MS,
-            signal,
+          const { signature } = await volume.withCapability('write', (capability) => {
+            const put = (isThere: boolean) =>
+              objects.put(place, { volume: id, hash }, object, { capability, isThere, timeoutMs: PUT_MS, signal })
+            return resumption ? resumption.put(put) : put(false)
           })
           kept.set(place, signature)
           if (kept.size >= quorumCount) resolve()
@@ -190,13 +207,20 @@ export class FileWriter {
             await host.sleep(BUSY_MS)
             continue
           }
+          if (FULL_CODES.has(asRoostError(thrown).code)) full.add(place)
           stores.failed(place)
           host.log.debug({ store: place, error: asRoostError(thrown) }, 'a store did not take an object')
         }
     }
-    const all = Promise.all(Array.from({ length: copiesCount }, copy)).then(() =>
-      reject(signal.aborted ? cancelled() : tooFew(id, { quorumCount, keptCount: kept.size, cause: failure })),
-    )
+    const explain = async (): Promise<RoostError> => {
+      if (signal.aborted) return cancelled()
+      if (failure instanceof RoostError && failure.code === 'DENIED') return failure
+      for (const store of await stores.full()) if (!kept.has(store)) full.add(store)
+      return tooFew(id, { quorumCount, keptCount: kept.size, fullCount: full.size, cause: failure })
+    }
+    const all = Promise.all(Array.from({ length: copiesCount }, copy)).then(() => {
+      if (kept.size < quorumCount) explain().then(reject, reject)
+    })
     return { hash, bytes: bytes.length, sinceMs, stores: kept, enough, all }
   }
 
@@ -215,6 +239,28 @@ export class FileWriter {
   }
 }
 
+/** Fails as the file would at its end, if it were as long as this. */
+async function demandWritable(
+  volume: UsedVolume,
+  {
+    path,
+    sizeBytes,
+    ifVersion,
+  }: { readonly path: string; readonly sizeBytes: number; readonly ifVersion: number | undefined },
+): Promise<void> {
+  try {
+    await volume.ask('done', {
+      type: 'writable',
+      place: { path },
+      sizeBytes,
+      ...(ifVersion !== undefined && { ifVersion }),
+    })
+  } catch (thrown) {
+    // A catalog of an earlier version does not know the question.
+    if (asRoostError(thrown).code !== 'MESSAGE_MALFORMED') throw thrown
+  }
+}
+
 /** Where objects lie, as a catalog is told. */
 export function attestedOf(objects: readonly Kept[]): Attested {
   const stores = [...new Set(objects.flatMap((object) => [...object.stores.keys()]))]
@@ -229,8 +275,19 @@ export function attestedOf(objects: readonly Kept[]): Attested {
 
 function tooFew(
   volume: VolumeId,
-  { quorumCount, keptCount, cause }: { quorumCount: number; keptCount: number; cause: unknown },
+  {
+    quorumCount,
+    keptCount,
+    fullCount,
+    cause,
+  }: { quorumCount: number; keptCount: number; fullCount: number; cause: unknown },
 ): RoostError {
+  if (keptCount + fullCount >= quorumCount)
+    return new RoostError(
+      'ENOSPC',
+      `${quorumCount} stores are to have what is written to ${volume}, and ${fullCount} have no room left`,
+      { cause },
+    )
   const last = cause === undefined ? '' : `: ${asRoostError(cause).message}`
   return new RoostError(
     'STORES_UNREACHABLE',

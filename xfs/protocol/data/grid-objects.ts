@@ -1,7 +1,7 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import type { AskObjects, Objects, TransferOptions } from './objects.ts'
+import type { AskObjects, Objects, PutOptions, TransferOptions } from './objects.ts'
 import type { OwnObjects } from './own-objects.ts'
 
 export interface GridObjectsDependencies {
@@ -24,11 +24,12 @@ export class GridObjects implements Objects {
     store: PeerId,
     name: ObjectName,
     bytes: Uint8Array,
-    { capability, ...options }: TransferOptions,
+    { capability, isThere, ...options }: PutOptions,
   ): Promise<Acknowledgement> {
     const { host, own, ask } = this.#dependencies
-    if (store === host.self) return own.put(store, capability, name, bytes)
-    const signature = await ask(store, { method: 'put', name, capability }, bytes, options)
+    const body = isThere ? NOTHING : bytes
+    if (store === host.self) return own.put(store, capability, name, body)
+    const signature = await ask(store, { method: 'put', name, capability }, body, options)
     const { volume, hash } = name
     const acknowledgement = { volume, hash, store, bytesCount: bytes.length, signature }
     if (isAcknowledged(acknowledgement, host.surroundings.crypto)) return acknowledgement

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
 
-/** What a node says whose objects are to go elsewhere before it does. */
+/** What a node says that is to keep no objects: true while it has some, which are to go elsewhere before it does. */
 export const LEAVING_ATTRIBUTE = 'StoreLeaves'
 const LEAVING_COUNT_MAX = 64
 const FIND_MS = 2_000

@@ -7,7 +7,7 @@ export interface Objects {
    * Resolves once the store has the object on its disk, with its signed word for it. Rejects as `ObjectStore.put` does, with `DENIED` where the
    * capability does not allow it, or as every request to a peer.
    */
-  put(store: PeerId, name: ObjectName, bytes: Uint8Array, options: TransferOptions): Promise<Acknowledgement>
+  put(store: PeerId, name: ObjectName, bytes: Uint8Array, options: PutOptions): Promise<Acknowledgement>
   /** Checked against the name; rejects as `ObjectStore.get` does, and as above. */
   get(store: PeerId, name: ObjectName, options: TransferOptions): Promise<Uint8Array>
 }
@@ -18,6 +18,11 @@ export interface TransferOptions {
   /** How long another node may take; as long as it takes to give up a line where it is left out. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignalLike
+}
+
+export interface PutOptions extends TransferOptions {
+  /** The bytes are not sent: the store says that it has them, and keeps them as if they had just come. `OBJECT_CORRUPT` where it has not. */
+  readonly isThere?: boolean
 }
 
 /** From the first of these stores that gives it; `STORES_UNREACHABLE` where none does. */
@@ -57,7 +62,7 @@ export interface ObjectRequest {
   readonly isUnchecked?: boolean
 }
 
-/** Asks another node: `body` is what is put. */
+/** Asks another node: `body` is what is put, or empty where that has it already. */
 export type AskObjects = (
   store: PeerId,
   request: ObjectRequest,

@@ -18,9 +18,11 @@ export class OwnObjects {
     this.#dependencies = dependencies
   }
 
-  async put(caller: PeerId, capability: unknown, name: ObjectName, bytes: Uint8Array): Promise<Acknowledgement> {
+  /** Without bytes: those that are here, read and found good. */
+  async put(caller: PeerId, capability: unknown, name: ObjectName, body: Uint8Array): Promise<Acknowledgement> {
     const { host, store, check } = this.#dependencies
     await check(capability, caller, name, 'write')
+    const bytes = body.length === 0 && (await store.has(name)) ? await store.get(name) : body
     await store.put(name, bytes)
     return acknowledge(name, bytes.length, { self: host.self, crypto: host.surroundings.crypto })
   }

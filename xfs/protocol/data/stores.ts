@@ -2,6 +2,7 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
+import { LEAVING_ATTRIBUTE } from './leaving.ts'
 
 /** The attribute under which a node says how much room it has for objects. */
 export const ROOM_ATTRIBUTE = 'FreeStore'
@@ -40,6 +41,13 @@ export class Stores {
   /** Looks anew, for who can wait for it. */
   renew(): Promise<void> {
     return (this.#finding ??= this.#find().finally(() => (this.#finding = undefined)))
+  }
+
+  /** Nodes that keep files, and have no room for more. */
+  async full(): Promise<readonly PeerId[]> {
+    const where = `${ROOM_ATTRIBUTE} < ${OBJECT_BYTES_MAX} && ${LEAVING_ATTRIBUTE} =?= undefined`
+    const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
+    return candidates.map(({ id }) => id)
   }
 
   failed(store: PeerId): void {

@@ -62,6 +62,23 @@ export class UsedVolume {
     return this.#vouched(() => this.#volume.capability(right, this.#member.id))
   }
 
+  /** Asks a store, and once more with another capability where that refuses it: it was revoked, or its signer has left. Whoever may no more hears so from the catalog. */
+  async withCapability<Result>(
+    right: Capability['right'],
+    ask: (capability: Capability) => Promise<Result>,
+  ): Promise<Result> {
+    const shown = await this.capability(right)
+    try {
+      return await ask(shown)
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'DENIED') throw thrown
+      this.#volume.doubtCapability(right)
+      const other = await this.capability(right)
+      if (other === shown) throw thrown
+      return ask(other)
+    }
+  }
+
   /** Where the catalog wants the member's word for this node it gets it, if one came along. */
   async #vouched<Result>(ask: () => Promise<Result>): Promise<Result> {
     try {

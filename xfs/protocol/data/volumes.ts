@@ -26,6 +26,8 @@ const ASK_MS = 20_000
 const FIND_MS = 3_000
 /** How long it is believed what a volume is called in stores, and how many copies it wants; and how long a new word of that is waited for. */
 const KNOWN_MS = 10_000
+/** A capability that is refused within this is refused for something that another would be too. */
+const FRESH_MS = 1_000
 const RENEW_MS = 1_000
 /** How long a new catalog waits for the others that are to keep it; then it begins alone, and they come in later. */
 const JOIN_MS_MAX = 10_000
@@ -181,7 +183,7 @@ export class Volume {
   async info(): Promise<VolumeInfo> {
     const info = await this.ask('volume', { type: 'volume' })
     // One that was made anew under this name is another one.
-    if (info.id !== this.#info?.id) this.#capabilities.clear()
+    if (info.id !== this.#info?.id || info.epoch !== this.#info.epoch) this.#capabilities.clear()
     this.#info = info
     this.#infoMs = this.#host.surroundings.nowMs
     return info
@@ -225,6 +227,12 @@ export class Volume {
     this.#capabilities.set(right, { given, atMs: nowMs, wallMs })
     given.catch(() => this.#capabilities.delete(right))
     return given
+  }
+
+  /** A store has refused a capability: the next one is asked for anew, unless it has just been. */
+  doubtCapability(right: Capability['right']): void {
+    const { atMs = 0 } = this.#capabilities.get(right) ?? {}
+    if (this.#host.surroundings.nowMs - atMs > FRESH_MS) this.#capabilities.delete(right)
   }
 
   /** A name that nobody has heard of is looked for briefly; a catalog that is known is waited for. */

@@ -39,8 +39,12 @@ export class VolumeSite implements Site {
     return { sizeBytes: entry.sizeBytes, bytes: read(0, entry.sizeBytes, signal) }
   }
 
-  async write(path: string, bytes: AsyncIterable<Uint8Array>, { mode, signal }: WriteOptions): Promise<void> {
-    await this.#files.write(this.#volume, path, bytes, { member: this.#member, mode, signal })
+  async write(
+    path: string,
+    bytes: AsyncIterable<Uint8Array>,
+    { mode, sizeBytes, signal }: WriteOptions,
+  ): Promise<void> {
+    await this.#files.write(this.#volume, path, bytes, { member: this.#member, mode, expectedBytes: sizeBytes, signal })
   }
 
   async makeDirectory(path: string, mode: number): Promise<void> {

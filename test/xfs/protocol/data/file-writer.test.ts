@@ -1,0 +1,79 @@
+import { expect, test } from 'vitest'
+import { Abort } from '../../../../overlay/index.ts'
+import { OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
+import { Story } from './story.ts'
+
+/** Writes so many pieces, which are the same each time; says how many were read of them, and how it failed. */
+async function write(story: Story, path: string, count: number, how: Partial<WriteOptions> & { breaks?: true } = {}) {
+  let readCount = 0
+  const pieces = async function* (): AsyncGenerator<Uint8Array> {
+    while (readCount < count) yield new Uint8Array(OBJECT_BYTES_MAX).fill(++readCount)
+    if (how.breaks) throw new Error('the line is cut')
+  }
+  const code = await story
+    .do(({ writer, volume }) => writer.write(volume, path, pieces(), { mode: 0o644, signal: new Abort(), ...how }))
+    .then(
+      () => undefined,
+      (thrown: { code?: string }) => thrown.code ?? 'broken',
+    )
+  return { readCount, code }
+}
+
+const sentMib = ({ simulation }: Story): number => simulation.counts.bytesSent / 2 ** 20
+
+test('a large file that could not be written is refused before it is sent', async () => {
+  const story = await Story.begin({ quotaBytes: 10 * OBJECT_BYTES_MAX })
+  await story.write('/there')
+  expect(await write(story, '/no/such', 5)).toEqual({ readCount: 1, code: 'ENOENT' })
+  expect(await write(story, '/there', 5, { ifVersion: 0 })).toEqual({ readCount: 1, code: 'EEXIST' })
+  const expectedBytes = 20 * OBJECT_BYTES_MAX
+  expect(await write(story, '/large', 20, { expectedBytes })).toEqual({ readCount: 1, code: 'EDQUOT' })
+  expect(await write(story, '/of-unknown-length', 200)).toEqual({ readCount: 65, code: 'EDQUOT' })
+})
+
+test('a write that broke off goes on where it was, also after its daemon has restarted', async () => {
+  const story = await Story.begin()
+  const disks = [...story.grid.machines.values()].map(({ disk }) => disk)
+  expect(await write(story, '/a', 40, { breaks: true })).toMatchObject({ code: 'broken' })
+  await story.simulation.run(5_000)
+  const copiesCount = disks.reduce((sum, { names }) => sum + names.length, 0)
+  expect(copiesCount).toBeGreaterThan(40)
+  story.grid.crash(story.grid.ids[0]!)
+  story.grid.restart(story.grid.ids[0]!)
+  await story.simulation.run(20_000)
+
+  const beforeMib = sentMib(story)
+  expect(await write(story, '/a', 40)).toEqual({ readCount: 40, code: undefined })
+  expect(sentMib(story) - beforeMib).toBeLessThan(80 - copiesCount + 1)
+  expect((await story.storesOf('/a')).map((stores) => stores.length)).toEqual(Array(40).fill(2))
+})
+
+test('stores that are full are ENOSPC, and stores that are away are not', async () => {
+  const full = await Story.begin()
+  for (const { disk } of [...full.grid.machines.values()].slice(1)) disk.isFull = true
+  expect(await write(full, '/a', 1)).toMatchObject({ code: 'ENOSPC' })
+  await full.simulation.run(20_000)
+  expect(await write(full, '/a', 1)).toMatchObject({ code: 'ENOSPC' })
+  const few = await Story.begin({ copiesCount: 4, quorumCount: 4 }, 3)
+  expect(await write(few, '/a', 1)).toMatchObject({ code: 'STORES_UNREACHABLE' })
+})
+
+test('a capability that was revoked is refused within a minute, and who may gets another by itself', async () => {
+  const story = await Story.begin()
+  await story.write('/a')
+  const { stores, extents } = await story.do(({ volume }) =>
+    volume.ask('file', { type: 'open', place: { path: '/a' } }),
+  )
+  const name = { volume: story.grid.catalog!.volume!.id, hash: extents[0]!.hash }
+  const capability = await story.do(({ volume }) => volume.capability('read'))
+  const show = () => story.do(({ objects }) => objects.get(stores[0]!, name, { capability }))
+  await show()
+  await story.do(({ volume }) => volume.tell('done', { type: 'revoke' }))
+  await story.simulation.run(61_000)
+  await expect(show()).rejects.toMatchObject({ code: 'DENIED', message: expect.stringContaining('revoked') })
+  const bytes = await story.do(({ volume, objects }) =>
+    volume.withCapability('read', (other) => objects.get(stores[0]!, name, { capability: other })),
+  )
+  expect(bytes).toHaveLength(OBJECT_BYTES_MAX)
+  await story.write('/b')
+})
