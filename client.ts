@@ -1,9 +1,10 @@
 import { join } from 'node:path'
 import { hc } from 'hono/client'
 import type { Job, JobApp, Wish } from './aem/index.ts'
-import type { FileApp } from './xfs/index.ts'
+import { loadForPrograms, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
   findStream,
+  keyringOf,
   nativeResponse,
   signAsUser,
   socketFetch,
@@ -29,9 +30,10 @@ export interface ConnectOptions {
 }
 
 /** A daemon's routes, typed by its code: `await (await client.core.nodes.$get()).json()`. Failures are thrown `RoostError`s. */
-export interface RoostClient {
+export interface RoostClient extends FileBytes {
   readonly core: ReturnType<typeof hc<CoreRoutes>>
   readonly jobs: ReturnType<typeof hc<JobApp>>
+  /** What is asked of a volume is signed for the user. */
   readonly files: ReturnType<typeof hc<FileApp>>
   /** Searches, and gives each node the moment it has answered; the last thing is of type `end`. Whoever stops reading ends the search. */
   find(query: FindQuery, options?: { readonly signal?: AbortSignal }): AsyncIterable<FindNews>
@@ -63,13 +65,21 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     return encode((await sign(action, body)) as unknown as Plain) as Uint8Array<ArrayBuffer>
   }
   const core = hc<CoreRoutes>('http://roost', { fetch })
+  const node = async (): Promise<string> => (await (await core.status.$get()).json()).id
+  const { fetch: signingFetch, ...fileBytes } = (await loadForPrograms())({
+    fetch,
+    sign,
+    node,
+    keys: keyringOf(userDir, fetch),
+  })
   return {
+    ...fileBytes,
     core,
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
-    files: hc<FileApp>('http://roost/xfs', { fetch }),
+    files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     find: (query, findOptions) => findStream(fetch, query, findOptions),
     submit: async (description, { volumes = [] } = {}) => {
-      const { id: controller } = await (await core.status.$get()).json()
+      const controller = await node()
       const lend = async (volume: string): Promise<Loan> => loanOf(await sign(LEND_ACTION, { volume }), volume)
       const loans = await Promise.all(volumes.map(lend))
       const body = { controller, description, inputs: [], ...(loans.length > 0 && { loans }) }

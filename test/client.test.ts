@@ -68,6 +68,28 @@ test('nodes are reserved, for another time, and given back', async () => {
   await vi.waitFor(async () => expect((await look()).state).toBe('cancelled'), 10_000)
 })
 
+test('a volume is made, and its files are written, read and kept in a snapshot', async () => {
+  const { volumes } = client.files
+  const param = { volume: 'home' }
+  const bytes = (text: string) => new TextEncoder().encode(text)
+  await volumes.$post({ json: { name: 'home' } })
+  const { version } = await client.write('home:/a', bytes('one '), { ifVersion: 0 })
+  await expect(client.write('home:/a', bytes('again'), { ifVersion: 0 })).rejects.toMatchObject({ code: 'EEXIST' })
+  await volumes[':volume'].snapshots.$post({ param, json: { name: 'monday' } })
+  await client.append('home:/a', ReadableStream.from([bytes('two '), bytes('three')]))
+  expect(await (await client.read('home:/a', { from: 4, until: 7 })).text()).toBe('two')
+  expect(await (await client.read('home:/.snap/monday/a')).text()).toBe('one ')
+  const locks = await (await volumes[':volume'].locks.$get({ param, query: { path: '/a' } })).json()
+  expect(locks).toEqual({ locks: [] })
+
+  const ask = (path: string, tag: string, init = {}) =>
+    client.fetch(`http://roost/xfs/files/home/${path}`, { ...init, headers: { 'if-match': tag } })
+  await expect(ask('a', `"${version}"`)).rejects.toMatchObject({ code: 'ESTALE' })
+  await expect(ask('b', '*', { method: 'PUT', body: 'b' })).rejects.toMatchObject({ code: 'ESTALE' })
+  await ask('a', '*', { method: 'PUT', body: 'new' })
+  expect(await (await ask('a', '*')).text()).toBe('new')
+})
+
 test('a failure is a typed error with code and hint', async () => {
   await expect(client.core.nodes[':id'].$get({ param: { id: 'nobody' } })).rejects.toMatchObject({
     code: 'NODE_NOT_FOUND',

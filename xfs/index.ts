@@ -14,3 +14,7 @@ export const plugin: Plugin = {
 }
 
 export type { FileApp } from './service/index.ts'
+export type { FileBytes } from './commands/index.ts'
+
+/** For the typed client. */
+export const loadForPrograms = async () => (await import('./commands/index.ts')).forPrograms

@@ -3,7 +3,8 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { NameChange } from '../service/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
-import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
+import { gridPath, isNameless, nameOf, textOf, within, type GridPath } from './grid-path.ts'
+import { ProgressLine } from './progress-line.ts'
 
 /** `roost fs mkdir`: directories; with `--parents` those above them too, and none is an error that is there. */
 export async function makeDirectories(
@@ -31,15 +32,22 @@ export async function remove(
   { recursive, force }: { readonly recursive?: true; readonly force?: true },
 ): Promise<void> {
   const grid = new GridFiles(context)
+  using line = new ProgressLine(context.output)
+  let removedCount = 0
   const removals = async function* (place: GridPath, isDirectory: boolean): AsyncGenerator<NameChange, void, void> {
     if (isDirectory)
       for await (const { name, type } of grid.list(place)) yield* removals(within(place, name), type === 'directory')
     yield { type: 'remove', path: place.path, isDirectory }
+    removedCount++
+    line.say(() => `${removedCount} removed so far`)
   }
   const places = await expand(grid, paths)
-  const root = places.find((place) => nameOf(place) === '')
-  if (root)
-    throw new RoostError('EINVAL', `${textOf(root)} is the volume itself`, { hint: 'name what is to go from it' })
+  // The catalog would refuse it too, when all that is in it has gone.
+  const nameless = places.find(isNameless)
+  if (nameless) {
+    const what = nameOf(nameless) === '' ? 'is the volume itself' : 'ends in dots'
+    throw new RoostError('EINVAL', `${textOf(nameless)} ${what}`, { hint: 'name what is to go' })
+  }
   for (const place of places)
     try {
       const isDirectory = (await grid.look(place, { isLink: true })).type === 'directory'
@@ -77,7 +85,7 @@ export async function link(
 /** `roost fs touch`: an empty file, or one that was changed just now. */
 export async function touch(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
-  for (const place of paths.map(gridPath))
+  for (const place of await expand(grid, paths))
     if (await grid.find(place))
       await grid.change(place.volume, { type: 'set', path: place.path, modifiedMs: Date.now() })
     else await grid.write(place, new Uint8Array(0), { mode: 0o644, headers: { 'if-none-match': '*' } })

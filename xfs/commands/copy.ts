@@ -1,10 +1,10 @@
 import { createReadStream, readFileSync, type Stats } from 'node:fs'
 import { lstat, mkdir, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { basename, join, posix } from 'node:path'
 import { asRoostError, diskFault, disposable, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
-import { safeName, several } from '../protocol/index.ts'
+import { demandUtf8, safeName, several, SNAPSHOTS_NAME } from '../protocol/index.ts'
 import { expand } from './expand.ts'
 import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
@@ -30,7 +30,7 @@ export async function put(
   const tally = new Tally(context.output)
   const place = placing(grid, gridPath(target), sources.length)
   for (const source of sources)
-    await putTree({ grid, tally, options }, source, await place(basename(join(source, '.'))))
+    await putTree({ grid, tally, options }, source, await place(basename(join(source, '.')).replace(/^\.\.$/, '.')))
   tally.end()
 }
 
@@ -51,7 +51,7 @@ export async function get(
   if (things.length > 1 && !isDirectory) throw notDirectory(target)
   for (const source of things) {
     const entry = await grid.look(source)
-    const path = isDirectory ? join(target, nameOf(source) || source.volume) : target
+    const path = isDirectory ? join(target, copiedName(source) || source.volume) : target
     await getTree({ grid, tally, options }, source, entry, path)
   }
   tally.end()
@@ -102,7 +102,7 @@ async function carry(
       await (isMove ? moveWithin : copyWithin)(
         { grid, tally, options },
         from,
-        await placing(grid, to, things.length)(nameOf(from)),
+        await placing(grid, to, things.length)(copiedName(from)),
       )
     else {
       const into = things.length > 1 ? asDirectory(to) : to
@@ -118,6 +118,11 @@ interface Copying {
   readonly grid: GridFiles
   readonly tally: Tally
   readonly options: CopyOptions
+}
+
+/** As `cp` has it: of what ends in dots the content goes into a directory, which `..` would lead out of. */
+function copiedName(source: GridPath): string {
+  return nameOf(source) === '..' ? '.' : nameOf(source)
 }
 
 /** Where things of these names go: into the target where that is a directory, and else there itself, if it is one thing. */
@@ -136,6 +141,7 @@ async function putTree(copying: Copying, source: string, target: GridPath): Prom
   const { grid, options } = copying
   const walk = async function* (from: string, to: GridPath): AsyncGenerator<() => Promise<void>, void, void> {
     const found = await lstat(from).catch((thrown: unknown) => {
+      demandUtf8(from)
       throw new RoostError('FILE_UNREADABLE', `${from} cannot be read: ${diskFault(thrown).words}`, { cause: thrown })
     })
     if (!found.isDirectory()) {
@@ -158,7 +164,7 @@ async function putFile({ grid, tally }: Copying, source: string, found: Stats, t
   } else if (found.isFile()) {
     tally.expect(found.size)
     const bytes = tally.counting(createReadStream(source, { highWaterMark: READ_BYTES }))
-    await grid.write(target, disposable(bytes), { mode: found.mode })
+    await grid.write(target, disposable(bytes), { mode: found.mode, sizeBytes: found.size })
   } else throw new RoostError('USAGE', `${source} is neither a file nor a directory`)
   tally.file()
 }
@@ -210,9 +216,11 @@ async function moveWithin({ grid, tally }: Copying, source: GridPath, target: Gr
 /** From one path of a volume to another. */
 async function copyWithin(copying: Copying, source: GridPath, target: GridPath): Promise<void> {
   const { grid } = copying
-  if (`${target.path}/`.startsWith(`${source.path.replace(/\/+$/, '')}/`))
-    throw new RoostError('EINVAL', `${textOf(source)} cannot be copied into itself`)
   const entry = await grid.look(source)
+  // What is in a snapshot has the numbers that it has here.
+  const isPast = source.path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
+  if (entry.type === 'directory' && !isPast && (await isBelow(grid, target, entry.inode)))
+    throw new RoostError('EINVAL', `${textOf(source)} cannot be copied into itself`)
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for await (const { place, entry: found, names } of treeOf(copying, source, entry)) {
       const to = names.reduce(within, target)
@@ -221,6 +229,17 @@ async function copyWithin(copying: Copying, source: GridPath, target: GridPath):
     }
   }
   await several(walk())
+}
+
+/** Whether a path, which may not be there yet, is a directory or below it: dots and links give each many names. */
+async function isBelow(grid: GridFiles, place: GridPath, directory: number): Promise<boolean> {
+  let at = (await grid.find(place)) ? place : { ...place, path: posix.dirname(place.path) }
+  for (let below: number | undefined; ; at = within(at, '..')) {
+    const { inode, type } = await grid.look(at)
+    if (inode === directory) return true
+    if (inode === below || type !== 'directory') return false
+    below = inode
+  }
 }
 
 async function copyFile({ grid, tally }: Copying, source: GridPath, entry: FileEntry, target: GridPath): Promise<void> {

@@ -1,10 +1,12 @@
+import { hash } from 'node:crypto'
 import { fstatSync, writeFileSync } from 'node:fs'
-import { open, rename, rm } from 'node:fs/promises'
+import { lstat, open, rename, rm, truncate } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import { asRoostError, diskFault, free, RoostError } from '../../overlay/index.ts'
+import { OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import type { GridFiles } from './grid-files.ts'
-import type { GridPath } from './grid-path.ts'
+import { textOf, type GridPath } from './grid-path.ts'
 import type { Tally } from './tally.ts'
 
 /** From here on the daemon is asked to write a file itself; and so often it is looked how far it is. */
@@ -16,23 +18,35 @@ interface Fetching {
   readonly tally: Tally
 }
 
-/** One file of the grid onto this machine, under another name until it is whole: half a file looks like a whole one. */
-export async function fetchFile(
-  fetching: Fetching,
-  source: GridPath,
-  { sizeBytes, mode }: FileEntry,
-  target: string,
-): Promise<void> {
-  const part = resolve(dirname(target), `.${basename(target)}.${process.pid}.part`)
-  fetching.tally.expect(sizeBytes)
+/**
+ * One file of the grid onto this machine, under another name until it is whole: half a file looks like a whole one. Where much of it has come when it breaks
+ * off, that is left for the next try, under a name that stands for these very bytes.
+ */
+export async function fetchFile(fetching: Fetching, source: GridPath, entry: FileEntry, target: string): Promise<void> {
+  const { sizeBytes, mode, version } = entry
+  const left = leftPathOf(source, entry, target)
+  const part = `${left}.${process.pid}`
+  const isLarge = sizeBytes >= DELIVERED_BYTES_MIN
   try {
-    await using file = await open(part, 'w', 0o600)
-    const isDelivered = sizeBytes >= DELIVERED_BYTES_MIN && (await byDaemon(fetching, source, file.fd, part))
-    if (!isDelivered) await byCommand(fetching, source, file.fd)
+    const from = isLarge ? await takeUp(left, part) : 0
+    fetching.tally.expect(sizeBytes - from)
+    await using file = await open(part, from > 0 ? 'a' : 'w', 0o600)
+    if (from > 0) await byCommand(fetching, source, file.fd, { range: `bytes=${from}-`, 'if-match': `"${version}"` })
+    else if (!isLarge || !(await byDaemon(fetching, source, file.fd, part))) await byCommand(fetching, source, file.fd)
     await file.chmod(mode & 0o777)
     await file.close()
     await rename(part, target)
   } catch (thrown) {
+    if (
+      thrown instanceof RoostError &&
+      thrown.code !== 'ESTALE' &&
+      thrown.code !== 'DISK_FULL' &&
+      (await leave(part, left))
+    )
+      throw new RoostError(thrown.code, thrown.message, {
+        cause: thrown,
+        hint: `the same command goes on with what is in ${left}`,
+      })
     await rm(part, { force: true })
     if (thrown instanceof RoostError) throw thrown
     const { code, words } = diskFault(thrown)
@@ -40,8 +54,38 @@ export async function fetchFile(
   }
 }
 
-async function byCommand({ grid, tally }: Fetching, source: GridPath, fd: number): Promise<void> {
-  for await (const bytes of tally.counting((await grid.read(source)).body ?? [])) {
+/** Short, whatever the name of the file. */
+function leftPathOf(source: GridPath, { inode, version, modifiedMs }: FileEntry, target: string): string {
+  const digest = hash('sha256', JSON.stringify([textOf(source), inode, version, modifiedMs, basename(target)]))
+  return resolve(dirname(target), `.roost-${digest.slice(0, 16)}.part`)
+}
+
+/** False where it is not worth it. What gets that name is on the disk. */
+async function leave(part: string, left: string): Promise<boolean> {
+  try {
+    await using file = await open(part, 'r+')
+    if ((await file.stat()).size < DELIVERED_BYTES_MIN) return false
+    await file.datasync()
+    await rename(part, left)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** How many bytes an earlier try has left. Its last piece may have gaps: the daemon writes the parts of one at once. */
+async function takeUp(left: string, part: string): Promise<number> {
+  const found = await lstat(left).catch(() => undefined)
+  // In a directory that all may write to anybody could have put it there.
+  if (!found?.isFile() || found.uid !== process.getuid?.()) return 0
+  await rename(left, part)
+  const wholeBytes = Math.max(0, Math.floor(found.size / OBJECT_BYTES_MAX) - 1) * OBJECT_BYTES_MAX
+  await truncate(part, wholeBytes)
+  return wholeBytes
+}
+
+async function byCommand({ grid, tally }: Fetching, source: GridPath, fd: number, headers = {}): Promise<void> {
+  for await (const bytes of tally.counting((await grid.read(source, headers)).body ?? [])) {
     // A command has nothing else to do, and another thread would take longer to wake than this to write.
     writeFileSync(fd, bytes)
     free(bytes)

@@ -13,12 +13,15 @@ const BATCH_BYTES = 32_768
 
 type Headers = Readonly<Record<string, string>>
 
-/** The daemon's routes of files, for a command: signed for its user, once in a while for each volume. */
+/** The way to a daemon, and its user. */
+export type FilesContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
+
+/** The daemon's routes of files, for a command or a program: signed for its user, once in a while for each volume. */
 export class GridFiles {
-  readonly #context: CommandContext
+  readonly #context: FilesContext
   readonly #signed = new Map<string, { readonly headers: Promise<Headers>; readonly atMs: number }>()
 
-  constructor(context: CommandContext) {
+  constructor(context: FilesContext) {
     this.#context = context
   }
 
@@ -96,10 +99,16 @@ export class GridFiles {
     {
       method = 'PUT',
       mode,
+      sizeBytes,
       headers = {},
-    }: { readonly method?: 'PUT' | 'PATCH' | 'POST'; readonly mode: number; readonly headers?: Headers },
+    }: {
+      readonly method?: 'PUT' | 'PATCH' | 'POST'
+      readonly mode: number
+      readonly sizeBytes?: number
+      readonly headers?: Headers
+    },
   ): Promise<FileEntry> {
-    const url = `${urlOf(place)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}`
+    const url = `${urlOf(place)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`}`
     const body = bytes instanceof Uint8Array ? bytes : ReadableStream.from(bytes)
     const init = { method, body, headers, duplex: 'half' }
     return (await (await this.#fetch(place.volume, url, init as RequestInit)).json()) as FileEntry
@@ -130,11 +139,12 @@ export class GridFiles {
   }
 
   async #fetch(volume: string, path: string, init: RequestInit): Promise<Response> {
-    const headers = { connection: 'keep-alive', ...(await this.#headers(volume)), ...(init.headers as Headers) }
+    const headers = { connection: 'keep-alive', ...(await this.headers(volume)), ...(init.headers as Headers) }
     return this.#context.fetch(`http://roost/xfs${path}`, { ...init, headers })
   }
 
-  #headers(volume: string): Promise<Headers> {
+  /** What a request for a volume is signed with. */
+  headers(volume: string): Promise<Headers> {
     const nowMs = performance.now()
     const before = this.#signed.get(volume)
     if (before && nowMs - before.atMs < SIGNED_MS) return before.headers
@@ -159,6 +169,8 @@ export class GridFiles {
   }
 }
 
-function urlOf(place: GridPath): string {
-  return `/files/${place.volume}${place.path.split('/').map(encodeURIComponent).join('/')}`
+/** In a URL dots would be taken off the text, with what stands before them: a link that leads elsewhere, or the volume. So they get no slash that it knows. */
+function urlOf({ volume, path }: GridPath): string {
+  const hasDots = /\/\.\.?(\/|$)/.test(path)
+  return `/files/${volume}/${hasDots ? encodeURIComponent(path) : path.slice(1).split('/').map(encodeURIComponent).join('/')}`
 }

@@ -37,6 +37,11 @@ export function nameOf({ path }: GridPath): string {
   return path.split('/').findLast((name) => name !== '') ?? ''
 }
 
+/** Whether a path ends without a name of its own: in a root, `.` or `..`. */
+export function isNameless(place: GridPath): boolean {
+  return /^\.{0,2}$/.test(nameOf(place))
+}
+
 export function textOf({ volume, path }: GridPath): string {
   return `${volume}:${path}`
 }

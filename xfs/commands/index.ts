@@ -9,6 +9,8 @@ import type { EndOptions } from './read.ts'
 import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
 
+export { forPrograms, type FileBytes } from './for-programs.ts'
+
 /** Words, arguments and options. What a command does is loaded when it is used. */
 export const commands: CommandModule = {
   register(program, context) {
@@ -53,6 +55,10 @@ function registerVolumes(fs: Command, context: CommandContext): void {
     .action(async (name: string, options: KeyOptions) =>
       (await import('./volume-keys.ts')).key(context, volumeName(name), options),
     )
+  fs.command('revoke')
+    .description('after rights were taken away: have all nodes ask anew whether they may use a volume')
+    .argument('<volume>')
+    .action(async (name: string) => (await import('./volumes.ts')).revoke(context, volumeName(name)))
   fs.command('rm-volume')
     .description('remove a volume with all that is in it')
     .argument('<volume>')

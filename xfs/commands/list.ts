@@ -4,6 +4,7 @@ import { expand, expandOne } from './expand.ts'
 import { durationText, modeText, shortId, sizeText, timeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
+import { ProgressLine } from './progress-line.ts'
 
 type Named = FileEntry & { readonly name: string }
 
@@ -76,7 +77,7 @@ export async function show(context: CommandContext, path: string): Promise<void>
 /** `roost fs du`: how much is in a directory, and in all below it. */
 export async function usage(context: CommandContext, path: string): Promise<void> {
   const grid = new GridFiles(context)
-  const place = gridPath(path)
+  using line = new ProgressLine(context.output)
   let [bytes, filesCount] = [0, 0]
   const add = async (at: GridPath, entry: FileEntry): Promise<void> => {
     if (entry.type === 'directory')
@@ -84,10 +85,12 @@ export async function usage(context: CommandContext, path: string): Promise<void
     else {
       bytes += entry.sizeBytes
       filesCount++
+      line.say(() => `${sizeText(bytes)} in ${filesCount} files so far`)
     }
   }
-  await add(place, await grid.look(place))
-  context.output.document({ path: textOf(place), bytes, filesCount })
+  for (const place of await expand(grid, [path])) await add(place, await grid.look(place))
+  line.end()
+  context.output.document({ path: textOf(gridPath(path)), bytes, filesCount })
   context.output.line(`${sizeText(bytes)} in ${filesCount} files`)
 }
 
@@ -130,8 +133,9 @@ export async function where(
   path: string,
   { pfn }: { readonly pfn?: true } = {},
 ): Promise<void> {
-  const place = gridPath(path)
-  const { pieces } = await new GridFiles(context).where(place)
+  const grid = new GridFiles(context)
+  const place = await expandOne(grid, path)
+  const { pieces } = await grid.where(place)
   const names =
     pfn && pieces.flatMap(({ hash, stores }) => stores.map((store) => physicalTextOf({ ...place, store, hash })))
   context.output.document({ pieces, names })

@@ -49,6 +49,10 @@ export class ProgressLine {
     if (this.#isDrawn) process.stderr.write('\r\u001B[K')
     this.#isDrawn = false
   }
+
+  [Symbol.dispose](): void {
+    this.end()
+  }
 }
 
 /** `[######------]  48%  1.2 GiB of 2.5 GiB, 95 MiB/s, 14 s left`. */

@@ -82,7 +82,7 @@ async function writeEnd(
   { lines, bytes }: EndOptions,
 ): Promise<void> {
   if (sizeBytes === 0 || bytes === 0) return
-  if (bytes !== undefined) return write(context, (await grid.read(place, { range: `bytes=-${bytes}` })).body)
+  if (bytes !== undefined) return write(context, (await grid.read(place, lastOf(sizeBytes, bytes))).body)
   await write(context, [await lastLines(grid, place, { lines, sizeBytes })])
 }
 
@@ -92,12 +92,17 @@ async function lastLines(
   { lines, sizeBytes }: { readonly lines: number; readonly sizeBytes: number },
 ): Promise<Uint8Array> {
   for (let length = TAIL_BYTES; ; length *= 2) {
-    const end = new Uint8Array(await (await grid.read(place, { range: `bytes=-${length}` })).arrayBuffer())
+    const end = new Uint8Array(await (await grid.read(place, lastOf(sizeBytes, length))).arrayBuffer())
     // A newline at the very end ends the last line.
     let at = end.length - 1
     for (let left = lines; left > 0 && at >= 0; left--) at = at === 0 ? -1 : end.lastIndexOf(NEWLINE, at - 1)
     if (at >= 0 || length >= sizeBytes) return end.subarray(at + 1)
   }
+}
+
+/** Of the file as long as it was seen: what is written behind that meanwhile is for who follows it. */
+function lastOf(sizeBytes: number, count: number): { readonly range: string } {
+  return { range: `bytes=${Math.max(0, sizeBytes - count)}-${sizeBytes - 1}` }
 }
 
 async function* firstLines(

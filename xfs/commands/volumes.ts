@@ -70,6 +70,13 @@ export async function removeVolume(
   context.output.line(`${name}: removed, with ${content}; nodes give up what they have of it within an hour`)
 }
 
+/** `roost fs revoke`: who may no more is not left the minutes that a capability has. */
+export async function revoke(context: CommandContext, name: string): Promise<void> {
+  await new GridFiles(context).send(name, 'POST', `/volumes/${name}/revocations`)
+  context.output.document({ name })
+  context.output.line(`${name}: within a minute only those get at its bytes who may now`)
+}
+
 async function answerTo(question: string, signal: AbortSignal): Promise<string> {
   if (!process.stdin.isTTY)
     throw new RoostError('USAGE', 'nobody can be asked whether the volume is to go', { hint: '--yes says so' })

@@ -1,18 +1,23 @@
 import type { Context } from 'hono'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { disposable, RoostError } from '../../overlay/index.ts'
-import type { Member, OpenFile, PartOptions } from '../protocol/index.ts'
+import { asRoostError, disposable, RoostError } from '../../overlay/index.ts'
+import { posixError, type OpenFile, type PartOptions } from '../protocol/index.ts'
 import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
 import type { FilePlace, Parts } from './parts.ts'
 
 type RouteContext = Context<RouteBindings>
 
+interface Writers {
+  readonly files: Files
+  readonly parts: Parts
+}
+
 /** A version as an entity tag: a file with other bytes has another one. */
 const tagOf = (version: number): string => `"${version}"`
 
 /** Answers with a file, or the part of it that is asked for. */
-export function sendFile({ entry, read }: OpenFile, context: RouteContext): Response {
+export function sendFile({ entry, read }: OpenFile, path: string, context: RouteContext): Response {
   const etag = tagOf(entry.version)
   const told = {
     etag,
@@ -20,6 +25,7 @@ export function sendFile({ entry, read }: OpenFile, context: RouteContext): Resp
     'last-modified': new Date(entry.modifiedMs).toUTCString(),
     'content-type': 'application/octet-stream',
   }
+  if (![undefined, '*', etag].includes(context.req.header('if-match'))) throw posixError('ESTALE', path)
   if (context.req.header('if-none-match') === etag) return new Response(null, { status: 304, headers: told })
   const ifRange = context.req.header('if-range')
   const isSame = ifRange === undefined || ifRange === etag
@@ -39,16 +45,14 @@ export function sendFile({ entry, read }: OpenFile, context: RouteContext): Resp
 }
 
 /** Takes a whole file, of any length. `If-Match` names the version that it must have now, `If-None-Match: *` says that it must not be there. */
-export async function putFile(
-  files: Files,
-  { volume, path, member }: { readonly volume: string; readonly path: string; readonly member: Member },
-  context: RouteContext,
-): Promise<Response> {
+export async function putFile({ files }: Writers, place: FilePlace, context: RouteContext): Promise<Response> {
+  const { volume, path, member } = place
+  const options = await optionsOf(files, place, context)
+  const expectedBytes = Number(context.req.header('content-length') ?? context.req.query('sizeBytes'))
   const entry = await files.write(volume, path, context.env.chunks ?? bodyOf(context), {
+    ...options,
     member,
-    mode: modeOf(context.req.query('mode')),
-    ifVersion: versionOf(context.req.header('if-match'), context.req.header('if-none-match')),
-    signal: context.req.raw.signal,
+    ...(Number.isSafeInteger(expectedBytes) && { expectedBytes }),
   })
   return context.json(entry, 200, { etag: tagOf(entry.version) })
 }
@@ -57,15 +61,19 @@ export async function putFile(
  * Takes the part of a file that `Content-Range` names. HTTP knows two ways to say so. `PUT` with this header (RFC 9110, section 14.5) is what `curl -C` does; but who does not know it
  * writes the part in the place of the whole file, as daemons did before there was this. `PATCH` is refused there, so it is what our own commands use.
  */
-export async function putPart(parts: Parts, place: FilePlace, context: RouteContext): Promise<Response> {
+export async function putPart({ files, parts }: Writers, place: FilePlace, context: RouteContext): Promise<Response> {
   const range = contentRangeOf(context.req.header('content-range'))
-  const entry = await parts.write(place, range, bodyOf(context), partOptionsOf(context))
+  const entry = await parts.write(place, range, bodyOf(context), await optionsOf(files, place, context))
   return context.json(entry, 200, { etag: tagOf(entry.version) })
 }
 
 /** Takes what comes at the end of a file: what `POST` is for, beside other things (RFC 9110, section 9.3.3). */
-export async function appendPart(parts: Parts, place: FilePlace, context: RouteContext): Promise<Response> {
-  const entry = await parts.append(place, bodyOf(context), partOptionsOf(context))
+export async function appendPart(
+  { files, parts }: Writers,
+  place: FilePlace,
+  context: RouteContext,
+): Promise<Response> {
+  const entry = await parts.append(place, bodyOf(context), await optionsOf(files, place, context))
   return context.json(entry, 200, { etag: tagOf(entry.version) })
 }
 
@@ -73,11 +81,24 @@ function bodyOf({ req }: RouteContext): AsyncIterable<Uint8Array> {
   return req.raw.body ?? new Blob([]).stream()
 }
 
-function partOptionsOf({ req }: RouteContext): PartOptions {
+async function optionsOf(
+  files: Files,
+  place: FilePlace,
+  { req }: RouteContext,
+): Promise<PartOptions & { readonly mode: number }> {
+  const ifMatch = req.header('if-match')
   return {
     mode: modeOf(req.query('mode')),
-    ifVersion: versionOf(req.header('if-match'), req.header('if-none-match')),
+    ifVersion: ifMatch === '*' ? await versionNow(files, place) : versionOf(ifMatch, req.header('if-none-match')),
     signal: req.raw.signal,
+  }
+}
+
+async function versionNow(files: Files, { volume, path, member }: FilePlace): Promise<number> {
+  try {
+    return (await files.look(volume, path, { member, isLink: false })).version
+  } catch (thrown) {
+    throw asRoostError(thrown).code === 'ENOENT' ? posixError('ESTALE', path, 'it is not there') : thrown
   }
 }
 

@@ -138,15 +138,16 @@ export function fileRoutes({ files, parts, members }: Answering) {
   const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
   app.get('/files/:volume/*', async (context) => {
     const { volume, path, member } = placeOf(context)
-    return sendFile(await files.open(volume, path, member), context)
+    return sendFile(await files.open(volume, path, member), path, context)
   })
+  const writers = { files, parts }
   app.put('/files/:volume/*', (context) =>
     context.req.header('content-range') === undefined
-      ? putFile(files, placeOf(context), context)
-      : putPart(parts, placeOf(context), context),
+      ? putFile(writers, placeOf(context), context)
+      : putPart(writers, placeOf(context), context),
   )
-  app.patch('/files/:volume/*', (context) => putPart(parts, placeOf(context), context))
-  app.post('/files/:volume/*', (context) => appendPart(parts, placeOf(context), context))
+  app.patch('/files/:volume/*', (context) => putPart(writers, placeOf(context), context))
+  app.post('/files/:volume/*', (context) => appendPart(writers, placeOf(context), context))
   app.openAPIRegistry.registerPath({
     method: 'get',
     path: filePath,
@@ -160,7 +161,7 @@ export function fileRoutes({ files, parts, members }: Answering) {
     path: filePath,
     summary:
       'Writes a whole file of any length: it has these bytes once this is answered, and until then those that it had',
-    description: `${SIGNED} \`If-Match\` takes an \`ETag\` that it must have, \`If-None-Match: *\` says that it must not be there, and \`mode\` in the query is that of a new file.`,
+    description: `${SIGNED} \`If-Match\` takes an \`ETag\` that it must have, \`If-None-Match: *\` says that it must not be there, and \`mode\` in the query is that of a new file. Of one that is sent in chunks \`sizeBytes\` there says how long it will be.`,
     request: { params: fileParams, body: { content: bytes } },
     responses: json(entrySchema, 'As many stores have it as the volume wants'),
   })
@@ -182,7 +183,7 @@ export function fileRoutes({ files, parts, members }: Answering) {
   })
   const placeOf = (context: Context<RouteBindings>): FilePlace => {
     const [, , volume = '', ...names] = new URL(context.req.url).pathname.split('/').map(decoded)
-    return { volume, path: `/${names.join('/')}`, member: members.memberOf(volume, context) }
+    return { volume, path: `/${names.join('/').replace(/^\/+/, '')}`, member: members.memberOf(volume, context) }
   }
   return app
     .openapi(routes.volumes, async (context) => context.json({ volumes: [...(await files.volumes())] }, 200))
@@ -234,9 +235,6 @@ export function fileRoutes({ files, parts, members }: Answering) {
       return context.json(entry ? { entry } : {}, 200)
     })
 }
-
-/** For the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
-export type FileApp = ReturnType<typeof fileRoutes>
 
 /** Routes as the plugin contract has them, with the routes of objects, which are for nodes alone. */
 export function asRoutes(described: readonly OpenAPIHono<RouteBindings, any>[], objects: Hono<RouteBindings>): Routes {

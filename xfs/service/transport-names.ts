@@ -65,7 +65,9 @@ export class TransportNames {
 
   async #listen(): Promise<Server> {
     const app = new Hono<RouteBindings>()
-      .get('/:token/:name', async (context) => sendFile(await this.#open(context.req.param('token')), context))
+      .get('/:token/:name', async (context) =>
+        sendFile(await this.#open(context.req.param('token')), context.req.param('name'), context),
+      )
       .onError((thrown, context) => {
         const { code, exitCode } = asRoostError(thrown)
         const mayPass = exitCode === EXIT.unreachable || exitCode === EXIT.timeout

@@ -32,10 +32,10 @@ export function pathOf(place: TransferPlace): string {
   return schemeOf(place) === 'web' ? place.url : decoded(place, parsed(place).pathname)
 }
 
-/** The last name on its path; empty for a root. */
+/** The last name on its path; empty for a root, and for dots, which would lead elsewhere. */
 export function nameOf(place: TransferPlace): string {
   const path = 'volume' in place ? place.path : decoded(place, parsed(place).pathname)
-  return posix.basename(path)
+  return posix.basename(path).replace(/^\.\.?$/, '')
 }
 
 export function within(place: TransferPlace, name: string): TransferPlace {

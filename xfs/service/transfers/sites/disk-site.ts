@@ -16,6 +16,7 @@ import {
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
+import { demandUtf8 } from '../../../protocol/index.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
 
 const READ_BYTES = 131_072
@@ -36,6 +37,7 @@ export class DiskSite implements Site {
       const below = join(path, name)
       const found = await lstat(below).catch(unless('ENOENT', below))
       if (found) yield { name, ...thingOf(below, found) }
+      else demandUtf8(below)
     }
   }
 

@@ -1,0 +1,139 @@
+import { randomBytes } from 'node:crypto'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { connect, type RoostClient } from '../../../client.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { get } from '../../../xfs/commands/copy.ts'
+import type { FileEntry } from '../../../xfs/service/index.ts'
+import { Machine, until } from '../../support/machine.ts'
+
+/** Files from the command line, as a user types it, with one real daemon. */
+
+let machine: Machine
+let client: RoostClient
+beforeAll(async () => {
+  machine = new Machine()
+  await machine.up()
+  client = await connect({ dataDir: machine.dataDir, userDir: machine.userDir })
+  await fs('mk', 'home')
+  await fs('mkdir', '-p', 'home:/a/b', 'home:/empty')
+  await client.write('home:/a/one.txt', Buffer.from('1\n2\n3\n'))
+  await client.write('home:/a/two.txt', Buffer.from('4\n'))
+  await fs('ln', '-s', 'a/b', 'home:/link')
+})
+afterAll(() => machine.end())
+
+async function fs(...words: string[]): Promise<string> {
+  const { status, stdout, stderr } = await machine.run('fs', ...words)
+  if (status !== 0) throw new Error(stderr)
+  return stdout
+}
+
+const entryOf = async (path: string) =>
+  (await client.fetch(`http://roost/xfs/volumes/home/entry?path=${path}`)).json() as Promise<FileEntry>
+
+test('looking: ls, head, tail, and du, find and where with patterns', async () => {
+  expect(await fs('ls', 'home:/a')).toBe('b\none.txt\ntwo.txt\n')
+  expect(await fs('head', '-n', '2', 'home:/a/one.txt')).toBe('1\n2\n')
+  expect(await fs('tail', '-n', '2', 'home:/a/one.txt')).toBe('2\n3\n')
+  expect(await machine.json('fs', 'du', 'home:/a/*.txt')).toMatchObject({ bytes: 8, filesCount: 2 })
+  await fs('attr', 'home:/a/two.txt', 'run=7')
+  expect(await fs('find', 'home:/[ae]*', 'run == 7')).toBe('home:/a/two.txt\n')
+  expect((await machine.json('fs', 'where', 'home:/a/o*')).pieces).toHaveLength(1)
+})
+
+test('changing: ln, chmod, chown, touch with a pattern, rmdir; and upkeep', async () => {
+  const { modifiedMs } = await entryOf('/a/two.txt')
+  const { id: other } = await machine.ask('/status')
+  await fs('ln', 'home:/a/two.txt', 'home:/again')
+  await fs('chmod', '640', 'home:/again')
+  await fs('chown', other, 'home:/again')
+  await fs('touch', 'home:/a/t*')
+  const entry = await entryOf('/a/two.txt')
+  expect(entry).toMatchObject({ linksCount: 2, mode: 0o640, owner: other })
+  expect(entry.modifiedMs).toBeGreaterThan(modifiedMs)
+  await expect(fs('rmdir', 'home:/empty', 'home:/a')).rejects.toThrow('not empty')
+  await expect(entryOf('/empty')).rejects.toMatchObject({ code: 'ENOENT' })
+  expect(await fs('revoke', 'home')).toContain('within a minute')
+  for (const word of ['repair', 'rebalance']) expect(await fs(word, 'home')).toContain('home')
+})
+
+test('tail -f prints what is appended', async () => {
+  await client.write('home:/log', Buffer.from('first\n'))
+  let printed = ''
+  let end!: () => void
+  const following = machine.runWith(
+    {
+      onSpawn(child) {
+        child.stdout!.on('data', (text: string) => (printed += text))
+        end = () => child.kill('SIGINT')
+      },
+    },
+    ...['fs', 'tail', '-f', 'home:/log'],
+  )
+  await until('the end is printed', async () => printed === 'first\n')
+  await client.append('home:/log', Buffer.from('second\n'))
+  await until('more is printed', async () => printed === 'first\nsecond\n')
+  end()
+  await following
+})
+
+test('dots lead where they do on a disk, and never out of where a command is to work', async () => {
+  await expect(fs('rm', '-r', 'home:/a/..')).rejects.toThrow('ends in dots')
+  expect(await fs('cat', 'home:/link/../one.txt', 'home:/../a/two.txt')).toBe('1\n2\n3\n4\n')
+  await expect(fs('cp', '-r', 'home:/a', 'home:/link/inner')).rejects.toThrow('into itself')
+  mkdirSync(join(machine.home, 'into'))
+  await fs('get', '-r', 'home:/a/b/..', 'into')
+  expect(readdirSync(join(machine.home, 'into'))).toEqual(['b', 'one.txt', 'two.txt'])
+})
+
+test('the longest name is fetched; one that is no UTF-8 is refused, not left out', async () => {
+  const long = 'n'.repeat(255)
+  await client.write(`home:/${long}`, Buffer.from('x'))
+  await fs('get', `home:/${long}`)
+  expect(existsSync(join(machine.home, long))).toBe(true)
+  const latin = join(machine.home, 'latin')
+  mkdirSync(latin)
+  writeFileSync(Buffer.from(join(latin, 'caf\u00e9'), 'latin1'), '')
+  await expect(fs('put', '-r', latin, 'home:/')).rejects.toThrow('UTF-8')
+  await expect(fs('cp', '-r', `file://${latin}`, 'home:/')).rejects.toThrow('UTF-8')
+})
+
+test('a get that broke off goes on where it was, unless the file has changed', async () => {
+  const MIB = 1_048_576
+  const directory = join(machine.home, 'resumed')
+  mkdirSync(directory)
+  /** Gives how many bytes came. The daemon is one that cannot write here itself. */
+  const fetchUpTo = async (bytesMax: number): Promise<number> => {
+    let bytesCount = 0
+    const cut = async function* (body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for await (const bytes of body) {
+        if ((bytesCount += bytes.length) > bytesMax) throw new RoostError('CONNECTION_LOST', 'cut')
+        yield bytes.slice()
+      }
+    }
+    const fetch: CommandContext['fetch'] = async (url, init) => {
+      if (String(url).endsWith('/deliveries')) return Response.json({ isDelivered: false })
+      const response = await client.fetch(url, init)
+      return String(url).includes('/files/') ? new Response(ReadableStream.from(cut(response.body!))) : response
+    }
+    const node = async (): Promise<string> => (await machine.ask('/status')).id
+    const output = { progress: () => {}, document: () => {} }
+    const context = { fetch, node, sign: client.sign, keys: { get: async () => undefined }, output }
+    await get(context as unknown as CommandContext, ['home:/large'], directory, { force: true })
+    return bytesCount
+  }
+  const [first, second] = [randomBytes(12 * MIB), randomBytes(12 * MIB)]
+  await client.write('home:/large', first)
+  await expect(fetchUpTo(10.5 * MIB)).rejects.toMatchObject({ hint: expect.stringContaining('goes on') })
+  expect(await fetchUpTo(Infinity)).toBe(3 * MIB)
+  expect(readFileSync(join(directory, 'large')).equals(first)).toBe(true)
+  expect(readdirSync(directory)).toEqual(['large'])
+
+  await expect(fetchUpTo(10.5 * MIB)).rejects.toThrow('cut')
+  await client.write('home:/large', second)
+  expect(await fetchUpTo(Infinity)).toBe(12 * MIB)
+  expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
+})

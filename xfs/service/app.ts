@@ -1,0 +1,18 @@
+import type { groupRoutes } from './group-routes.ts'
+import type { lockRoutes } from './lock-routes.ts'
+import type { nameRoutes } from './name-routes.ts'
+import type { fileRoutes } from './routes.ts'
+import type { snapshotRoutes } from './snapshot-routes.ts'
+import type { transferRoutes } from './transfers/index.ts'
+import type { upkeepRoutes } from './upkeep-routes.ts'
+
+/** For the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
+export type FileApp = ReturnType<
+  | typeof fileRoutes
+  | typeof groupRoutes
+  | typeof lockRoutes
+  | typeof nameRoutes
+  | typeof snapshotRoutes
+  | typeof transferRoutes
+  | typeof upkeepRoutes
+>
