@@ -5,7 +5,7 @@ import { NOBODY, type UnitUser } from './isolation/index.ts'
 import type { ExecutionMeans } from './means.ts'
 import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
 import type { Unit } from './unit.ts'
-import { userFor } from './user-ids.ts'
+import { userFor, type Holder } from './user-ids.ts'
 
 /** How a unit is kept apart from the machine. Its directory says so, too: what is configured may be something else when the daemon is back. */
 export interface Confinement {
@@ -14,6 +14,13 @@ export interface Confinement {
   readonly user?: UnitUser
   /** Where it is in a container. */
   readonly image?: Image
+}
+
+/** All who have something on this node's disk. */
+export interface Occupants {
+  units(): Iterable<Unit>
+  /** The owners of those that have ended long ago (shelved-units.ts). */
+  shelved(): Iterable<Holder>
 }
 
 /** That of a unit that began under a version that kept no record of it. */
@@ -28,12 +35,11 @@ export function confinementBefore({ isolate }: UnitOrder): Confinement | undefin
  */
 export class Confinements {
   readonly #means: ExecutionMeans
-  readonly #units: () => Iterable<Unit>
+  readonly #occupants: Occupants
 
-  /** `units`: all that have something on this node's disk. */
-  constructor(means: ExecutionMeans, units: () => Iterable<Unit>) {
+  constructor(means: ExecutionMeans, occupants: Occupants) {
     this.#means = means
-    this.#units = units
+    this.#occupants = occupants
   }
 
   /** Why this node cannot run such a unit, in words. */
@@ -83,15 +89,15 @@ export class Confinements {
   #userFor({ owner }: UnitOrder): UnitUser | undefined {
     const { users } = this.#means
     if (users === undefined) return NOBODY
-    const holders = [...this.#units()].map(({ order, confinement }) => ({
+    const holders = [...this.#occupants.units()].map(({ order, confinement }) => ({
       owner: order.owner,
       user: confinement?.user,
     }))
-    return userFor(owner, users.ids, holders)
+    return userFor(owner, users.ids, [...holders, ...this.#occupants.shelved()])
   }
 
   #seenRoots(): ReadonlySet<string> {
-    const running = [...this.#units()].filter(({ state }) => state !== 'ended')
+    const running = [...this.#occupants.units()].filter(({ state }) => state !== 'ended')
     return new Set(running.flatMap(({ confinement }) => confinement?.image?.root ?? []))
   }
 }

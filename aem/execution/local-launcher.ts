@@ -33,12 +33,13 @@ import type { Begun } from './nursery.ts'
 import { isRunning, signalGroup, type ProcessMark } from './process.ts'
 import { Remover } from './remover.ts'
 import { rotate } from './rotation.ts'
+import { ShelvedUnits } from './shelved-units.ts'
 import { UPTIME_FILE } from './shim.ts'
 import { brakeOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
-import { directoryAmong, hasEnded, newUnit, runningAmong, unlessEnded, type Unit } from './unit.ts'
+import { hasEnded, newUnit, nothingLeft, runningAmong, unlessEnded, type Unit } from './unit.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /** The key id of the user who runs the daemon; without it nobody may attach processes. */
@@ -83,6 +84,7 @@ export class LocalLauncher implements BackEnd {
   readonly #setup: UnitSetup
   readonly #quotas: DiskQuotas
   readonly #remover = new Remover()
+  readonly #shelved = new ShelvedUnits()
   readonly #units = new Map<UnitId, Unit>()
   #timer: NodeJS.Timeout | undefined
   #nextLookMs = 0
@@ -91,7 +93,10 @@ export class LocalLauncher implements BackEnd {
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
     this.#dependencies = dependencies
     this.#options = options
-    this.#setup = new UnitSetup(dependencies, options.graceMs, () => this.#units.values())
+    this.#setup = new UnitSetup(dependencies, options.graceMs, {
+      units: () => this.#units.values(),
+      shelved: () => this.#shelved.holders,
+    })
     this.#quotas = new DiskQuotas(options.diskBytesMax)
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
   }
@@ -115,7 +120,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   async start(order: UnitOrder, leasedUntilMs?: number): Promise<void> {
-    if (this.#units.has(order.unitId)) return
+    if (this.#units.has(order.unitId) || this.#shelved.directoryOf(order.unitId)) return
     const unit = newUnit(order, 'preparing')
     unit.leasedUntilMs = leasedUntilMs
     this.#units.set(order.unitId, unit)
@@ -224,25 +229,39 @@ export class LocalLauncher implements BackEnd {
     }
   }
 
-  async recover(): Promise<readonly RecoveredUnit[]> {
+  async recover(isShelved?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
     const recovered: RecoveredUnit[] = []
     for (const { unitId, directory } of await UnitDirectory.list(this.#dependencies.root)) {
+      if (isShelved?.(unitId)) {
+        this.#shelved.add(unitId, directory)
+        continue
+      }
       const found = await this.#recoverUnit(unitId, directory)
       if (found) recovered.push(found)
     }
     return recovered
   }
 
+  shelve(unitId: UnitId): void {
+    const unit = this.#units.get(unitId)
+    if (unit?.directory === undefined || !hasEnded(unit)) return
+    this.#shelved.add(unitId, unit.directory)
+    this.#units.delete(unitId)
+  }
+
   async forget(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit === undefined || unit.state !== 'ended') return
+    if (unit === undefined) return this.#shelved.forget(unitId, this.#remover)
+    if (unit.state !== 'ended') return
     await unit.cleared
     // Its user id is nobody else's before that.
     await unit.directory!.clearAway(this.#remover).finally(() => this.#units.delete(unitId))
   }
 
   directoryOf(unitId: UnitId): UnitDirectory {
-    return directoryAmong(this.#units, unitId)
+    const directory = this.#units.get(unitId)?.directory ?? this.#shelved.directoryOf(unitId)
+    if (directory === undefined) throw nothingLeft(unitId)
+    return directory
   }
 
   attachable(pid: number): AttachableProcess {
@@ -261,7 +280,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {
-    return this.#units.get(unitId)?.order
+    return this.#units.get(unitId)?.order ?? this.#shelved.orderOf(unitId)
   }
 
   /** Units begin here as soon as they have their files. */
@@ -311,7 +330,7 @@ export class LocalLauncher implements BackEnd {
 
   async #recoverUnit(unitId: UnitId, directory: UnitDirectory): Promise<RecoveredUnit | undefined> {
     if (this.#units.has(unitId)) return undefined
-    const record = await directory.readOrder()
+    const record = directory.readOrder()
     if (record === undefined || directory.claim()) {
       // No order: it was not written whole, and the process comes after it. The claim: no shim will start it any more.
       const cgroup = cgroupOf(directory)

@@ -11,7 +11,7 @@ import {
   writeFileSync,
   writeSync,
 } from 'node:fs'
-import { chown, lchown, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { chown, lchown, mkdir, readdir, rename, writeFile } from 'node:fs/promises'
 import { constants } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import type { CgroupRecord } from './cgroup/index.ts'
@@ -97,9 +97,9 @@ export class UnitDirectory {
   }
 
   /** The order, and whether the machine was started anew since; undefined where it was never written whole. */
-  async readOrder(): Promise<{ order: UnitOrder; isFromThisBoot: boolean } | undefined> {
+  readOrder(): { order: UnitOrder; isFromThisBoot: boolean } | undefined {
     try {
-      const record = JSON.parse(await readFile(this.#file('order'), 'utf8')) as { bootId: string; order: UnitOrder }
+      const record = JSON.parse(readFileSync(this.#file('order'), 'utf8')) as { bootId: string; order: UnitOrder }
       return { order: record.order, isFromThisBoot: record.bootId === BOOT_ID }
     } catch {
       return undefined

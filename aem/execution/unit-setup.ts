@@ -5,7 +5,7 @@ import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName } from '../disk/index.ts'
 import type { Lineup, UnitId, UnitOrder } from '../protocol/index.ts'
-import { Confinements } from './confinement.ts'
+import { Confinements, type Occupants } from './confinement.ts'
 import { savedNumberOf, unitEnvironment } from './environment.ts'
 import {
   fetchInputs,
@@ -53,11 +53,15 @@ export class UnitSetup {
   readonly #graceMs: number
   readonly #confinements: Confinements
 
-  /** `graceMs`: between TERM and KILL at the time limit. `units`: all that have something on disk here. */
-  constructor(dependencies: SetupDependencies, graceMs: number, units: () => Iterable<Unit> = () => []) {
+  /** `graceMs`: between TERM and KILL at the time limit. */
+  constructor(
+    dependencies: SetupDependencies,
+    graceMs: number,
+    occupants: Occupants = { units: () => [], shelved: () => [] },
+  ) {
     this.#dependencies = dependencies
     this.#graceMs = graceMs
-    this.#confinements = new Confinements(dependencies.means ?? {}, units)
+    this.#confinements = new Confinements(dependencies.means ?? {}, occupants)
   }
 
   /** Why this node cannot run such a unit, in words. */

@@ -37,14 +37,11 @@ export interface Unit {
   leasedUntilMs: number | undefined
 }
 
-/** What is on disk of a unit that ran here. `UNIT_NOT_FOUND` where it is not, or no more. */
-export function directoryAmong(units: ReadonlyMap<UnitId, Unit>, unitId: UnitId): UnitDirectory {
-  const directory = units.get(unitId)?.directory
-  if (directory === undefined)
-    throw new RoostError('UNIT_NOT_FOUND', `unit ${unitId} has left nothing on this node`, {
-      hint: 'its sandbox may have been cleared away; `roost show JOB` says where it ran',
-    })
-  return directory
+/** Of a unit that never ran here, or whose directory is gone. */
+export function nothingLeft(unitId: UnitId): RoostError {
+  return new RoostError('UNIT_NOT_FOUND', `unit ${unitId} has left nothing on this node`, {
+    hint: 'its sandbox may have been cleared away; `roost show JOB` says where it ran',
+  })
 }
 
 /** `CONFLICT` where it does not run, or not here. */

@@ -159,8 +159,10 @@ export interface Launcher {
   usageOf?(unitId: UnitId): UnitUsage | undefined
   /** The streams to which a unit that has ended wrote nothing, as far as that is known. */
   emptyStreamsOf?(unitId: UnitId): readonly OutputStream[]
-  /** Once, after construction: what an earlier life of this daemon left. Units that still run are watched from here on. */
-  recover(): Promise<readonly RecoveredUnit[]>
+  /** Once, after construction: what an earlier life of this daemon left. Units that still run are watched from here on; those that were shelved need not be told. */
+  recover(isShelved?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]>
+  /** Nobody will ask any more how this unit ended or what it used: only what it has left on the disk is still wanted. */
+  shelve?(unitId: UnitId): void
   /** Deletes sandbox, output and exit record of an ended unit. */
   forget(unitId: UnitId): Promise<void>
 }

@@ -37,6 +37,8 @@ export interface JobPorts {
   readonly capacity: Capacity
   /** Whether units are stopped for those of a higher priority. */
   readonly preempts?: boolean
+  /** How long ended units keep their sandbox and output; `KEEP_MS` where it is not given. */
+  readonly keepMs?: number
   /** When it takes no units, as its owner says at this moment; without it always. */
   readonly maintenance?: () => readonly MaintenanceWindow[]
   /** Told of every event once it is durable, in order within a job; a hint for watchers. Must not throw. */

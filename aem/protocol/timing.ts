@@ -145,6 +145,12 @@ export const WRITTEN_LOOK_MS = 100
 export const MOVE_LOOK_MS = 2_000
 export const MOVE_AGAIN_MS = 60_000
 
+/** How long sandbox and output of a unit stay after its end: as long as its job is known. Shorter gives the disk back sooner. */
+export const KEEP_MS = 30 * 24 * 3_600_000
+
+/** How much longer they may stay, so that a node wakes once for all that ended within this time. */
+export const EXPIRY_GAP_MS = 60_000
+
 /** Between attempts to write to a store that fails. */
 export const STORE_RETRY_MS = 1_000
 

@@ -58,6 +58,7 @@ import { WhyNot } from './why.ts'
 export async function startJobs(host: Host): Promise<RunningPlugin> {
   const { self, log, trust, dataDir } = host
   const copiesCount = copiesOf(host)
+  const keep = keepOf(host)
   const files = host.service<GridFiles | undefined>('files')
   const database = await openDatabase(join(dataDir, 'database'))
   const inputs = new InputFiles(join(dataDir, 'inputs'))
@@ -123,6 +124,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     reservationElsewhere: (jobId) => elsewhere.reservation(jobId),
     capacity: capacityOf(host, launcher),
     preempts: preemptsOf(host),
+    ...keep,
     maintenance: () => host.maintenance.windows(),
     onJobEvent: (event, view) => {
       growth.grew(view.id)
@@ -239,6 +241,14 @@ function leaseOf({ config: { lease } }: Host): { readonly leaseMs?: number } {
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.lease is a duration from 5s to 7d')
 }
 
+/** How long ended units keep their sandbox and output here. */
+function keepOf({ config: { keep } }: Host): { readonly keepMs?: number } {
+  if (keep === undefined) return {}
+  const keepMs = parseDurationMs(keep)
+  if (keepMs !== undefined && keepMs >= CONFIGURED_KEEP_MS_MIN) return { keepMs }
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.keep is a duration of at least 1m, such as 7d')
+}
+
 /** Whether units are stopped here for those of a higher priority. */
 function preemptsOf({ config: { preempt = false } }: Host): boolean {
   if (typeof preempt === 'boolean') return preempt
@@ -314,3 +324,5 @@ function offerMetrics(host: Host, service: JobService, growth: Growth): void {
 /** In less a few slow answers would end units; and who wants more than a week wants `on-node-loss: wait`. */
 const CONFIGURED_LEASE_MS_MIN = 5_000
 const CONFIGURED_LEASE_MS_MAX = 7 * 24 * 3_600_000
+/** In less, output would be gone before who waits for it has read it. */
+const CONFIGURED_KEEP_MS_MIN = 60_000

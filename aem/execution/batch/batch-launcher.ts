@@ -19,9 +19,10 @@ import { unitEnvironment } from '../environment.ts'
 import type { RunningUnit } from '../exec/index.ts'
 import { endPacking, resume, suspend, type Brake } from '../suspension.ts'
 import { Remover } from '../remover.ts'
+import { ShelvedUnits } from '../shelved-units.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
-import { demandWanted, directoryAmong, hasEnded, runningAmong } from '../unit.ts'
+import { demandWanted, hasEnded, nothingLeft, runningAmong } from '../unit.ts'
 import type { BatchQueue } from './batch-queue.ts'
 import type { BatchJob } from './batch-system.ts'
 import { hasScript, newBatchUnit, readLabel, wishesOf, writeScript, type BatchUnit } from './batch-unit.ts'
@@ -70,6 +71,7 @@ export class BatchLauncher implements BackEnd {
   readonly #cluster: ClusterView
   readonly #submitter: Submitter
   readonly #remover = new Remover()
+  readonly #shelved = new ShelvedUnits()
   readonly #units = new Map<UnitId, BatchUnit>()
   readonly #closing = new AbortController()
   readonly #firstLook: Promise<void>
@@ -109,7 +111,7 @@ export class BatchLauncher implements BackEnd {
   /** Resolves when the batch system has begun it, which may take days. */
   async start(order: UnitOrder): Promise<void> {
     const known = this.#units.get(order.unitId)
-    if (known) return known.begun.promise
+    if (known || this.#shelved.directoryOf(order.unitId)) return known?.begun.promise
     const unit = newBatchUnit(order)
     this.#units.set(order.unitId, unit)
     try {
@@ -154,19 +156,31 @@ export class BatchLauncher implements BackEnd {
     if (unit?.state === 'running') await resume(unit.directory!, brakeOf(unit))
   }
 
-  async recover(): Promise<readonly RecoveredUnit[]> {
+  async recover(isShelved?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
     const recovered: RecoveredUnit[] = []
-    for (const { directory } of await UnitDirectory.list(this.#dependencies.root)) {
-      const record = await directory.readOrder()
+    for (const { unitId, directory } of await UnitDirectory.list(this.#dependencies.root)) {
+      if (isShelved?.(unitId)) {
+        this.#shelved.add(unitId, directory)
+        continue
+      }
+      const record = directory.readOrder()
       if (record && hasScript(directory)) recovered.push(this.#recoverUnit(record.order, directory))
       else directory.remove()
     }
     return recovered
   }
 
+  shelve(unitId: UnitId): void {
+    const unit = this.#units.get(unitId)
+    if (unit?.directory === undefined || !hasEnded(unit)) return
+    this.#shelved.add(unitId, unit.directory)
+    this.#units.delete(unitId)
+  }
+
   async forget(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit === undefined || !hasEnded(unit)) return
+    if (unit === undefined) return this.#shelved.forget(unitId, this.#remover)
+    if (!hasEnded(unit)) return
     this.#units.delete(unitId)
     await unit.directory?.clearAway(this.#remover)
   }
@@ -184,11 +198,13 @@ export class BatchLauncher implements BackEnd {
   }
 
   directoryOf(unitId: UnitId): UnitDirectory {
-    return directoryAmong(this.#units, unitId)
+    const directory = this.#units.get(unitId)?.directory ?? this.#shelved.directoryOf(unitId)
+    if (directory === undefined) throw nothingLeft(unitId)
+    return directory
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {
-    return this.#units.get(unitId)?.order
+    return this.#units.get(unitId)?.order ?? this.#shelved.orderOf(unitId)
   }
 
   async waitOf(unitId: UnitId): Promise<UnitWait | undefined> {

@@ -5,6 +5,7 @@ import { Calendar } from './calendar.ts'
 import type { Governed } from './controller-search.ts'
 import { Governors } from '../governors.ts'
 import { jobIdOf, parseUnitId, submittedIdOf, unitIdOf, type JobId, type UnitId } from '../ids.ts'
+import { KeptUnits } from './kept-units.ts'
 import type { RecoveredUnit, UnitExit, UnitOrder } from '../launcher.ts'
 import { UnitLeases } from './leases.ts'
 import { Maintenance } from '../maintenance.ts'
@@ -30,13 +31,8 @@ import { promiseOf, ROOM_PROMISES_MAX, type Room } from '../why/index.ts'
 
 type Asked<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
 
-/** The most units that a node knows of at once, ended ones included; beyond it none is confirmed. */
+/** The most units that a node has in memory at once, those that ended last included; beyond it none is confirmed. */
 export const UNITS_COUNT_MAX = 10_000
-
-/** How many ended units keep their sandbox and output at least. Those go first that ended first, once their controllers know how. */
-export const UNITS_KEPT_COUNT = 1_000
-/** So many go together: that costs little more than one. */
-export const UNITS_FORGOTTEN_COUNT = 50
 
 /**
  * The node's side of jobs. A unit lives here in the steps of its log (`unit-log.ts`), each on disk before anything is done about it:
@@ -45,7 +41,7 @@ export const UNITS_FORGOTTEN_COUNT = 50
  * - *confirmed*: its cores are promised until the controller says start or stop. The node may not go back on that by itself, which is what
  *   lets a gang start whole. Here the user's signature is checked, and the order made from what was signed;
  * - *starting*: from here on it counts as run. A start that comes again, before or after a restart, finds this in the log;
- * - *exited*, or *released* if it never started: reported to the controller until that has it on disk.
+ * - *exited*, or *released* if it never started: reported to the controller until that has it on disk, and then kept for a time (`kept-units.ts`).
  *
  * Only who controls the jobs of the unit's home may confirm, start, stop or read it (`governors.ts`).
  */
@@ -65,8 +61,7 @@ export class UnitHost {
   readonly #leases: UnitLeases
   readonly #saver: UnitSaver
   readonly #units = new Map<UnitId, UnitRecord>()
-  /** Those of which all is told, in the order in which that was. */
-  readonly #settled = new Set<UnitRecord>()
+  readonly #kept: KeptUnits
   /** Confirmations whose log is being written; all else about these units waits for it. */
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
   #isDraining = false
@@ -86,6 +81,7 @@ export class UnitHost {
       end: (unit, reason) => this.#end(unit, reason),
       exited: (unit, exit) => this.#noteExit(unit, exit),
     })
+    this.#kept = new KeptUnits(world, ports, (unitId) => this.#units.delete(unitId))
     this.#usage = new Usage(world.surroundings.nowMs)
     this.#queue = new NodeQueue(world, {
       capacity: ports.capacity,
@@ -178,12 +174,15 @@ export class UnitHost {
     await this.#governors.recover()
     for (const unitId of await this.#ports.units.list()) {
       const events = await this.#ports.units.read(unitId, 1)
-      if (events.length > 0) this.#units.set(unitId, new UnitRecord(events, this.#ports.units, surroundings, sleep))
+      if (events.length === 0) continue
+      const unit = new UnitRecord(events, this.#ports.units, surroundings, sleep)
+      this.#units.set(unitId, unit)
+      if (unit.status.isSettled) this.#kept.restore(unitId, this.#steadyMs(lastNewsMs(unit)))
     }
-    const settled = [...this.#units.values()].filter(({ status }) => status.isSettled)
-    for (const unit of settled.toSorted((one, other) => lastNewsMs(one) - lastNewsMs(other))) this.#settled.add(unit)
     this.#usage = new Usage(surroundings.nowMs, this.#pastUse())
-    const found = new Map((await this.#ports.launcher.recover()).map((unit) => [unit.order.unitId, unit]))
+    const recovered = await this.#ports.launcher.recover((unitId) => this.#isShelved(unitId))
+    const found = new Map(recovered.map((unit) => [unit.order.unitId, unit]))
+    this.#kept.resume()
     for (const unit of this.#units.values()) {
       if (!unit.hasEnded) this.#promise(unit.order)
       if (!unit.hasEnded) inBackground(this.#world, unit.id, this.#resume(unit, found.get(unit.id)))
@@ -201,8 +200,7 @@ export class UnitHost {
   hold(from: PeerId, asked: Asked<'hold'>): JobReply {
     const { unitId, cores, memoryBytes, holdMs, claim, reservation } = asked
     const need = { cores, memoryBytes }
-    const unit = this.#units.get(unitId)
-    if (unit?.hasEnded) return refused('the unit is over')
+    if (this.#isOver(unitId)) return refused('the unit is over')
     if (this.#isDraining) return refused('the node is going down')
     const { nowMs } = this.#world.surroundings
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
@@ -248,7 +246,7 @@ export class UnitHost {
   async confirm(from: PeerId, { room, ...assignment }: Asked<'confirm'>): Promise<JobReply> {
     const unitId = unitIdOf(assignment.jobId, assignment.attempt, assignment.index)
     if (!room) return this.#confirm(from, unitId, assignment)
-    if (this.#units.get(unitId)?.hasEnded) return { type: 'given-up', reason: 'the unit is over' }
+    if (this.#isOver(unitId)) return { type: 'given-up', reason: 'the unit is over' }
     const held = this.hold(from, { type: 'hold', unitId, ...room })
     if (held.type !== 'held') return held
     let reply: JobReply | undefined
@@ -267,6 +265,7 @@ export class UnitHost {
       this.#demand(known, from)
       return known.status.phase === 'released' ? refused('it was stopped') : confirmed(known.order)
     }
+    if (this.#isShelved(unitId)) return refused('the unit is over')
     const order = this.#orderFor(from, assignment)
     const claim = this.#calendar.claimOf(unitId)
     if (claim && !isTrue(claim, order)) return refused('it did not wait here as what was signed')
@@ -630,18 +629,16 @@ export class UnitHost {
     return false
   }
 
-  /** One of which all is told stays until enough others have come after it. */
-  async #keep(unit: UnitRecord): Promise<void> {
-    if (unit.status.isSettled && this.#units.has(unit.id)) this.#settled.add(unit)
-    if (this.#settled.size < UNITS_KEPT_COUNT + UNITS_FORGOTTEN_COUNT) return
-    await Promise.all([...this.#settled].slice(0, -UNITS_KEPT_COUNT).map((old) => this.#forget(old)))
+  #keep(unit: UnitRecord): void {
+    if (unit.status.isSettled && this.#units.has(unit.id)) this.#kept.add(unit.id)
   }
 
-  async #forget(unit: UnitRecord): Promise<void> {
-    this.#settled.delete(unit)
-    this.#units.delete(unit.id)
-    await this.#ports.launcher.forget(unit.id)
-    await this.#ports.units.remove(unit.id)
+  #isShelved(unitId: UnitId): boolean {
+    return this.#kept.has(unitId) && !this.#units.has(unitId)
+  }
+
+  #isOver(unitId: UnitId): boolean {
+    return this.#units.get(unitId)?.hasEnded ?? this.#kept.has(unitId)
   }
 }
 

@@ -49,7 +49,10 @@ export class UnitReporter {
     // Here too, since those who may control the job may all be gone one day.
     const record = this.#recordOf(unit)
     if (record) await surely(this.#world, unit.id, () => this.#actions.ledger.put([record]))
-    await unit.append((status) => (status.isSettled ? undefined : { type: 'settled' }))
+    // Its time to be kept counts from here: without this it would stay until the daemon starts anew.
+    await surely(this.#world, unit.id, () =>
+      unit.append(({ isSettled }) => (isSettled ? undefined : { type: 'settled' })),
+    )
     unit.usageRecord = undefined
   }
 

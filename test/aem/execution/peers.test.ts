@@ -33,7 +33,7 @@ test('it is told which units have joined and left, and older word changes nothin
   await started.launcher.regroup(order.unitId, { asOf: 7, peers })
   const directory = started.launcher.directoryOf(order.unitId)
   expect(readFileSync(directory.peers.peers, 'utf8')).toBe(`0 ${NODE} -\n2 ${OTHER} -\n`)
-  expect((await directory.readOrder())?.order).toMatchObject({ peers: [NODE, OTHER, OTHER], absent: [1] })
+  expect(directory.readOrder()?.order).toMatchObject({ peers: [NODE, OTHER, OTHER], absent: [1] })
   await started.launcher.signal(order.unitId, 'KILL')
   await started.exitOf(order.unitId)
 })

@@ -7,7 +7,7 @@ import { UnitDirectory } from '../../../aem/execution/index.ts'
 import { isRunning, markOf, signalGroup } from '../../../aem/execution/process.ts'
 import { shimArguments } from '../../../aem/execution/shim.ts'
 import type { UnitOrder } from '../../../aem/protocol/index.ts'
-import { orderFor, startLauncher, temporaryDirectory } from './fixture.ts'
+import { orderFor, run, startLauncher, temporaryDirectory, text } from './fixture.ts'
 
 interface Daemon {
   next(): Promise<unknown>
@@ -185,4 +185,25 @@ test('units of an earlier run of the machine have vanished', async () => {
   expect(await startLauncher({ root }).launcher.recover()).toMatchObject([
     { state: 'exited', exit: { kind: 'vanished', reason: expect.stringContaining('restarted') } },
   ])
+})
+
+test.each([false, true])('what a shelved unit has left is read from the disk (restart: %s)', async (isRestarted) => {
+  const first = startLauncher()
+  const order = orderFor('echo once', { outputs: ['*.txt'] })
+  const { unitId, owner, outputs } = order
+  await run(first, order)
+  const started = isRestarted ? startLauncher({ root: first.root }) : first
+  const { launcher } = started
+  if (isRestarted) expect(await launcher.recover(() => true)).toEqual([])
+  else launcher.shelve(unitId)
+  expect(launcher.usageOf(unitId)).toBeUndefined()
+  await launcher.start(order)
+  expect(readdirSync(first.root)).toHaveLength(1)
+  expect(text(started, unitId)).toBe('once\n')
+  expect(launcher.orderOf(unitId)).toMatchObject({ owner, outputs })
+  writeFileSync(join(launcher.directoryOf(unitId).path, 'order'), '')
+  expect(() => launcher.orderOf(unitId)).toThrow('has left nothing')
+  await launcher.forget(unitId)
+  expect(readdirSync(first.root)).toEqual([])
+  expect(() => launcher.directoryOf(unitId)).toThrow('has left nothing')
 })

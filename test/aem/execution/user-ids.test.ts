@@ -97,6 +97,25 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
     expect(await second.exitOf(order.unitId)).toEqual({ kind: 'signalled', signal: 'KILL' })
   })
 
+  test.each([false, true])(
+    'an id is held for as long as a shelved unit lies there (restart: %s)',
+    async (isRestarted) => {
+      const scarce = { ...means, users: { self: 'me', ids: { first: 300_000, last: 300_000 } } }
+      const first = startLauncher({ means: scarce })
+      const orders = [orderFor('true', { owner: 'ada' }), orderFor('true', { owner: 'ada' })]
+      for (const order of orders) await run(first, order)
+      const { launcher } = isRestarted ? startLauncher({ means: scarce, root: first.root }) : first
+      if (isRestarted) await launcher.recover(() => true)
+      else for (const { unitId } of orders) launcher.shelve(unitId)
+      expect(launcher.objectionTo(orderFor('true', { owner: 'ada' }))).toBeUndefined()
+      for (const { unitId } of orders) {
+        expect(launcher.objectionTo(orderFor('true', { owner: 'bell' }))).toMatch(/^all user ids/)
+        await launcher.forget(unitId)
+      }
+      expect(launcher.objectionTo(orderFor('true', { owner: 'bell' }))).toBeUndefined()
+    },
+  )
+
   test('units of others are refused where they cannot be kept apart from root', () => {
     const { launcher } = startLauncher({ means: { users: means.users, isolationLacks: 'nothing for it is here' } })
     expect(launcher.objectionTo(orderFor('true', { owner: 'me' }))).toBeUndefined()

@@ -78,6 +78,7 @@ export interface GridOptions {
   /** Jobs are kept by replica groups of three, not by one node's disk. */
   readonly boards?: boolean
   readonly leaseMs?: number
+  readonly keepMs?: number
   /** So many machines, the last ones, stop units for those of a higher priority. */
   readonly preemptingCount?: number
   /** Each machine speaks for a cluster. */
@@ -372,6 +373,7 @@ export class JobGrid {
       reservationElsewhere: (jobId) => this.#reservationOf(jobId, env),
       capacity: { cores: this.#options.cores * (this.#bugs.boast ?? 1), memoryBytes: 2 ** 34 },
       preempts: this.ids.indexOf(self) >= this.#options.machineCount - (this.#options.preemptingCount ?? 0),
+      ...(this.#options.keepMs !== undefined && { keepMs: this.#options.keepMs }),
       ...(!this.#bugs.deafNodes && { maintenance: () => machine.maintenance }),
       onJobEvent: (event, view) => this.#publish(self, view.id, event),
       onTrouble: ({ about, error }) => this.troubles.push(`${about}: ${String(error)}`),

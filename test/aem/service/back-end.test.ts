@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { openBackEnd } from '../../../aem/service/back-end.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { quiet, temporaryDirectory } from '../execution/fixture.ts'
+import { Grid } from './grid.ts'
 
 test.each([
   [{ system: 'abacus' }, 'plugins.aem.batch.system: '],
@@ -19,4 +20,10 @@ test.each([
     code: 'CONFIG_MALFORMED',
     message: expect.stringContaining(message),
   })
+})
+
+test.each(['30s', 'for ever'])('a node does not start that is to keep output for %s', async (keep) => {
+  const grid = new Grid()
+  grid.settings = { keep }
+  await expect(grid.add(0)).rejects.toMatchObject({ code: 'CONFIG_MALFORMED' })
 })

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { until } from '../../../support/machine.ts'
 import { orderFor, temporaryDirectory } from '../fixture.ts'
-import { FULL_SLURM, providePrograms, startBatchLauncher } from './fixture.ts'
+import { FULL_SLURM, providePrograms, runInBatch, startBatchLauncher } from './fixture.ts'
 
 test('a batch system whose programs are missing gives nothing, and says what to do', async () => {
   const { PATH } = process.env
@@ -47,4 +47,20 @@ test('a unit that its batch system has ended without a trace ends as that rememb
   process.kill(Number(readFileSync(join(programs, 'job'), 'utf8')), 'SIGKILL')
   writeFileSync(join(programs, 'ended'), '')
   expect(await exitOf(order.unitId)).toEqual({ kind: 'timeout' })
+})
+
+test.each([false, true])('a shelved unit has its output until it is forgotten (restart: %s)', async (isRestarted) => {
+  providePrograms(PBS)
+  const first = await startBatchLauncher('pbs')
+  const order = orderFor('echo kept')
+  await runInBatch(first, order)
+  const { launcher } = isRestarted ? await startBatchLauncher('pbs', { root: first.root }) : first
+  if (isRestarted) expect(await launcher.recover(() => true)).toEqual([])
+  else launcher.shelve(order.unitId)
+  const stdout = launcher.directoryOf(order.unitId).stream('stdout')
+  expect(readFileSync(stdout, 'utf8')).toBe('kept\n')
+  expect(launcher.orderOf(order.unitId)).toMatchObject({ owner: order.owner })
+  await launcher.forget(order.unitId)
+  expect(existsSync(stdout)).toBe(false)
+  expect(() => launcher.directoryOf(order.unitId)).toThrow('has left nothing')
 })
