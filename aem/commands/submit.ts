@@ -18,7 +18,7 @@ export interface SubmitOptions {
 
 /**
  * `roost submit FILE|-`: prints the id of each job, in the order of the file. Input files are looked for beside it. Everything that can be
- * wrong with a file is found before the first job is submitted; where a later one is not taken, those before it are cancelled. With `--dry-run`
+ * wrong with a file is found before the first job is submitted; where a later one is not taken, those before it are cancelled, unless they have a key. With `--dry-run`
  * nothing is submitted, and the jobs are shown.
  */
 export async function submit(
@@ -50,10 +50,10 @@ export async function submit(
       if (taken.size === 0) tellOfFewCopies(context, submitted)
       taken.set(job.text, submitted)
     } catch (thrown) {
-      await takeBack(
-        context,
-        [...taken.values()].map(({ id }) => id),
-      )
+      const ids = [...taken.values()].map(({ id }) => id)
+      // A key may have found jobs that have long been running; and it would find what is cancelled here again, for good.
+      if (key === undefined) await takeBack(context, ids)
+      else for (const id of ids) context.output.progress(`job ${id} stays: the same key finds it again`)
       throw thrown
     }
   const submitted = jobs.map((job) => ({ ...taken.get(job)!, name: job.description.name }))

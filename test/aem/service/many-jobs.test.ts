@@ -12,8 +12,9 @@ import { submit } from '../../../aem/commands/submit.ts'
 import { resume, suspend } from '../../../aem/commands/suspend.ts'
 import { wait } from '../../../aem/commands/wait.ts'
 import type { Job } from '../../../aem/service/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
-import { Grid, statusOf, terminalAt, type Terminal } from './grid.ts'
+import { Grid, statusOf, terminalAt, type MemberNode, type Terminal } from './grid.ts'
 
 function jobFile(text: string): string {
   const file = join(temporaryDirectory(), 'jobs.yaml')
@@ -84,6 +85,38 @@ test('the same under one key is one job, also after a restart; something else is
   node = await grid.add(0, directory)
   expect(await send(file, 'nightly')).toBe(id)
   await expect(send(jobFile('run: sleep 0.2'), 'nightly')).rejects.toMatchObject({ code: 'CONFLICT' })
+})
+
+/** A user at a node that takes so many jobs, and is then busy. */
+function takingOnly(count: number, node: MemberNode): Terminal {
+  return terminalAt({
+    fetch: async (input, init) => {
+      if (init?.method === 'POST' && String(input).endsWith('/jobs') && count-- <= 0) throw new RoostError('BUSY', 'no')
+      return node.fetch(input, init)
+    },
+  })
+}
+
+const TWO_THAT_WAIT = '{ run: "true", where: "false" }\n---\n{ run: "false", where: "false" }'
+
+test('where a node stops taking jobs in the middle of a file, those that it took are cancelled', async () => {
+  const terminal = takingOnly(1, await new Grid().add(0))
+  await expect(submit(terminal.context, jobFile(TWO_THAT_WAIT))).rejects.toMatchObject({ code: 'BUSY' })
+  expect(await statusOf(wait(terminal.context, ['@last']))).toBe(130)
+})
+
+test('under a key they stay, new or found again, and the same command submits the rest', async () => {
+  const node = await new Grid().add(0)
+  const file = jobFile(TWO_THAT_WAIT)
+  for (const { context, progress } of [takingOnly(1, node), takingOnly(1, node)]) {
+    await expect(submit(context, file, { key: 'nightly' })).rejects.toMatchObject({ code: 'BUSY' })
+    expect(progress.at(-1)).toBe(`job ${context.last.get('job')} stays: the same key finds it again`)
+  }
+  const terminal = terminalAt(node)
+  await submit(terminal.context, file, { key: 'nightly' })
+  const ids = [...terminal.lines]
+  expect(ids).toHaveLength(2)
+  for (const id of ids) await expect.poll(async () => (await shown(terminal, id)).state).toBe('queued')
 })
 
 test('a held job starts when it is released; one that runs cannot be held', async () => {
