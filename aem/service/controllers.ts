@@ -55,7 +55,7 @@ export class Controllers {
 
   /**
    * The job whose id begins so, and its controller; a prefix is asked of the living nodes. `JOB_NOT_FOUND`, `ID_AMBIGUOUS`;
-   * `GROUP_UNREACHABLE` where it is there, and nobody takes it over in time.
+   * `GROUP_UNREACHABLE` where it is there, and nobody takes it over in time; `PEER_UNREACHABLE` where none is found, and not all were searched.
    */
   async resolve(prefix: string): Promise<{ id: JobId; controller: PeerId }> {
     if (isJobId(prefix)) {
@@ -68,12 +68,14 @@ export class Controllers {
       this.#remember(prefix, controller)
       return { id: prefix, controller }
     }
-    const { answers } = await this.list({ all: true }, this.#living())
+    const { answers, unreached } = await this.list({ prefix, all: true }, this.#living())
     const found = new Map<JobId, PeerId>()
+    // A node of an older version knows no prefix, and lists its newest jobs.
     for (const { node, list } of answers)
       for (const job of list.jobs) if (job.id.startsWith(prefix)) found.set(job.id, node)
     const [first, second] = found
-    if (first === undefined) throw new RoostError('JOB_NOT_FOUND', `no job has an id that begins with ${prefix}`)
+    if (first === undefined)
+      throw notFound(prefix, unreached.length + answers.filter(({ list }) => !list.isWhole).length)
     if (second !== undefined)
       throw new RoostError('ID_AMBIGUOUS', `${found.size} jobs have an id that begins with ${prefix}`, {
         data: { ids: [...found.keys()].slice(0, 10) },
@@ -173,4 +175,18 @@ export class Controllers {
       .filter((node) => node.state === 'alive' && node.id !== this.#host.self)
       .map((node) => node.id)
   }
+}
+
+/** That there is no such job is said only where every node has looked through all of its own. */
+function notFound(prefix: string, unsearchedCount: number): RoostError {
+  if (unsearchedCount === 0) return new RoostError('JOB_NOT_FOUND', `no job has an id that begins with ${prefix}`)
+  const nodes = unsearchedCount === 1 ? 'one node' : `${unsearchedCount} nodes`
+  return new RoostError(
+    'PEER_UNREACHABLE',
+    `no job was found whose id begins with ${prefix}, but ${nodes} could not be searched`,
+    {
+      data: { prefix, unsearchedCount },
+      hint: 'give the whole id, or ask at the node that the job was submitted at',
+    },
+  )
 }

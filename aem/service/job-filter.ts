@@ -2,6 +2,8 @@ import { isFinal, isLabelName, JOB_STATES, type JobState, type JobView } from '.
 
 /** Which jobs a list is to have; the lists are texts with commas. */
 export interface JobFilter {
+  /** The beginning of their ids. */
+  readonly prefix?: string | undefined
   readonly user?: string | undefined
   readonly state?: string | undefined
   readonly label?: string | undefined
@@ -12,10 +14,12 @@ export interface JobFilter {
 }
 
 /** Whether a list has this job. Without `all` those that have ended are left out, unless a state is asked for. */
-export function filterJobs({ user, state, label, sinceMs = 0, reserved, all }: JobFilter): (view: JobView) => boolean {
+export function filterJobs(filter: JobFilter): (view: JobView) => boolean {
+  const { prefix = '', user, state, label, sinceMs = 0, reserved, all } = filter
   const states = state === undefined ? undefined : new Set(state.split(','))
   const labels = label === undefined ? [] : (readLabelFilter(label) ?? [])
   return (view) =>
+    view.id.startsWith(prefix) &&
     (user === undefined || view.owner === user) &&
     (reserved === undefined || reserved === (view.reserved !== undefined)) &&
     (states === undefined ? all || !isFinal(view.state) : states.has(view.state)) &&

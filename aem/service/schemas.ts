@@ -290,6 +290,7 @@ export const jobListSchema = z
 
 /** Lists are texts with commas, as they travel from node to node. */
 export const jobListQuerySchema = z.object({
+  prefix: z.string().max(64).optional().openapi({ description: 'Only jobs whose ids begin so.' }),
   user: z.string().max(64).optional().openapi({ description: "A user's key id; then other nodes are asked too." }),
   state: z
     .string()

@@ -3,7 +3,13 @@ import { readDescription, type JobState, type JobView } from '../../../aem/proto
 import { filterJobs, readLabelFilter } from '../../../aem/service/job-filter.ts'
 
 const view = (state: JobState, labels: Record<string, string> = {}, submittedAtMs = 1_000): JobView =>
-  ({ owner: 'me', state, submittedAtMs, description: readDescription({ run: 'true', labels }) }) as unknown as JobView
+  ({
+    id: '7m2k',
+    owner: 'me',
+    state,
+    submittedAtMs,
+    description: readDescription({ run: 'true', labels }),
+  }) as unknown as JobView
 
 test('those that have ended are listed where they are asked for', () => {
   expect(filterJobs({ all: false })(view('queued'))).toBe(true)

@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest'
+import { readDescription, type JobView } from '../../../aem/protocol/index.ts'
+import { Controllers } from '../../../aem/service/controllers.ts'
+import { Jobs } from '../../../aem/service/jobs.ts'
+import { jobListQuerySchema } from '../../../aem/service/schemas.ts'
+import { peerIdOf, USER } from './grid.ts'
+
+const description = readDescription({ run: 'true' })
+const idOf = (prefix: string): string => prefix.padEnd(26, '0')
+
+/** More than a list holds. */
+const CROWD = Array.from({ length: 1_000 }, (_, index) => `z${index}z`)
+
+interface Other {
+  /** How the ids of its jobs begin, the oldest first; without them it does not answer. */
+  readonly jobs?: readonly string[]
+  /** Of a version that knows no prefix. */
+  readonly isOld?: boolean
+}
+
+function among(...others: readonly Other[]): Controllers {
+  const ids = others.map((_, index) => peerIdOf(index))
+  const peerFetch = (controller: string) => async (url: string) => {
+    const { jobs, isOld } = others[ids.indexOf(controller)]!
+    const job = { owner: USER, controller, description, state: 'done', reason: '', units: [] }
+    const views = jobs!.map((id, submittedAtMs) => ({ ...job, id: idOf(id), submittedAtMs }) as unknown as JobView)
+    const query = jobListQuerySchema.parse(Object.fromEntries(new URL(url).searchParams))
+    const there = new Jobs({ service: { views: () => views }, controllers } as never)
+    const asking = { caller: { via: 'peer' } } as never
+    return Response.json(await there.list(isOld ? { all: query.all } : query, asking))
+  }
+  const nodes = { list: () => ids.map((id) => ({ id, state: 'alive' })) }
+  const controllers = new Controllers({ self: peerIdOf(7), nodes, peerFetch } as never, undefined as never)
+  return controllers
+}
+
+test('a prefix finds the job of another node, however many came after it', async () => {
+  const found = await among({ jobs: ['ac'] }, { jobs: ['ab', ...CROWD] }).resolve('ab')
+  expect(found).toEqual({ id: idOf('ab'), controller: peerIdOf(1) })
+})
+
+test.each([
+  ['two jobs of one node', [{ jobs: ['ab', ...CROWD, 'ac'] }]],
+  ['jobs of two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
+])('a prefix of %s is ambiguous', async (_name, others) => {
+  const refusal = { code: 'ID_AMBIGUOUS', data: { ids: expect.arrayContaining([idOf('ab'), idOf('ac')]) } }
+  await expect(among(...others).resolve('a')).rejects.toMatchObject(refusal)
+})
+
+test('that no job begins so is said only where all were searched', async () => {
+  await expect(among({ jobs: ['b', ...CROWD] }).resolve('a')).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
+  for (const other of [{}, { jobs: ['ab', ...CROWD], isOld: true }])
+    await expect(among({ jobs: ['b'] }, other).resolve('a')).rejects.toMatchObject({
+      code: 'PEER_UNREACHABLE',
+      data: { unsearchedCount: 1 },
+    })
+})
