@@ -169,6 +169,8 @@ sub attend {
   my $how = 'exited';
   if ($code && $cgroup{oom} && open my $events, '<', $cgroup{oom}) { /^oom_kill [1-9]/ and $how = 'oom' while <$events> }
   for ('timeout', 'unleased') { $how = $_ if -e "$dir/$_" }
-  put "$dir/exit", "$how $code .\\n" and waitpid(-1, ${WNOHANG}) == -1 or leave;
+  # Signals are ignored for a wrapper, which tells a death by one as a shell does.
+  my $itself = $status & 127 || $ignored ? '' : ' itself';
+  put "$dir/exit", "$how $code .$itself\\n" and waitpid(-1, ${WNOHANG}) == -1 or leave;
 }
 `

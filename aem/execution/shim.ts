@@ -22,7 +22,8 @@ import type { ShimLine } from './cgroup/index.ts'
  * - `exit`: the exit record. It was filled with blanks at the start and is written over in place, in one write: a disk
  *   that is full by now cannot lose an exit code.
  *
- * A shell knows a death by signal N as status 128 + N, as it knows an exit with that status; we keep its convention.
+ * A shell knows a death by signal N as status 128 + N, as it knows an exit with that status; we keep its convention. A shim that can
+ * tell them apart adds `itself` to the record of an exit, behind the full stop, where daemons of older versions do not look.
  * Between its fork and its first line a child of a shell has its parent's handlers, and forgets what they caught. So the shim traps
  * signals only when its watcher is there, and the watcher's sleep is ended with KILL: else a quick unit could seem to run until
  * its time limit.

@@ -328,13 +328,13 @@ export class UnitDirectory {
   }
 }
 
-/** `exited 3 .`, `timeout 143 .`, `oom 137 .` or `unleased 143 .`; the full stop shows that it is whole. */
+/** `exited 3 .`, `timeout 143 .`, `oom 137 .` or `unleased 143 .`; the full stop shows that it is whole. Beyond 128 is a signal, but for `exited 137 . itself`. */
 export function parseExit(text: string): UnitExit | undefined {
-  const match = /^(exited|timeout|oom|unleased) (\d{1,3}) \.\s/.exec(text)
+  const match = /^(exited|timeout|oom|unleased) (\d{1,3}) \.\s(itself)?/.exec(text)
   if (!match) return undefined
   if (match[1] !== 'exited') return { kind: match[1] as 'timeout' | 'oom' | 'unleased' }
   const status = Number(match[2])
-  const signal = SIGNAL_BY_NUMBER.get(status - 128)
+  const signal = match[3] ? undefined : SIGNAL_BY_NUMBER.get(status - 128)
   return signal === undefined ? { kind: 'exited', code: status } : { kind: 'signalled', signal }
 }
 

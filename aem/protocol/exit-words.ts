@@ -1,11 +1,12 @@
 import type { UnitExit } from './launcher.ts'
+import { SIGNAL_NUMBERS } from './signals.ts'
 import { bytesText } from './why/index.ts'
 
 /** How a unit ended, in words for people. */
 export function describeExit(exit: UnitExit): string {
   switch (exit.kind) {
     case 'exited':
-      return `exited with ${exit.code}${exit.publishedTo === undefined ? '' : `; its files are in ${exit.publishedTo}`}`
+      return `exited with ${codeText(exit.code)}${exit.publishedTo === undefined ? '' : `; its files are in ${exit.publishedTo}`}`
     case 'signalled':
       return `ended by signal ${exit.signal}`
     case 'timeout':
@@ -23,4 +24,10 @@ export function describeExit(exit: UnitExit): string {
     case 'unpublished':
       return `exited with 0, but its files could not be put into ${exit.reason}`
   }
+}
+
+/** Where a unit is a shell, this is all that is left of a program that crashed in it. */
+function codeText(code: number): string {
+  const signal = code > 128 && Object.keys(SIGNAL_NUMBERS).find((name) => SIGNAL_NUMBERS[name] === code - 128)
+  return signal ? `${code}, as a shell also does whose program got signal ${signal}` : `${code}`
 }

@@ -27,6 +27,11 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     expect(await run(started, held('sleep 30', { limits: { timeMs: 100 } }))).toEqual({ kind: 'timeout' })
   })
 
+  test('an exit with the status of a signal is told from that signal, where the shim is no shell', async () => {
+    const exit = means.nursery ? { kind: 'exited', code: 137 } : { kind: 'signalled', signal: 'KILL' }
+    expect(await run(startLauncher({ means }), held('exit 137'))).toEqual(exit)
+  })
+
   test('a daemon that a unit left in a session of its own, deaf to TERM, ends with it', async () => {
     const started = startLauncher({ means })
     // Forked twice, so that its parent is gone, and in a session that is not the unit's.

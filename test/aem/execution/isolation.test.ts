@@ -54,6 +54,11 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect((await see(command)).exit).toEqual(exit)
   })
 
+  test.runIf(nursery)('is known to have died of a signal, though its shim sees no more than an exit', async () => {
+    const started = startLauncher({ means: { ...means, nursery } })
+    expect(await run(started, isolated('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
+  })
+
   test('finds its sandbox writable, at the path that it is told, with what is in it', async () => {
     const started = startLauncher({
       means,

@@ -1,4 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -94,6 +95,47 @@ test('a recovered unit can still be signalled', async () => {
   await started.launcher.recover()
   await started.launcher.signal(order.unitId, 'TERM')
   expect(await started.exitOf(order.unitId)).toEqual({ kind: 'signalled', signal: 'TERM' })
+})
+
+/** The directory of a unit as shims left it that did not yet tell an exit from a signal; this one ends with `record` when its standard input does. */
+function begunByEarlierVersion(root: string, record: string): { unitId: string; end(): Promise<unknown> } {
+  const order = orderFor('./solve')
+  const path = join(root, `${order.unitId}.0123abcd`)
+  for (const name of ['work', 'tmp']) mkdirSync(join(path, name), { recursive: true })
+  const shim = spawn('/bin/sh', ['-c', 'read -r _; echo "$0" 1<>exit', record], { cwd: path, detached: true })
+  onTestFinished(() => void shim.stdin.end())
+  const { pid, begun } = markOf(shim.pid!)!
+  const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
+  const files = {
+    order: JSON.stringify({ bootId, order }),
+    shim: `${pid} ${begun}\n`,
+    group: `${pid} ${begun}\n`,
+    claim: '',
+    exit: `${' '.repeat(63)}\n`,
+    usage: '0m0.00s 0m0.00s\n0m1.50s 0m0.25s\nuptime 10.00 12.00\n'.padEnd(1_024),
+    stdout: 'so far\n',
+    stderr: '',
+  }
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(path, name), content)
+  return { unitId: order.unitId, end: () => (shim.stdin.end(), once(shim, 'exit')) }
+}
+
+test.each([
+  ['exited 3 .', { kind: 'exited', code: 3 }],
+  ['exited 137 .', { kind: 'signalled', signal: 'KILL' }],
+  ['timeout 143 .', { kind: 'timeout' }],
+])('units of an earlier shim survive an upgrade, ended or running: %s', async (record, exit) => {
+  const root = temporaryDirectory()
+  const [ended, running] = [begunByEarlierVersion(root, record), begunByEarlierVersion(root, record)]
+  await ended.end()
+  const started = startLauncher({ root })
+  const found = new Map((await started.launcher.recover()).map((unit) => [unit.order.unitId, unit]))
+  expect(found.get(ended.unitId)).toMatchObject({ state: 'exited', exit })
+  expect(found.get(running.unitId)).toMatchObject({ state: 'running' })
+  await running.end()
+  expect(await started.exitOf(running.unitId)).toEqual(exit)
+  expect(started.launcher.usageOf(ended.unitId)).toMatchObject({ userMs: 1_500, systemMs: 250, wallMs: 2_000 })
+  for (const { unitId } of [ended, running]) expect(text(started, unitId)).toBe('so far\n')
 })
 
 test('a unit whose shim was killed has vanished, and nothing of it goes on', async () => {
