@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { z } from 'zod'
 import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/protocol/description.ts'
-import { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/retry.ts'
+import { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/retry.ts'
 import { NODES_MAX } from '../aem/protocol/shapes.ts'
 
 const text = z.string()
@@ -62,6 +62,7 @@ const job = table({
   retry: table({
     'node-loss': count(RETRIES_COUNT_MAX, 0).describe('How often it may begin anew after it lost a node.'),
     exit: count(RETRIES_COUNT_MAX, 0).describe('How often after a unit failed.'),
+    codes: z.array(count(EXIT_CODE_MAX)).min(1).max(EXIT_CODE_MAX).describe('Only after these exit codes.'),
   }),
   'on-node-loss': z.enum(NODE_LOSS_CHOICES).describe('Whether it begins anew elsewhere, or waits for the node.'),
   checkpoint: either(

@@ -68,6 +68,7 @@ function registerRun(program: Command, context: CommandContext): void {
     .option('--network', 'with --isolate: keep the network')
     .option('--container <image>', 'see this image instead of the system: one that nodes offer, or a file of --in')
     .option('--retry <count>', 'how often to begin anew when a unit fails', wholeNumber)
+    .option('--retry-codes <codes>', 'with --retry: only after these exit codes, with commas between')
     .option('--retry-node-loss <count>', 'how often to begin anew when a node is lost', wholeNumber)
     .option('--on-node-loss <what>', '`rerun` the job elsewhere, or `wait` for the node')
     .option('--priority <number>', 'higher comes first where units wait; 0 without it', anyWholeNumber)

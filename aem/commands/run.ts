@@ -24,6 +24,7 @@ export interface RunOptions {
   readonly network?: true
   readonly container?: string
   readonly retry?: number
+  readonly retryCodes?: string
   readonly retryNodeLoss?: number
   readonly onNodeLoss?: string
   readonly priority?: number
@@ -81,6 +82,7 @@ export function descriptionFrom(words: readonly string[], options: RunOptions, i
   }
   const retry = {
     ...given('exit', options.retry, '--retry'),
+    ...(options.retryCodes !== undefined && { codes: options.retryCodes.split(',').map(Number) }),
     ...given('node-loss', options.retryNodeLoss, '--retry-node-loss'),
   }
   if (options.network && !options.isolate) throw new RoostError('USAGE', '--network goes with --isolate')

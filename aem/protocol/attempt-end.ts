@@ -39,7 +39,9 @@ function retryOf(view: JobView): JobView['retrying'] {
   }
   const isAwaited = isLeftToBeSaved(view) || !units.every(isUnitOver)
   const isFailed = (unit: UnitView): boolean => exitCodeOf(unit) !== 0 && !(isAwaited && hasSavedItself(view, unit))
-  const failed = units.find((unit) => unit.state === 'exited' && isFailed(unit))
+  // One such code is enough: the others of a gang often fail in other ways because of it, and may be heard of first.
+  const isChosen = (unit: UnitView): boolean => retries.codes?.includes(exitCodeOf(unit)) ?? true
+  const failed = units.find((unit) => unit.state === 'exited' && isFailed(unit) && isChosen(unit))
   return failed && view.retried.exit < retries.exit ? { cause: 'exit', reason: reasonOf(failed) } : undefined
 }
 

@@ -8,7 +8,7 @@ import { readCheckpointPlan, type CheckpointPlan } from './checkpoints/index.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
 import type { Isolation, UnitLimits } from './launcher.ts'
 import { readNotify, type Notify } from './notices/index.ts'
-import { readNodeLossChoice, readRetries, type NodeLossChoice, type RetryCounts } from './retry.ts'
+import { readNodeLossChoice, readRetries, type NodeLossChoice, type Retries } from './retry.ts'
 import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
 import { readReserve, RESERVE_TRY_MS, type Reserve } from './reserving/index.ts'
 import { NODES_MAX } from './shapes.ts'
@@ -65,7 +65,7 @@ export interface JobDescription {
   /** A directory of the sandbox to start in. */
   readonly workdir?: string
   /** How often it may begin anew. */
-  readonly retries: RetryCounts
+  readonly retries: Retries
   /** Its program goes on in a sandbox that it has left. Absent: it begins anew with an empty one. */
   readonly checkpoint?: CheckpointPlan
   readonly onNodeLoss: NodeLossChoice

@@ -6,23 +6,39 @@ export interface RetryCounts {
   readonly exit: number
 }
 
+export interface Retries extends RetryCounts {
+  /** The exit codes after which it may, as the job would end with them. Absent: all but 0. */
+  readonly codes?: readonly number[]
+}
+
 /** A lost node is nobody's fault, and the same job does well elsewhere; a program that fails mostly fails again. */
 export const RETRIES_DEFAULT: RetryCounts = { nodeLoss: 3, exit: 0 }
 
 /** A job that needs more has another trouble. */
 export const RETRIES_COUNT_MAX = 1_000
 
+export const EXIT_CODE_MAX = 255
+
 /** The units of a node that is away: ended, so that the job can begin anew elsewhere, or left alone until it is back. */
 export const NODE_LOSS_CHOICES = ['rerun', 'wait'] as const
 export type NodeLossChoice = (typeof NODE_LOSS_CHOICES)[number]
 
-export function readRetries(job: FieldReader): RetryCounts {
+export function readRetries(job: FieldReader): Retries {
   const retry = job.table('retry')
   if (!retry) return RETRIES_DEFAULT
   const nodeLoss = retry.count('node-loss', RETRIES_COUNT_MAX, 0) ?? RETRIES_DEFAULT.nodeLoss
   const exit = retry.count('exit', RETRIES_COUNT_MAX, 0) ?? RETRIES_DEFAULT.exit
+  const codes = retry.take('codes')
   retry.refuseOthers({})
-  return { nodeLoss, exit }
+  if (codes === undefined) return { nodeLoss, exit }
+  if (!areCodes(codes)) throw retry.fault(['codes'], `a list of exit codes from 1 to ${EXIT_CODE_MAX} is expected here`)
+  if (exit === 0) throw retry.fault(['codes'], '`exit` has to say how often it may begin anew after these')
+  return { nodeLoss, exit, codes }
+}
+
+function areCodes(value: unknown): value is readonly number[] {
+  if (!Array.isArray(value) || value.length === 0 || value.length > EXIT_CODE_MAX) return false
+  return value.every((code) => Number.isInteger(code) && code >= 1 && code <= EXIT_CODE_MAX)
 }
 
 export function readNodeLossChoice(job: FieldReader): NodeLossChoice {

@@ -110,7 +110,7 @@ const descriptionSchema = z
     workdir: z.string().optional(),
     after: z.array(z.object({ job: jobId, on: z.enum(['done', 'failed', 'any']) })).optional(),
     array: z.object({ indexes: z.string(), atOnce: z.int().optional() }).optional(),
-    retries: z.object({ nodeLoss: z.int(), exit: z.int() }).optional(),
+    retries: z.object({ nodeLoss: z.int(), exit: z.int(), codes: z.array(z.int()).readonly().optional() }).optional(),
     onNodeLoss: z.enum(NODE_LOSS_CHOICES).optional(),
     queueTimeoutMs: z.number().optional(),
     priority: z.number().optional(),

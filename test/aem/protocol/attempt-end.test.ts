@@ -54,6 +54,15 @@ test('a failure is retried where the job says so, as often as it says', () => {
   expect(next({ exit: 1 }, [...again, exited(0, 0, 2)])).toMatchObject({ type: 'ended', state: 'failed', exitCode: 3 })
 })
 
+test('where a job names exit codes, it begins anew after those alone, whatever its other units did', () => {
+  const retry = { exit: 1, codes: [3, 124] }
+  expect(next(retry, [exited(1, 3)])).toEqual(EXIT)
+  expect(next(retry, [exited(0, 1), exited(1, 3)])).toEqual(EXIT)
+  expect(next(retry, [{ type: 'unit-exited', ...of(0), exit: { kind: 'timeout' } }])).toMatchObject({ cause: 'exit' })
+  expect(next(retry, [exited(0, 1), exited(1, 0)])).toMatchObject({ type: 'ended', state: 'failed', exitCode: 1 })
+  expect(next(retry, [lost])).toEqual(NODE_LOSS)
+})
+
 test('a cancelled job begins nothing anew', () => {
   const cancelling = { type: 'cancelling', by: NODE, reason: 'enough' } as const
   expect(next({}, [lost, cancelling])).toBe(undefined)
