@@ -14,6 +14,7 @@ import {
   eventsQuerySchema,
   execInputSchema,
   filesSchema,
+  forgivenSchema,
   jobListQuerySchema,
   jobListSchema,
   jobParamsSchema,
@@ -158,7 +159,7 @@ const routes = {
     path: '/avoided/{node}',
     summary: 'Gives jobs to a node again',
     request: { params: z.object({ node: z.string().min(1).max(64).openapi({ description: 'Its id.' }) }) },
-    responses: json(z.object({ wasAvoided: z.boolean() }), 'Done'),
+    responses: json(forgivenSchema, 'Done'),
   }),
   room: createRoute({
     method: 'get',
@@ -459,9 +460,9 @@ export function jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxC
     .openapi(routes.attachable, (context) =>
       context.json(jobs.attachable(context.req.valid('param').pid, asking(context)), 200),
     )
-    .openapi(routes.avoided, (context) => context.json(whyNot.avoided(), 200))
-    .openapi(routes.forgive, (context) =>
-      context.json({ wasAvoided: whyNot.forgive(context.req.valid('param').node, asking(context)) }, 200),
+    .openapi(routes.avoided, async (context) => context.json(await whyNot.avoided(asking(context)), 200))
+    .openapi(routes.forgive, async (context) =>
+      context.json({ wasAvoided: await whyNot.forgive(context.req.valid('param').node, asking(context)) }, 200),
     )
     .openapi(routes.top, async (context) => context.json(await watch.look(asking(context)), 200))
     .openapi(routes.topStream, (context) => {

@@ -369,6 +369,8 @@ export const whyBodySchema = z.object({
   description: z.record(z.string(), z.unknown()).openapi({ description: 'As a job file says it.' }),
 })
 
+export const forgivenSchema = z.object({ wasAvoided: z.boolean() })
+
 export const avoidedSchema = z
   .object({
     nodes: z.array(

@@ -192,7 +192,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const { crypto } = surroundings
   const pastUsage = new PastUsage({ self, ledger, controllers, crypto, surroundings, log, kept: () => boards.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
-  const whyNot = new WhyNot({ self, nodes, surroundings, service, controllers, jobs })
+  const whyNot = new WhyNot({ self, nodes, surroundings, service, boards, controllers, jobs })
   return {
     routes: asRoutes(jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxCopies, sandboxFiles })),
     checks: () => launcher.checks(),

@@ -11,6 +11,7 @@ import {
   standingOf,
   submittedIdOf,
   waitText,
+  type Boards,
   type Explained,
   type JobDescription,
   type JobId,
@@ -25,7 +26,15 @@ import { boundedJson } from './bounded-body.ts'
 import type { Controllers } from './controllers.ts'
 import type { Asking, Jobs } from './jobs.ts'
 import { passedOn } from './readers.ts'
-import { waitSchema, whySchema, type AvoidedNodes, type NodeRoom, type Why } from './schemas.ts'
+import {
+  avoidedSchema,
+  forgivenSchema,
+  waitSchema,
+  whySchema,
+  type AvoidedNodes,
+  type NodeRoom,
+  type Why,
+} from './schemas.ts'
 
 /** Nodes that one answer tells of. In a larger grid they are a sample, and the answer says so. */
 export const WHY_NODES_MAX = 500
@@ -48,7 +57,11 @@ export interface WhyDependencies {
   readonly self: PeerId
   readonly nodes: Host['nodes']
   readonly surroundings: Host['surroundings']
-  readonly service: Pick<JobService, 'view' | 'find' | 'refusals' | 'places' | 'room' | 'avoided' | 'forgive'>
+  readonly service: Pick<
+    JobService,
+    'view' | 'find' | 'refusals' | 'places' | 'room' | 'avoided' | 'forgive' | 'tenures'
+  >
+  readonly boards: Pick<Boards, 'holdersOf' | 'ownHolder'>
   readonly controllers: Pick<Controllers, 'ask' | 'resolve'>
   readonly jobs: Pick<Jobs, 'show' | 'unitWait'>
 }
@@ -101,23 +114,40 @@ export class WhyNot {
     return whyOf(await this.#explain(readDescription(raw), asking))
   }
 
-  /** Nodes that get no jobs from this one for a while. */
-  avoided(): AvoidedNodes {
+  /** Nodes that get no jobs from this one for a while, or from who controls its jobs in its place. */
+  async avoided(asking: Asking): Promise<AvoidedNodes> {
     const { service, nodes, surroundings } = this.#dependencies
-    return {
-      nodes: [...service.avoided].map(([id, { jobs, untilMs }]) => ({
-        id,
-        name: nodes.get(id)?.name ?? '',
-        jobs: [...jobs],
-        leftMs: untilMs - surroundings.nowMs,
-      })),
-    }
+    const answer = await this.#askHolder('GET', '/avoided', asking)
+    const there = answer === undefined ? [] : avoidedSchema.parse(answer).nodes
+    const here = [...service.avoided].map(([id, { jobs, untilMs }]) => ({
+      id,
+      name: nodes.get(id)?.name ?? '',
+      jobs: [...jobs],
+      leftMs: untilMs - surroundings.nowMs,
+    }))
+    return { nodes: [...here, ...there.filter(({ id }) => !service.avoided.has(id))] }
   }
 
-  /** Only for who is at this node: it decides where its own jobs go. */
-  forgive(node: PeerId, { caller }: Asking): boolean {
-    if (caller.via === 'peer') throw new RoostError('DENIED', 'a node decides by itself whom it avoids')
-    return this.#dependencies.service.forgive(node)
+  /** Here, and where the jobs of this node are controlled. Of other nodes only those have a say whose jobs are placed from here. */
+  async forgive(node: PeerId, asking: Asking): Promise<boolean> {
+    const { service } = this.#dependencies
+    const { caller } = asking
+    if (caller.via === 'peer' && !service.tenures.some(({ home }) => home === caller.peer))
+      throw new RoostError('DENIED', 'a node decides by itself whom it avoids')
+    const wasAvoided = service.forgive(node)
+    const answer = await this.#askHolder('DELETE', `/avoided/${encodeURIComponent(node)}`, asking)
+    return wasAvoided || (answer !== undefined && forgivenSchema.parse(answer).wasAvoided)
+  }
+
+  /** The answer of who has taken over the jobs of this node; undefined where nobody has, or another node asks. */
+  async #askHolder(method: string, path: string, { caller, signal }: Asking): Promise<unknown> {
+    const { self, boards, controllers } = this.#dependencies
+    // To ask for the holder of a board that is not there would make one.
+    if (caller.via === 'peer' || boards.holdersOf(self).length <= 1) return undefined
+    const holder = await boards.ownHolder()
+    if (holder === self) return undefined
+    const inTime = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)])
+    return boundedJson(await controllers.ask(holder, path, { method, signal: inTime }), WHY_BYTES_MAX)
   }
 
   /** Of this node. */
