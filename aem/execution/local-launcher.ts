@@ -28,6 +28,7 @@ import { unitEnvironment } from './environment.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { confinementBefore } from './confinement.ts'
 import { reopen, type Cgroup } from './cgroup/index.ts'
+import { checkMeans } from './means.ts'
 import { Meter, readProcesses, usedBy, type Reading } from './metering/index.ts'
 import type { Begun } from './nursery.ts'
 import { isRunning, signalGroup, type ProcessMark } from './process.ts'
@@ -205,17 +206,7 @@ export class LocalLauncher implements BackEnd {
   readonly capacity = { cores: availableParallelism(), memoryBytes: totalmem() }
 
   checks(): readonly PluginCheck[] {
-    const { users, isolator, isolationLacks } = this.#dependencies.means ?? {}
-    if (users === undefined || isolator !== undefined) return []
-    const detail = `the daemon is root, and refuses the units of other members: ${isolationLacks}`
-    return [
-      {
-        name: 'members',
-        state: 'warning',
-        detail,
-        hint: 'install bubblewrap, or run the daemon as an ordinary user',
-      },
-    ]
+    return checkMeans(this.#dependencies.means ?? {})
   }
 
   attributes(): Attributes {

@@ -1,5 +1,5 @@
 import { mkdir } from 'node:fs/promises'
-import type { Log } from '../../overlay/contract/index.ts'
+import type { Log, PluginCheck } from '../../overlay/contract/index.ts'
 import { findCgroups, type CgroupDriver } from './cgroup/index.ts'
 import { Images } from './images/index.ts'
 import { findIsolation, type Isolator } from './isolation/index.ts'
@@ -10,6 +10,8 @@ import type { UserIds } from './user-ids.ts'
 /** What this machine gives to bound units, to stop them, to keep them apart and to find what they leave behind. None of it is needed to run them. */
 export interface ExecutionMeans {
   readonly cgroups?: CgroupDriver | undefined
+  /** Why there are none, or what they do not bound, in words. */
+  readonly cgroupsLack?: string | undefined
   /** What begins units, and has those that are in no control group lose nothing that they leave behind. */
   readonly nursery?: Nursery | undefined
   readonly isolator?: Isolator | undefined
@@ -56,6 +58,7 @@ export async function findMeans({ root, ...places }: MeansPlaces, log: Log): Pro
   )
   return {
     cgroups: cgroups.driver,
+    cgroupsLack: cgroups.lacks.join('; ') || undefined,
     nursery,
     isolator,
     isolationLacks: isolation.lacks,
@@ -63,4 +66,30 @@ export async function findMeans({ root, ...places }: MeansPlaces, log: Log): Pro
     containersLack,
     checkpointers: findProcessCheckpointers(),
   }
+}
+
+/** What `roost doctor` says of all that is missing: what that costs, and how it is had. Warnings, since units run without. */
+export function checkMeans(means: ExecutionMeans): readonly PluginCheck[] {
+  const { cgroupsLack, nursery, isolator, isolationLacks, containersLack, users } = means
+  const checks: PluginCheck[] = []
+  const warn = (name: string, detail: string, hint: string): void =>
+    void checks.push({ name, state: 'warning', detail, hint })
+  if (cgroupsLack !== undefined)
+    warn('limits', `not all limits of units are held: ${cgroupsLack}`, 'docs/jobs.md says how they are, under "Limits"')
+  if (!nursery) warn('strays', 'no subreaper: a process that a unit leaves behind may get away', 'install Perl')
+  if (!isolator && users)
+    warn(
+      'members',
+      `the daemon is root, and refuses the units of other members: ${isolationLacks}`,
+      'install bubblewrap, or run the daemon as an ordinary user',
+    )
+  else if (!isolator)
+    warn(
+      'isolation',
+      `jobs that ask for isolation or a container do not run here: ${isolationLacks}`,
+      'install bubblewrap, and let users make name spaces',
+    )
+  else if (containersLack !== undefined)
+    warn('containers', `jobs in containers do not run here: ${containersLack}`, 'install bubblewrap and Perl')
+  return checks
 }

@@ -1,0 +1,31 @@
+import { expect, test, vi } from 'vitest'
+import { findMeans, type ExecutionMeans } from '../../../aem/execution/index.ts'
+import { USER_IDS_DEFAULT } from '../../../aem/execution/user-ids.ts'
+import { quiet, startLauncher, temporaryDirectory } from './fixture.ts'
+
+// As a daemon without privileges finds a machine that has nothing.
+vi.mock('../../../aem/execution/cgroup/find.ts', () => ({ findCgroups: async () => ({ lacks: ['not delegated'] }) }))
+vi.mock('../../../aem/execution/isolation/find.ts', () => ({
+  findIsolation: async () => ({ lacks: 'no name spaces', containersLack: 'no name spaces' }),
+}))
+
+const checksOf = (means: ExecutionMeans) => startLauncher({ means }).launcher.checks()
+
+test('doctor hears what a daemon without privileges lacks, and what to do', async () => {
+  const found = await findMeans({ root: temporaryDirectory(), images: '', offeredImages: undefined }, quiet)
+  const warning = { state: 'warning', hint: expect.any(String) }
+  expect(checksOf({ ...found, nursery: undefined })).toMatchObject([
+    { ...warning, name: 'limits', detail: expect.stringContaining('not delegated') },
+    { ...warning, name: 'strays' },
+    { ...warning, name: 'isolation', detail: expect.stringContaining('no name spaces') },
+  ])
+})
+
+test.each([
+  [{}, []],
+  [{ containersLack: 'containers need bubblewrap' }, ['containers']],
+  [{ isolator: undefined, users: { self: 'me', ids: USER_IDS_DEFAULT } }, ['members']],
+])('it hears of nothing that is there: %j', (changes, names) => {
+  const all = { nursery: {}, isolator: {} } as ExecutionMeans
+  expect(checksOf({ ...all, ...changes }).map(({ name }) => name)).toEqual(names)
+})
