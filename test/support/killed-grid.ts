@@ -1,6 +1,8 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { RETRIES_COUNT_MAX } from '../../aem/protocol/retry.ts'
+import { LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
 import { signStatement, type User } from '../../node/keys/index.ts'
 import { pick, seededRng, type Rng } from '../../overlay/index.ts'
 import { makeUsers } from './crowd-users.ts'
@@ -20,6 +22,8 @@ export interface KilledGridOptions {
 
 export interface KilledGridReport {
   readonly killsCount: number
+  /** Kills after which the daemon was away for longer than a lease. */
+  readonly longAbsencesCount: number
   readonly acknowledgedCount: number
   readonly unacknowledgedCount: number
   /** Jobs that began anew, since their node was gone for longer than their lease. */
@@ -37,11 +41,24 @@ interface Submitted {
 }
 
 const SUBMITTED_AT_ONCE = 4
-/** Between two kills, and how long the killed daemon is away. */
+/** Short, so that many run out. */
+const LEASE_MS = 10_000
+/** By then the units of a node that is away have begun anew elsewhere. */
+const BEGUN_ANEW_MS = LEASE_MS + LEASE_STOP_MS + 5_000
+/** Between two kills. */
 const PEACE_MS_MAX = 8_000
-const AWAY_MS_MAX = 6_000
-/** From the last kill to the end of the last job: a lease, and whatever waits behind it. */
-const SETTLED_MS_MAX = 600_000
+/** How long killed daemons are away, in turn: until their units run elsewhere, or only until these are stopped, and between for less than a lease. */
+const ABSENCES_MS = [
+  { min: BEGUN_ANEW_MS, max: BEGUN_ANEW_MS + LEASE_MS },
+  { min: 0, max: 6_000 },
+  { min: LEASE_MS + 1, max: BEGUN_ANEW_MS },
+  { min: 0, max: 6_000 },
+] as const
+/** One job in so many lasts long enough to meet its next attempt, if nothing stopped it. */
+const LONG_JOB_EVERY = 20
+const LONG_JOB_MS = BEGUN_ANEW_MS + LEASE_MS
+/** From the last submission to the end of the last job, while the killing goes on. */
+const SETTLED_MS_MAX = 1_200_000
 
 export async function killedGrid(options: KilledGridOptions): Promise<KilledGridReport> {
   const machines: Machine[] = []
@@ -81,27 +98,33 @@ class KilledGrid {
       const { addresses } = await one.ask('/status')
       const own = (addresses as string[]).find((address) => !address.includes('/p2p-circuit'))
       one.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec(own ?? '')?.[1] ?? '0'
-      one.configure('plugins:\n  aem: { users: false, copies: 3 }\n')
+      one.configure(`plugins:\n  aem: { users: false, copies: 3, lease: ${LEASE_MS / 1_000}s }\n`)
       await one.kill(member.daemon, 'SIGTERM')
       member.daemon = await one.up()
     }
     let left = jobCount
     const submitter = async (): Promise<void> => {
-      while (left-- > 0) await this.#submit(user, fingerprint, `job${left}`)
+      while (left-- > 0) await this.#submit(user, fingerprint, left)
     }
     let isOver = false
-    const killing = this.#killAgainAndAgain(() => isOver)
-    await Promise.all(Array.from({ length: SUBMITTED_AT_ONCE }, submitter))
-    say(`${this.#jobs.length} of ${jobCount} jobs acknowledged`)
-    isOver = true
-    const killsCount = await killing
-    say(`${killsCount} daemons killed; waiting for the last job`)
-    const untilMs = performance.now() + SETTLED_MS_MAX
     const faults: string[] = []
-    for (const job of this.#jobs) faults.push(...(await this.#faultsOf(job, untilMs)))
+    const work = async (): Promise<void> => {
+      await Promise.all(Array.from({ length: SUBMITTED_AT_ONCE }, submitter))
+      say(`${this.#jobs.length} of ${jobCount} jobs acknowledged; waiting for the last job`)
+      const untilMs = performance.now() + SETTLED_MS_MAX
+      for (const job of this.#jobs) faults.push(...(await this.#faultsOf(job, untilMs)))
+    }
+    const [absencesMs] = await Promise.all([
+      this.#killAgainAndAgain(() => isOver),
+      work().finally(() => (isOver = true)),
+    ])
+    // Only now that all daemons are back: one might have begun a unit of a job that had ended.
+    for (const { id, token } of this.#jobs)
+      if (this.#read(token, 'twice').length > 0) faults.push(`${id} (${token}) ran at two places at once`)
     const times = this.#acknowledgedMs.toSorted((one, other) => one - other)
     return {
-      killsCount,
+      killsCount: absencesMs.length,
+      longAbsencesCount: absencesMs.filter((awayMs) => awayMs > LEASE_MS).length,
       acknowledgedCount: this.#jobs.length,
       unacknowledgedCount: this.#unacknowledgedCount,
       begunAnewCount: this.#jobs.filter(({ token }) => this.#read(token, 'begun').length > 1).length,
@@ -110,29 +133,35 @@ class KilledGrid {
     }
   }
 
-  /** One at a time: any one of those who keep a job may die. */
-  async #killAgainAndAgain(isOver: () => boolean): Promise<number> {
-    let killsCount = 0
-    while (!isOver() || killsCount === 0) {
-      await sleep(this.#rng.below(PEACE_MS_MAX))
-      const victim = pick(this.#members, this.#rng)!
+  /** One at a time: any one of those who keep a job may die. Gives how long each was away. */
+  async #killAgainAndAgain(isOver: () => boolean): Promise<readonly number[]> {
+    // Its own, so that a seed gives the same kills however often the others draw.
+    const rng = seededRng(this.#options.seed + 1)
+    const absencesMs: number[] = []
+    while (!isOver()) {
+      await sleep(rng.below(PEACE_MS_MAX))
+      const victim = pick(this.#members, rng)!
+      const { min, max } = ABSENCES_MS[absencesMs.length % ABSENCES_MS.length]!
+      const awayMs = min + rng.below(max - min)
+      absencesMs.push(awayMs)
       await victim.machine.kill(victim.daemon)
-      killsCount++
-      await sleep(this.#rng.below(AWAY_MS_MAX))
+      await sleep(awayMs)
       victim.daemon = await victim.machine.up()
     }
-    return killsCount
+    return absencesMs
   }
 
   /** The same statement again and again, as a client would, until the node that it is for is back. */
-  async #submit(user: User, fingerprint: string, token: string): Promise<void> {
+  async #submit(user: User, fingerprint: string, index: number): Promise<void> {
+    const token = `job${index}`
     const { machine, id: controller } = pick(this.#members, this.#rng)!
     const exitCode = this.#rng.below(100)
-    const lasts = `${this.#rng.below(3)}.${this.#rng.below(10)}`
+    const lasts = (index % LONG_JOB_EVERY === 0 ? LONG_JOB_MS : this.#rng.below(3_000)) / 1_000
     const marks = join(this.#marks, token)
     // The kernel gives the lock back when the last process of the unit is gone, however it went.
     const script = `exec 9>>${marks}.lock; flock -n 9 || { echo x >> ${marks}.twice; exit 111; }; echo x >> ${marks}.begun; sleep ${lasts}; exit ${exitCode}`
-    const body = { controller, description: { name: token, run: ['sh', '-c', script] }, inputs: [] }
+    const description = { name: token, run: ['sh', '-c', script], retry: { 'node-loss': RETRIES_COUNT_MAX } }
+    const body = { controller, description, inputs: [] }
     const form = await submissionForm(await signStatement(user, fingerprint, { action: 'job.submit', body }))
     for (let triesLeft = SUBMIT_TRIES; triesLeft > 0; triesLeft--) {
       const askedMs = performance.now()
@@ -152,21 +181,17 @@ class KilledGrid {
   }
 
   async #faultsOf({ id, token, exitCode }: Submitted, untilMs: number): Promise<string[]> {
-    const { machine } = pick(this.#members, this.#rng)!
     let job: { state?: string; exitCode?: number; reason?: string } = {}
     const isEnded = async (): Promise<boolean> => {
+      const { machine } = pick(this.#members, this.#rng)!
       job = await machine.ask(`/aem/jobs/${id}`).catch(() => ({}))
       return ['done', 'failed', 'cancelled', 'timeout', 'lost'].includes(job.state ?? '')
     }
     const what = `${id} (${token})`
     await until(what, isEnded, Math.max(1_000, untilMs - performance.now())).catch(() => {})
-    const faults = this.#read(token, 'twice').length > 0 ? [`${what} ran at two places at once`] : []
     const expected = exitCode === 0 ? 'done' : 'failed'
-    if (job.state !== expected || job.exitCode !== exitCode)
-      faults.push(
-        `${what} should be ${expected} with ${exitCode}, and is ${job.state} with ${job.exitCode}: ${job.reason}`,
-      )
-    return faults
+    if (job.state === expected && job.exitCode === exitCode) return []
+    return [`${what} should be ${expected} with ${exitCode}, and is ${job.state} with ${job.exitCode}: ${job.reason}`]
   }
 
   #read(token: string, mark: 'begun' | 'twice'): string[] {
@@ -175,4 +200,5 @@ class KilledGrid {
   }
 }
 
-const SUBMIT_TRIES = 60
+/** A second apart: the longest absence fits in, and a slow start after it. */
+const SUBMIT_TRIES = 90
