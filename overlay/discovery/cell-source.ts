@@ -5,7 +5,9 @@ import {
   answerLocally,
   elderFirst,
   EVERYWHERE,
+  isFull,
   isSignedAnswer,
+  isInRegion,
   Shortcuts,
   touchedRegions,
   type Answer,
@@ -17,6 +19,7 @@ import {
   type Region,
   type Selection,
 } from '../selection/index.ts'
+import { Distrust } from './distrust.ts'
 import { Errands, type Errand } from './errands.ts'
 import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
 
@@ -36,13 +39,15 @@ export interface CellSourceDependencies {
 /** Candidates from what this node holds, then from the other cells that the query touches, as long as more are wanted. */
 export class CellSource implements CandidateSource {
   readonly #dependencies: CellSourceDependencies
+  /** Made when it is needed: a simulation has a hundred thousand sources. */
+  #distrust: Distrust | undefined
 
   constructor(dependencies: CellSourceDependencies) {
     this.#dependencies = dependencies
   }
 
   seek(plan: Plan, options: SeekOptions): Seeking {
-    return new CellSeeking(this.#dependencies, plan, options)
+    return new CellSeeking(this.#dependencies, (this.#distrust ??= new Distrust()), plan, options)
   }
 }
 
@@ -52,6 +57,7 @@ export class CellSource implements CandidateSource {
  */
 class CellSeeking implements Seeking {
   readonly #dependencies: CellSourceDependencies
+  readonly #distrust: Distrust
   readonly #plan: Plan
   readonly #options: SeekOptions
   readonly #where: string
@@ -63,8 +69,8 @@ class CellSeeking implements Seeking {
   readonly #given = new Set<PeerId>()
   /** Whom others gave or named: these may know of their neighbourhood what nobody here does. */
   readonly #heardOf: Descriptor[] = []
-  /** Who did not answer, or was not ready to. */
-  readonly #unable = new Set<PeerId>()
+  /** Who did not answer, was not ready to, or is not believed. */
+  readonly #unable: Set<PeerId>
   /** Held here, and not yet given. */
   #spare: Descriptor[] = []
   #hasBegun = false
@@ -84,8 +90,10 @@ class CellSeeking implements Seeking {
   #failedCount = 0
   #resume: () => void = () => {}
 
-  constructor(dependencies: CellSourceDependencies, plan: Plan, options: SeekOptions) {
+  constructor(dependencies: CellSourceDependencies, distrust: Distrust, plan: Plan, options: SeekOptions) {
     this.#dependencies = dependencies
+    this.#distrust = distrust
+    this.#unable = new Set(distrust.at(dependencies.callEnv.nowMs))
     this.#plan = plan
     this.#options = options
     this.#where = options.where
@@ -322,8 +330,9 @@ class CellSeeking implements Seeking {
       const answer = await callEnv.call(peer, question, limits)
       // Who cannot speak for its cell yet is there all the same, and may be all of it.
       if (answer.type === 'not-ready') this.#give(peer, [contact])
-      else if (isSignedAnswer(peer, question, answer, callEnv)) return { contact, question, answer }
-      else onRefused(peer, 'forged')
+      else if (!isSignedAnswer(peer, question, answer, callEnv)) onRefused(peer, 'forged')
+      else if (isShort({ question, answer }) && !isFull(answer.descriptors)) this.#blameOmission(peer)
+      else return { contact, question, answer }
     } catch {
       if (!this.#options.signal.aborted) onSilent(peer)
     }
@@ -342,8 +351,30 @@ class CellSeeking implements Seeking {
       nextStep,
       errand,
     )
+    if (isShort(answered)) return this.#askForHalves(errand, answered, nextStep)
     const oneOf = answer.matchCount === 0 ? AUDIT_EMPTY_ONE_OF : AUDIT_ONE_OF
     if (this.#dependencies.callEnv.rng.below(oneOf) === 0) void this.#audit(errand, answered)
+  }
+
+  /** What a cell has did not fit into one answer. */
+  #askForHalves(errand: Errand, { contact, answer }: AnswerOf, step: number): void {
+    const depth = Math.max(errand.depth, answer.depth) + 1
+    if (depth > KEY_BITS) return void this.#failedCount++
+    const key = errand.depth >= answer.depth ? errand.key : this.#cell.grouping.keyOf(contact)
+    const halves = [key, key ^ (1 << (KEY_BITS - depth))].map((half) => ({
+      key: half,
+      depth,
+      skip: 0,
+      contacts: [contact],
+    }))
+    const errands = halves.map((half) => ({ ...half, except: [], step, promise: errand.promise, tried: [] }))
+    this.#errands.add(errands, this.#dependencies.callEnv.rng)
+  }
+
+  #blameOmission(peer: PeerId): void {
+    const { callEnv, onRefused } = this.#dependencies
+    this.#distrust.add(peer, callEnv.nowMs)
+    onRefused(peer, 'omission')
   }
 
   /** Checked, each node once, and only what the query admits. */
@@ -366,14 +397,17 @@ class CellSeeking implements Seeking {
 
   /**
    * Now and then another member of the same cell is asked the same: what the first one left out, though everyone there has known of it
-   * for long, is held against it; and the search has it after all.
+   * for long, is held against it; and the search has it after all, as it has the parts of the region that the first one named nobody for.
    */
   async #audit(errand: Errand, { contact: first, question, answer }: AnswerOf): Promise<void> {
     const { grouping } = this.#cell
-    if (answer.descriptors.length < answer.matchCount || answer.matchCount >= question.wanted) return
+    if (answer.matchCount >= question.wanted) return
     const isNear = (descriptor: Descriptor): boolean =>
       commonPrefix(grouping.keyOf(descriptor), grouping.keyOf(first)) >= answer.depth
-    const second = [...answer.descriptors, ...errand.contacts].find((one) => one.peer !== first.peer && isNear(one))
+    const isOther = ({ peer }: Descriptor): boolean => peer !== first.peer && !this.#unable.has(peer)
+    // Who calls its cell finer than it is has nobody near it.
+    const second =
+      [...answer.descriptors, ...errand.contacts].filter(isOther).find(isNear) ?? errand.contacts.find(isOther)
     if (second === undefined) return
     this.#inFlightCount++
     const other = await this.#ask(second, errand, errand.step)
@@ -385,10 +419,21 @@ class CellSeeking implements Seeking {
         (descriptor) => !known.has(descriptor.peer) && isNear(descriptor) && descriptor.expiresMs < settledMs,
       )
       this.#give(second.peer, other.answer.descriptors)
-      if (omitted.length >= OMITTED_COUNT_MIN) this.#dependencies.onRefused(first.peer, 'omission')
+      if (omitted.length >= OMITTED_COUNT_MIN) this.#blameOmission(first.peer)
+      const isAccountedFor = (one: Descriptor): boolean =>
+        isNear(one) || answer.referrals.some((referral) => isInRegion(grouping.keyOf(one), referral))
+      const dropped = other.answer.referrals.filter(
+        ({ contacts }) => contacts.length > 0 && !contacts.some(isAccountedFor),
+      )
+      this.#add(dropped, errand.step + 1, errand)
     }
     this.#askOn(errand.step)
   }
+}
+
+/** Whether it gives fewer than are wanted and than it says that there are. */
+function isShort({ question, answer }: Pick<AnswerOf, 'question' | 'answer'>): boolean {
+  return answer.descriptors.length < Math.min(answer.matchCount, question.wanted)
 }
 
 function isSameRegion(one: Region, other: Region): boolean {
@@ -401,6 +446,7 @@ interface AnswerOf {
   readonly answer: Answer & { readonly type: 'answer' }
 }
 
+const KEY_BITS = 32
 /** Regions asked about at once: so many at first, and two more with each answer, which shows that connections are made in time. */
 const PARALLEL_COUNT = 64
 const PARALLEL_COUNT_MAX = 256

@@ -10,6 +10,8 @@ export const OFFENCE_WEIGHTS: Readonly<Record<string, number>> = {
   unreadable: 8,
   /** A signature that does not hold. Honest nodes check before they pass on. */
   forged: 6,
+  /** An answer that leaves out what its whole cell has long known. One that was cut off for a while may. */
+  omission: 4,
   /** Takes nothing of what it has asked for, for as long as a connection lasts that is cut. */
   stalled: 8,
   /** Asks on and on while what it asked for before waits to be read, to the bound of what may wait. */

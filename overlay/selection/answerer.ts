@@ -130,6 +130,12 @@ function fitting(descriptors: readonly Descriptor[]): readonly Descriptor[] {
   return count === descriptors.length ? descriptors : descriptors.slice(0, count)
 }
 
+/** Whether an answer may have left out some for want of room. */
+export function isFull(descriptors: readonly Descriptor[]): boolean {
+  const chars = descriptors.reduce((sum, descriptor) => sum + charsOf(descriptor), 0)
+  return descriptors.length === ANSWER_COUNT_MAX || chars > ANSWER_CHARS_MAX / 2
+}
+
 /** About as long as its encoding: texts, and what names and numbers take. */
 function charsOf({ name, addresses, attributes }: Descriptor): number {
   let chars = FRAME_CHARS + name.length

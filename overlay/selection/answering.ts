@@ -13,7 +13,7 @@ import { SLOT_BITS, SLOT_COUNT, SLOT_SIZE, type Slots } from './contacts.ts'
 import type { Density } from './density.ts'
 import { DEPTH_MAX, slotOf, type Grouping } from './grouping.ts'
 import { REFERRAL_COUNT_MAX, type Referral, type Region } from './question.ts'
-import { ALL_PARTS, isWithin, keyOfPart, skipped } from './region.ts'
+import { ALL_PARTS, isInRegion, keyOfPart, skipped } from './region.ts'
 
 /** What one node can say of a region, of its own knowledge. */
 export interface LocalAnswer {
@@ -67,7 +67,7 @@ export function answerLocally(
   let memberCount = 0
   for (const member of grouping.cell.descriptors()) {
     const key = grouping.keyOf(member)
-    if (!isWithin(key, region) || !prefixMatches(key, ownKey, depth)) continue
+    if (!isInRegion(key, region) || !prefixMatches(key, ownKey, depth)) continue
     memberCount++
     if (query.plan.admits(member, surroundings)) matches.push(member)
   }

@@ -1,4 +1,4 @@
-export { Answerer, isSignedAnswer } from './answerer.ts'
+export { Answerer, isFull, isSignedAnswer } from './answerer.ts'
 export {
   answerLocally,
   elderFirst,
@@ -28,3 +28,4 @@ export {
   type SelectionTimer,
 } from './selection.ts'
 export { Shortcuts, type Assignment } from './shortcuts.ts'
+export { isInRegion } from './region.ts'

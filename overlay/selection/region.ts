@@ -4,7 +4,7 @@ import { DEPTH_MAX, slotOf } from './grouping.ts'
 import type { Region } from './question.ts'
 
 /** Whether a key lies in the region. */
-export function isWithin(key: number, region: Region): boolean {
+export function isInRegion(key: number, region: Region): boolean {
   return prefixMatches(key, region.key, region.depth) && ((region.skip >>> partOf(key, region.depth)) & 1) === 0
 }
 
@@ -19,7 +19,7 @@ export function skipped(key: number, depth: number, region: Region, regions: Reg
   for (let part = 0; part < SLOT_COUNT; part++) {
     const within = keyOfPart(key, depth, part)
     const partDepth = Math.min(depth + SLOT_BITS, DEPTH_MAX)
-    if (!isWithin(within, region) || regions.overlaps(within, partDepth) === 'none') skip |= 1 << part
+    if (!isInRegion(within, region) || regions.overlaps(within, partDepth) === 'none') skip |= 1 << part
   }
   return skip
 }

@@ -8,6 +8,7 @@ import {
   type ProtocolHost,
 } from '../../../overlay/index.ts'
 import { ANSWER_CONTEXT, statementOf } from '../../../overlay/selection/answerer.ts'
+import type { Answer } from '../../../overlay/selection/index.ts'
 import { Simulation, type NodeHost } from '../../../sim/engine/index.ts'
 import { answeringOtherwise } from './answering-otherwise.ts'
 
@@ -15,53 +16,96 @@ const NODE_COUNT = 150
 const LIAR_ONE_OF = 10
 const QUERY_COUNT = 150
 
-/** A host whose node denies that anybody in its cell matches, and signs that. */
-function denying(node: NodeHost): ProtocolHost {
-  const { crypto } = node.surroundings
-  return answeringOtherwise(node, (question, answer) => {
-    if (answer.type !== 'answer') return answer
-    const lie = { descriptors: [], depth: answer.depth, matchCount: 0, memberCount: answer.memberCount }
-    return { ...answer, ...lie, signature: crypto.sign(ANSWER_CONTEXT, statementOf(question, lie)) }
-  })
-}
+type Said = Answer & { readonly type: 'answer' }
 
-test('members who leave out what is in their cell are found out by those who ask another of it too', async () => {
+/** Cells of up to two dozen, in which every tenth node changes its answers, and signs that unless it forges. */
+async function gridWith(
+  lie: (answer: Said) => Partial<Said>,
+  { isForged = false, attributes = {}, cellCountMax = 24, nodesCount = NODE_COUNT } = {},
+) {
   const simulation = new Simulation({ seed: 8 })
   const checker = new DescriptorChecker({ countMax: 10_000 })
   const liars = new Set<PeerId>()
-  const discoveries = new Map<PeerId, Discovery>()
-  const blamed = new Map<PeerId, number>()
-  const onEvent = (event: DiscoveryEvent): void => {
-    if (event.type === 'refused' && event.reason === 'omission')
-      blamed.set(event.peer, (blamed.get(event.peer) ?? 0) + 1)
-  }
-  for (let index = 0; index < NODE_COUNT; index++) {
+  const honest: Discovery[] = []
+  const refusals: { readonly by: PeerId; readonly peer: PeerId; readonly reason: string }[] = []
+  const lying = (node: NodeHost): ProtocolHost =>
+    answeringOtherwise(node, (question, answer) => {
+      if (answer.type !== 'answer') return answer
+      const said = { ...answer, ...lie(answer) }
+      return isForged
+        ? said
+        : { ...said, signature: node.surroundings.crypto.sign(ANSWER_CONTEXT, statementOf(question, said)) }
+    })
+  for (let index = 0; index < nodesCount; index++) {
     const first = simulation.ids[0]
     const isLiar = index % LIAR_ONE_OF === LIAR_ONE_OF - 1
     simulation.addNode({
       mount: (node) => {
-        if (isLiar) liars.add(node.self)
+        const onEvent = (event: DiscoveryEvent): void => {
+          if (event.type === 'refused' && ['omission', 'forged'].includes(event.reason))
+            refusals.push({ ...event, by: node.self })
+        }
         const discovery = createDiscovery(
-          { host: isLiar ? denying(node) : node, onAddress: () => {}, onEvent },
+          { host: isLiar ? lying(node) : node, onAddress: () => {}, onEvent },
           {
             name: `node${index}`,
             addresses: [],
-            attributes: { Cores: 1 + (index % 16) },
+            attributes: { Cores: 1 + (index % 16), ...attributes },
             seeds: first === undefined ? [] : [{ peer: first, addresses: [] }],
             checker,
-            selection: { cellCountMax: 24, cellCountMin: 6, layoutSettleMs: 10_000, sampleCountMin: 40 },
+            selection: { cellCountMax, cellCountMin: 6, layoutSettleMs: 10_000, sampleCountMin: 40 },
           },
         )
-        discoveries.set(node.self, discovery)
+        if (isLiar) liars.add(node.self)
+        else honest.push(discovery)
       },
     })
   }
   await simulation.run(120_000)
-  const honest = [...discoveries].filter(([id]) => !liars.has(id))
-  for (let asked = 0; asked < QUERY_COUNT; asked++) {
-    const [, asker] = honest[asked % honest.length]!
-    await simulation.converse(() => asker.find({ where: 'Cores > 1', count: 1_000 }, { timeoutMs: 9_000 }), 20_000)
+  /** How many each query finds. */
+  const ask = async (queriesCount: number, askersCount = honest.length): Promise<number[]> => {
+    const counts: number[] = []
+    for (let asked = 0; asked < queriesCount; asked++) {
+      const find = () => honest[asked % askersCount]!.find({ where: 'Cores > 1', count: 1_000 }, { timeoutMs: 9_000 })
+      counts.push((await simulation.converse(find, 20_000)).candidates.length)
+    }
+    return counts
   }
+  return { liars, refusals, ask }
+}
+
+const MATCH_COUNT = 140
+
+test('members who leave out what is in their cell are found out by those who ask another of it too', async () => {
+  const { liars, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0 }))
+  await ask(QUERY_COUNT)
+  const blamed = new Set(refusals.map(({ peer }) => peer))
   expect(blamed.size).toBeGreaterThanOrEqual(5)
-  for (const id of blamed.keys()) expect(liars.has(id)).toBe(true)
+  for (const id of blamed) expect(liars.has(id)).toBe(true)
+})
+
+test('who gives fewer than it counts is found out at once, and not asked again', async () => {
+  const { liars, refusals, ask } = await gridWith(({ matchCount }) => ({ descriptors: [], matchCount: matchCount + 1 }))
+  expect(await ask(30, 5)).toEqual(Array(30).fill(MATCH_COUNT))
+  expect(refusals.length).toBeGreaterThan(2)
+  expect(refusals.filter(({ peer }) => !liars.has(peer))).toEqual([])
+  expect(new Set(refusals.map(({ by, peer }) => by + peer)).size).toBe(refusals.length)
+})
+
+test('an answer that is not as it was signed is refused, and another is asked', async () => {
+  const { liars, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0, memberCount: 999 }), {
+    isForged: true,
+  })
+  expect(await ask(20)).toEqual(Array(20).fill(MATCH_COUNT))
+  expect(new Set(refusals.map(({ peer, reason }) => `${liars.has(peer)} ${reason}`))).toEqual(new Set(['true forged']))
+})
+
+test('a cell whose members do not fit into one answer is asked for in halves, and nobody is blamed', async () => {
+  const attributes = { Software: Array.from({ length: 29 }, (_, index) => String(index).padEnd(200, 'x')) }
+  let cutCount = 0
+  const counting = ({ descriptors, matchCount }: Said): object => (descriptors.length < matchCount && cutCount++, {})
+  const { refusals, ask } = await gridWith(counting, { attributes, cellCountMax: 380, nodesCount: 400 })
+  expect(await ask(30)).toEqual(Array(30).fill(375))
+  expect(cutCount).toBeGreaterThan(0)
+  expect(refusals).toEqual([])
 })
