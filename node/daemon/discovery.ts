@@ -1,4 +1,4 @@
-import { createDiscovery, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
+import { createDiscovery, DAEMON_PATIENCE, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { InGrid } from './grid.ts'
@@ -35,7 +35,7 @@ export async function startDiscovery(parts: {
       seeds: contacts.filter(({ peer }) => peer !== network.self),
       kept: await keepsakes.discovery(),
       sampling: { cycleMs: SHUFFLE_MS },
-      membership: PATIENCE,
+      membership: DAEMON_PATIENCE,
     },
   )
   // A connection that breaks is the first sign of a daemon that was killed; a silent daemon, that its connection may be dead.
@@ -51,13 +51,6 @@ export async function startDiscovery(parts: {
  * of what an idle daemon says: 1.9 kB/s at 5 s, 1.3 at this. Who just started shuffles every second all the same.
  */
 const SHUFFLE_MS = 7_000
-
-/**
- * Twice as patient as a network alone asks for: processes of a busy machine answer late. With half of this, thirty daemons on two busy
- * cores took one another for dead, and what they said about it kept the cores busy. A daemon that is killed breaks its connections,
- * so that all probe it at once; it is called dead after some eight seconds among forty.
- */
-const PATIENCE = { probeMs: 2_000, probeTimeoutMs: 1_000, suspicionMs: 2_500 } as const
 
 function logEvent(log: Log, event: DiscoveryEvent): void {
   const { type, ...fields } = event

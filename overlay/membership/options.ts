@@ -57,6 +57,13 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = {
 }
 
 /**
+ * Twice as patient as a network alone asks for: processes of a busy machine answer late. With half of this, thirty daemons on two busy
+ * cores took one another for dead, and what they said about it kept the cores busy. A daemon that is killed breaks its connections,
+ * so that all probe it at once; it is called dead after some eight seconds among forty.
+ */
+export const DAEMON_PATIENCE = { probeMs: 2_000, probeTimeoutMs: 1_000, suspicionMs: 2_500 } as const
+
+/**
  * How many times longer to wait where so many are watched: a false alarm costs everybody a few messages, and there are more nodes
  * to raise one. SWIM (section 4.2) and memberlist let suspicions grow so; here the wait before them does too.
  */

@@ -15,7 +15,7 @@ type Found = Pick<FindResult, 'candidates' | 'rejections'>
 
 /** Between two looks at who is there: a node that is back is known within this. */
 const LOOK_MS = 1_000
-/** So long a node is away until others take it for dead, as membership has it among five hundred. */
+/** So long a node is away until others take it for dead, about as daemons have it among forty. */
 const DETECT_MS = 7_000
 /** The way of a question and of its answer: a few messages each. */
 const WAY_MS_MAX = 120

@@ -3,6 +3,7 @@ import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
 import { createDiscovery, type Discovery } from '../../overlay/discovery/index.ts'
 import { Interning, type Surroundings } from '../../overlay/env/index.ts'
 import type { Slice } from '../../overlay/guests/index.ts'
+import { DAEMON_PATIENCE } from '../../overlay/membership/index.ts'
 import { LayoutChecker } from '../../overlay/placement/index.ts'
 import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
 import { PlanCache, type Block } from '../../overlay/selection/index.ts'
@@ -98,6 +99,7 @@ export class DiscoveryGrid extends GridNodes {
         attributes: this.attributesAt(index),
         seeds: kept === undefined ? drawSeeds() : [],
         kept,
+        membership: DAEMON_PATIENCE,
         ...this.#shared,
       },
     )

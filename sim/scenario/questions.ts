@@ -92,7 +92,9 @@ export class Questions {
       for (const isThere of this.#open) if (isThere()) return false
       return this.#plannedCount === 0
     }
-    await this.#stage.simulation.until(isOver, 2 * this.#timeoutMs(WANT_ALL))
+    const { simulation } = this.#stage
+    const boundMs = 2 * this.#timeoutMs(WANT_ALL)
+    simulation.demand('no query hangs', await simulation.until(isOver, boundMs), `one is open after ${boundMs} ms`)
     this.lostCount += this.#open.size
     this.#open.clear()
     this.demandSound()

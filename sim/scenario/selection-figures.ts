@@ -1,7 +1,7 @@
 import type { Simulation } from '../engine/index.ts'
 import { mean, quantile, variation } from '../metrics/index.ts'
 import type { DiscoveryGrid } from './grid.ts'
-import { isSatisfied, judged, type Questions } from './questions.ts'
+import { judged, type Questions } from './questions.ts'
 import type { Section } from './scenario.ts'
 import { Series } from './series.ts'
 import { TrafficGauge } from './traffic.ts'
@@ -13,8 +13,8 @@ export class SelectionFigures {
   readonly #gauge: TrafficGauge
   /** Questions that each node had answered before, by its number. */
   readonly #answeredBefore = new Map<number, number>()
-  /** Of each cycle: bytes that a node sent, and how many were up. */
-  readonly #cycles: { readonly bytesPerNode: number; readonly up: number; readonly statesP50: number }[] = []
+  /** Of each cycle: what is seen at its end. */
+  readonly #cycles: Readonly<Record<string, number>>[] = []
 
   constructor(simulation: Simulation, grid: DiscoveryGrid, questions: Questions) {
     this.#grid = grid
@@ -27,23 +27,35 @@ export class SelectionFigures {
   measure(): void {
     const { upCount } = this.#grid
     const bytesPerNode = upCount === 0 ? 0 : this.#gauge.take() / upCount
-    this.#cycles.push({ bytesPerNode, up: upCount, statesP50: quantile(this.#states(), 0.5) })
+    const states = this.#states()
+    this.#cycles.push({
+      up: upCount,
+      bytesPerNodePerCycle: bytesPerNode,
+      stateDescriptorsP50: quantile(states, 0.5),
+      stateDescriptorsMax: quantile(states, 1),
+      loadCv: variation(this.#loads()),
+    })
   }
 
   /** After the last question has its answer. */
   get section(): Section {
     const states = this.#states()
-    const loads = this.#grid.up.map((index) => answeredBy(this.#grid, index) - (this.#answeredBefore.get(index) ?? 0))
+    const loads = this.#loads()
     return {
       ...judged(this.#questions.outcomes),
       askersLost: this.#questions.lostCount,
-      bytesPerNodePerCycle: mean(this.#cycles.map(({ bytesPerNode }) => bytesPerNode)),
+      bytesPerNodePerCycle: mean(this.#cycles.map((cycle) => cycle['bytesPerNodePerCycle']!)),
       stateDescriptors: { p50: quantile(states, 0.5), max: quantile(states, 1) },
       loadCv: variation(loads),
       loadCvChance: mean(loads) === 0 ? 0 : 1 / Math.sqrt(mean(loads)),
       groupings: this.#groupings(),
       series: this.#series(),
     }
+  }
+
+  /** Questions that each node has answered so far. */
+  #loads(): number[] {
+    return this.#grid.up.map((index) => answeredBy(this.#grid, index) - (this.#answeredBefore.get(index) ?? 0))
   }
 
   #states(): number[] {
@@ -60,19 +72,22 @@ export class SelectionFigures {
   /** Questions stand in the cycle in which they were asked. */
   #series(): Section['series'] {
     const series = new Series()
-    for (const [at, { bytesPerNode, up, statesP50 }] of this.#cycles.entries()) {
+    for (const [at, seen] of this.#cycles.entries()) {
       const outcomes = this.#questions.outcomes.filter(({ cycle }) => cycle === at + 1)
-      const { contacts, recall, recallSettled } = judged(outcomes)
+      const { contacts, roundTrips, recall, recallSettled, satisfied, wrong } = judged(outcomes)
+      const ifAsked = (figure: number): number | null => (outcomes.length === 0 ? null : figure)
       series.add(at + 1, {
-        up,
+        ...seen,
         queries: outcomes.length,
-        contactsMean: outcomes.length === 0 ? null : contacts.mean,
+        contactsMean: ifAsked(contacts.mean),
+        contactsP50: ifAsked(contacts.p50),
+        contactsP99: ifAsked(contacts.p99),
+        roundTripsP50: ifAsked(roundTrips.p50),
+        roundTripsP99: ifAsked(roundTrips.p99),
         recall,
         recallSettled,
-        satisfied: outcomes.length === 0 ? null : outcomes.filter(isSatisfied).length / outcomes.length,
-        wrong: outcomes.reduce((sum, { wrongCount }) => sum + wrongCount, 0),
-        bytesPerNodePerCycle: bytesPerNode,
-        stateDescriptorsP50: statesP50,
+        satisfied,
+        wrong,
       })
     }
     return series.document

@@ -577,3 +577,15 @@ test('law: anything is a message or a typed error, and no message harms', () => 
     { numRuns: 300 },
   )
 })
+
+test('who hears no answers, from helpers neither, doubts itself and probes less often, until it is answered again', () => {
+  const others = ids.slice(1)
+  const side = watcher(others, { suspicionMs: 3_600_000 })
+  const probesIn = (ms: number, living: readonly PeerId[]): number =>
+    passAnswering(side, ms, new Set(living)).filter(({ type }) => type === 'ping').length
+  expect(probesIn(10_000, others)).toBe(10)
+  probesIn(30_000, [])
+  expect(probesIn(18_000, [])).toBeLessThanOrEqual(4)
+  probesIn(90_000, others)
+  expect(probesIn(10_000, others)).toBeGreaterThanOrEqual(10)
+})

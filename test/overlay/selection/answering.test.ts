@@ -22,7 +22,7 @@ import {
   type Referral,
   type Region,
 } from '../../../overlay/index.ts'
-import { isWithin } from '../../../overlay/selection/region.ts'
+import { isInRegion } from '../../../overlay/selection/region.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const rng = seededRng(11)
@@ -138,7 +138,7 @@ describe('following referrals', () => {
     fc.assert(
       fc.property(fc.constantFrom(...tables.keys()), fc.nat(5), fc.nat(254), (from, level, skip) => {
         const region = { key: tables.get(from)!.ownKey ^ (1 << (31 - level)), depth: level + 1, skip }
-        const within = [...tables].filter(([, { ownKey }]) => isWithin(ownKey, region))
+        const within = [...tables].filter(([, { ownKey }]) => isInRegion(ownKey, region))
         expect(walk(tables, 0, from, 'true', region).found).toEqual(new Map(within.map(([peer]) => [peer, 1])))
       }),
       { numRuns: 200 },

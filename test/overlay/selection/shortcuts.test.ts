@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Descriptor } from '../../../overlay/index.ts'
 import { prefixMatches } from '../../../overlay/placement/index.ts'
 import { Density, Shortcuts, type Assignment } from '../../../overlay/selection/index.ts'
-import { isWithin } from '../../../overlay/selection/region.ts'
+import { isInRegion } from '../../../overlay/selection/region.ts'
 
 /** Keys of eight bits; a node is named by its own. */
 const KEYS = Array.from({ length: 256 }, (_, byte) => byte << 24)
@@ -20,7 +20,7 @@ function shortcutsOf(known: readonly number[], touched: readonly number[] = KEYS
 }
 
 const has = (part: Assignment, key: number): boolean =>
-  isWithin(key, part) && !part.except.some((other) => prefixMatches(key, other.key, other.depth))
+  isInRegion(key, part) && !part.except.some((other) => prefixMatches(key, other.key, other.depth))
 
 const EVERYTHING: Assignment = { key: 0, depth: 0, skip: 0, contacts: [at(0)], except: [] }
 

@@ -1,8 +1,18 @@
-import { describe, expect, test } from 'vitest'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import * as codec from '../../../node/codec/index.ts'
 import { play, type PlayOptions, type Report } from '../../../sim/play.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
 import { settingsInForce, type GivenSettings } from '../../../sim/settings.ts'
+import { casePath } from '../cases.ts'
+
+const [machines, queries, log] = [
+  'machines/grid5000-2026.csv',
+  'machines/range-queries-2026.jsonl',
+  'workload/FIT-jaros2.swf',
+].map(casePath)
 
 async function run(
   name: string,
@@ -91,6 +101,41 @@ test('churn: who is there is found while a tenth comes and goes in each cycle', 
   expect(queries! + askersLost!).toBe(30)
   expect(recallSettled).toBeGreaterThan(0.95)
   expect(sections['membership']!['detections']).toBeGreaterThan(100)
+})
+
+test('selection: half of the nodes die at once, and what is left is one grid that answers', async () => {
+  const given = { cycles: '24', kill: '0.5@2', queries: '48', share: '0.3', want: 'all' }
+  const { selection, sampling } = (await run('selection', 40, given)).sections
+  const series = selection!['series'] as Record<string, number[]>
+  expect(sampling).toMatchObject({ components: 1 })
+  expect(series['up']!.at(-1)).toBe(20)
+  expect(series['recall']!.slice(-3)).toEqual([1, 1, 1])
+  expect(series['stateDescriptorsMax']!.at(-1)).toBeLessThan(series['stateDescriptorsMax']![0]!)
+})
+
+test('churn: nodes come and go as a trace says', async () => {
+  const trace = join(mkdtempSync(join(tmpdir(), 'roost-trace-')), 'sessions.csv')
+  onTestFinished(() => rmSync(dirname(trace), { recursive: true }))
+  writeFileSync(trace, 'node,start_s,end_s\na,0,99\nb,0,7\nb,17,99\nc,12,99\n')
+  const { sections } = await run('churn', 30, { cycles: '4', churn: trace, queries: '8', share: '0.3' })
+  expect(sections['selection']!['series']).toMatchObject({ up: [20, 10, 20, 30] })
+})
+
+test.skipIf(!machines || !queries || !log)('real machines are asked real queries, and run a real log', async () => {
+  const { selection } = (await run('selection', 60, { cycles: '2', population: machines!, queries: queries! })).sections
+  expect(selection).toMatchObject({ satisfied: 1, wrong: 0 })
+  const given = { cycles: '4', workload: log!, discovery: 'oracle' }
+  const { jobs, fcfs, easy } = (await run('jobs', 20, given)).sections
+  expect(jobs!['submitted']).toBeGreaterThan(0)
+  for (const section of [jobs, fcfs, easy])
+    expect(section).toMatchObject({ ran: jobs!['submitted'], fairness: expect.any(Number) })
+})
+
+test('attack: those who push only each other win no more of views than they are', async () => {
+  const { attack } = (await run('attack', 100, { cycles: '6' })).sections
+  expect(attack).toMatchObject({ attack: 'push', eclipsedMax: 0 })
+  expect(attack!['attackerShareMax']).toBeGreaterThan(0.05)
+  expect(attack!['attackerShareMax']).toBeLessThan(0.12)
 })
 
 test('partition: the halves find each other again', async () => {
