@@ -61,9 +61,10 @@ export class ObjectDisk {
     this.#unsynced.clear()
   }
 
-  /** One byte of some objects is another. */
-  rot(rng: Rng): void {
-    for (const [key, written] of this.#written) if (rng.below(4) === 0) this.#written.set(key, changed(written, rng))
+  /** One byte is another, of one object in so many. */
+  rot(rng: Rng, every = 4): void {
+    for (const [key, written] of this.#written)
+      if (rng.below(every) === 0) this.#written.set(key, changed(written, rng))
   }
 
   /** Another disk, with nothing on it. */

@@ -157,12 +157,14 @@ export class Repair {
     const { hash, place, there, missingCount } = standing
     const name = { volume: id, hash }
     const replaced = [...standing.lost, ...standing.leaving]
+    // What was damaged may have been put again since, and be the only copy.
+    const doubted = standing.lost.filter((store) => round.survey.isThere(store))
     let madeCount = 0
     try {
       const options = { capability: await volume.capability('write', host.self), timeoutMs: COPY_MS }
       let bytes: Uint8Array | undefined
       for (const target of (await this.#targetsFor(round, standing)).slice(0, missingCount)) {
-        bytes ??= await firstCopy(objects, stores.goodFirst(there), name, options)
+        bytes ??= await firstCopy(objects, [...stores.goodFirst(there), ...doubted], name, options)
         const copy = await objects.put(target, name, bytes, options).catch((thrown: unknown) => {
           stores.failed(target)
           throw thrown

@@ -48,3 +48,21 @@ test('health says whose copies are being made, how many are left, and about how 
   expect(await healthWhen((health) => !health.repairing)).toMatchObject({ repairedCount: lostCount, failedCount: 0 })
   expect(repairing!.leftMs! / (simulation.nowMs - toldMs)).toBeCloseTo(1, 0)
 })
+
+test('an only copy that was damaged, and has been put again since, counts again', async () => {
+  const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
+  const { grid, simulation } = story
+  await story.write('/f')
+  const [store] = (await story.storesOf('/f')).flat()
+  const { disk, daemon } = grid.machines.get(store!)!
+  const name = disk.names[0]!
+  const bytes = await daemon!.store.get(name)
+  disk.rot(simulation.chance, 1)
+  await story.do(async () => {
+    daemon!.store.scrub()
+    await daemon!.store.put(name, bytes)
+  })
+  await simulation.run(150_000)
+  const { health } = await story.do(({ volume }) => volume.ask('health', { type: 'health' }))
+  expect(health!.byCopies.slice(0, 2)).toEqual([0, 1])
+})
