@@ -10,6 +10,7 @@ import {
   FileReader,
   FileWriter,
   GridObjects,
+  LEAVING_ATTRIBUTE,
   OBJECT_BYTES_MAX,
   OwnObjects,
   Repair,
@@ -60,6 +61,7 @@ export interface FileDaemon {
   readonly writer: FileWriter
   readonly handles: FileHandles
   readonly collector: Collector
+  readonly copies: Copies
   readonly objects: Objects
   readonly store: ObjectStore & { scrub(): void }
   readonly member: Member
@@ -72,6 +74,8 @@ export interface FileDaemon {
 export class FileMachine {
   readonly disk = new ObjectDisk()
   readonly groupDisks = new Map<string, MemoryDisk>()
+  /** Its owner wants it emptied. */
+  isLeaving = false
   daemon: FileDaemon | undefined
   readonly #surroundings: FileMachineSurroundings
 
@@ -139,13 +143,17 @@ export class FileMachine {
     const stores = new Stores(host)
     const parts = { host, objects, stores }
     const repair = new Repair(parts)
-    const caretaker = new Caretaker({ host, volumes, repair, copies: new Copies(parts) })
+    const copies = new Copies(parts)
+    const caretaker = new Caretaker({ host, volumes, repair, copies })
     void volumes.keep({
       health: (volume) => repair.health(volume),
       damaged: (volume, copy) => repair.damaged(volume, copy),
       tend: () => caretaker.hurry(),
     })
-    nodes.offer('xfs', () => ({ [ROOM_ATTRIBUTE]: this.disk.isFull ? 0 : ROOM_BYTES }))
+    nodes.offer('xfs', () => ({
+      [ROOM_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : ROOM_BYTES,
+      ...(this.isLeaving && { [LEAVING_ATTRIBUTE]: true }),
+    }))
     const collector = new Collector({ host, store, volumes })
     collector.run().catch(() => {})
     const member = { ...memberAt(node), ...(key && { key }) }
@@ -159,6 +167,7 @@ export class FileMachine {
       writer,
       handles: new FileHandles({ host, reader, writer, stores }),
       collector,
+      copies,
       objects,
       store,
       member,

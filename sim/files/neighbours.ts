@@ -1,7 +1,7 @@
 import type { AttributeValue, Attributes } from '../../overlay/attributes/index.ts'
 import { parseExpression } from '../../overlay/classad/index.ts'
 import type { FindResult, NodeInfo, Nodes, NodeState } from '../../overlay/discovery/index.ts'
-import { shape, type Env, type PeerId, type Protocol, type Wire } from '../../overlay/env/index.ts'
+import { shape, type Env, type PeerId, type Protocol, type Shape, type Wire } from '../../overlay/env/index.ts'
 import { matches } from '../../overlay/live/index.ts'
 
 type Beat = Readonly<Record<string, AttributeValue>>
@@ -12,10 +12,12 @@ const BEAT_MS = 2_000
 const SUSPECT_MS = 5_000
 const DEAD_MS = 10_000
 
+const saidShape: Shape<AttributeValue> = (value, path) => (value === true ? value : shape.real(value, path))
+
 export const beatWire: Wire<Beat> = {
   id: '/sim/neighbours/1',
   messageBytesMax: 1_000,
-  parse: (value) => shape.table(shape.real, { countMax: 10, keyCharsMax: 100 })(value, 'beat'),
+  parse: (value) => shape.table(saidShape, { countMax: 10, keyCharsMax: 100 })(value, 'beat'),
 }
 
 /**

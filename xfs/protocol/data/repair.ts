@@ -114,7 +114,8 @@ export class Repair {
         counts.bytes += one.bytes
         counts.repairedCount += madeCount
         counts.failedCount += one.missingCount - madeCount
-        counts.leavingCount += one.leaving.length - movedCount
+        // No store waits for a copy without which there are enough: none is made in its place.
+        counts.leavingCount += Math.min(one.leaving.length - movedCount, one.missingCount - madeCount)
       }
     }
     for (const slice of survey.slices()) {

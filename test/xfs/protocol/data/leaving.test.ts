@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest'
+import type { PeerId } from '../../../../overlay/index.ts'
+import type { Health } from '../../../../xfs/protocol/index.ts'
+import { Story } from './story.ts'
+
+/** Long enough for all to hear of it, and for the volume to be looked after twice. */
+const TENDED_MS = 150_000
+
+async function drain(story: Story, store: PeerId): Promise<Health> {
+  story.grid.machines.get(store)!.isLeaving = true
+  await story.simulation.run(TENDED_MS)
+  return (await story.do(({ volume }) => volume.ask('health', { type: 'health' }))).health!
+}
+
+test('a store that leaves has its copies go to others, the only ones too, and is given no new ones', async () => {
+  const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
+  await story.write('/f', 12)
+  const before = (await story.storesOf('/f')).flat()
+  const leaving = before[0]!
+  expect(await drain(story, leaving)).toMatchObject({ leavingCount: 0, failedCount: 0 })
+  const after = (await story.storesOf('/f')).flat()
+  expect(after.map((store, at) => store !== before[at])).toEqual(before.map((store) => store === leaving))
+  expect(story.grid.lacking).toBeUndefined()
+  await story.write('/later', 12)
+  expect((await story.storesOf('/later')).flat()).not.toContain(leaving)
+})
+
+test('a store that leaves keeps its copies until another has room for them, and health says how many', async () => {
+  const story = await Story.begin({ copiesCount: 3 }, 3)
+  const [first, second, leaving, fourth] = story.grid.ids
+  await story.write('/f', 2)
+  expect(await drain(story, leaving!)).toMatchObject({ leavingCount: 2, failedCount: 2 })
+  expect(await story.storesOf('/f')).toEqual(Array(2).fill([first, second, leaving].sort()))
+  story.grid.restart(fourth!)
+  expect(await drain(story, leaving!)).toMatchObject({ leavingCount: 0, failedCount: 0 })
+  expect(await story.storesOf('/f')).toEqual(Array(2).fill([first, second, fourth].sort()))
+})
+
+test('a store that leaves does not wait for a copy without which a file has enough', async () => {
+  const story = await Story.begin()
+  await story.write('/f')
+  const [stores] = await story.storesOf('/f')
+  const third = story.grid.ids.find((id) => !stores!.includes(id))!
+  await story.do(({ copies, volume }) => copies.add(volume, '/f', third))
+  expect(await drain(story, third)).toMatchObject({ leavingCount: 0 })
+})

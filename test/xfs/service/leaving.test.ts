@@ -1,0 +1,58 @@
+import { randomBytes } from 'node:crypto'
+import { expect, onTestFinished, test } from 'vitest'
+import type { Host, MaintenanceWindow } from '../../../overlay/contract/index.ts'
+import { health } from '../../../xfs/commands/health.ts'
+import { room, where } from '../../../xfs/commands/list.ts'
+import { makeVolume } from '../../../xfs/commands/volumes.ts'
+import type { ObjectStore } from '../../../xfs/protocol/index.ts'
+import type { FilePieces } from '../../../xfs/service/index.ts'
+import { offerOf } from '../../../xfs/service/leaving.ts'
+import { LiveGrid } from '../../support/live-grid.ts'
+import { until } from '../../support/machine.ts'
+
+const NOW_MS = 1_000
+const FOR_GOOD: MaintenanceWindow = { fromMs: NOW_MS, reason: '', movesOut: true }
+const STAYS = { FreeStore: 7 }
+const LEAVES = { FreeStore: 0, StoreLeaves: true }
+
+test.each([
+  ['is drained for good', { window: FOR_GOOD }, LEAVES],
+  ['is to give no room', { capacityBytes: 0 }, LEAVES],
+  ['is drained for good and empty', { window: FOR_GOOD, objectsCount: 0 }, { FreeStore: 0 }],
+  ['is drained for a while', { window: { ...FOR_GOOD, untilMs: 2 * NOW_MS } }, STAYS],
+  ['will be drained', { window: { ...FOR_GOOD, fromMs: NOW_MS + 1 } }, STAYS],
+  ['is drained and keeps its jobs', { window: { ...FOR_GOOD, movesOut: false } }, STAYS],
+])('what a node says of its store that %s', (_what, given, offer) => {
+  const { window, capacityBytes, objectsCount } = { window: undefined, capacityBytes: 10, objectsCount: 1, ...given }
+  const host = { maintenance: { windows: () => (window ? [window] : []) }, surroundings: { wallMs: NOW_MS } }
+  const store = { usage: { freeBytes: 7, objectsCount } }
+  expect(offerOf(host as unknown as Host, store as ObjectStore, capacityBytes)).toEqual(offer)
+})
+
+test('a real daemon that is drained can go once health names no copy on it, though it had the only ones', async () => {
+  const grid = await LiveGrid.start(3, () => {})
+  onTestFinished(() => grid.end())
+  const ids = (await grid.daemons()).map(({ id }) => id)
+  const storesOf = async (): Promise<string[]> => {
+    const { pieces }: FilePieces = await grid.command(1, (context) => where(context, 'home:/file'))
+    return pieces.flatMap(({ stores }) => stores)
+  }
+  await until('all stores are known', async () => (await grid.command(1, room)).stores.length === 3)
+  await grid.command(1, (context) => makeVolume(context, 'home', { copies: 1, quorum: 1 }))
+  const bytes = randomBytes(4 * 1_048_576)
+  await grid.fetchOf(1)('/xfs/files/home/file', { method: 'PUT', body: bytes })
+  const [leaving] = await storesOf()
+  const number = ids.indexOf(leaving!) + 1
+  const [headers, body] = [{ 'content-type': 'application/json' }, JSON.stringify({ movesOut: true })]
+  await grid.fetchOf(number)('/maintenance', { method: 'POST', headers, body })
+  for (const at of [1, 2, 3])
+    await until('it is known to leave', async () => (await grid.find(at, 'StoreLeaves', 1)).nodes.length === 1)
+  await until('no copy is on it', async () => {
+    const [{ leavingCount }] = (await grid.command(1, (context) => health(context, 'home', { now: true }))).volumes
+    return leavingCount === 0
+  })
+  expect(await storesOf()).not.toContain(leaving)
+  await grid.kill(number)
+  const read = await grid.fetchOf(number === 1 ? 2 : 1)('/xfs/files/home/file')
+  expect(bytes.equals(await read.bytes())).toBe(true)
+})
