@@ -60,7 +60,7 @@ export class Copies {
           hint: '`roost fs replica add` makes one elsewhere first; `roost fs policy` says how many there are to be',
         })
       const others = piece.stores.filter((one) => one !== store)
-      const kept = await this.#confirm(piece.hash, others, { volume: id, capability })
+      const kept = await this.#confirm(piece, others, { volume: id, capability })
       await volume.tell('done', { type: 'drop-copy', ...piece.place, store, kept })
       removedCount++
     }
@@ -80,7 +80,7 @@ export class Copies {
         const staying = [...new Set([...inOrder, ...piece.stores])].slice(0, copiesCount)
         try {
           const capability = await volume.capability('write', host.self)
-          const kept = await this.#confirm(piece.hash, staying, { volume: id, capability })
+          const kept = await this.#confirm(piece, staying, { volume: id, capability })
           for (const store of piece.stores.filter((one) => !staying.includes(one))) {
             const said = { by: host.self, atMs: Math.floor(host.surroundings.wallMs) }
             await volume.tell('done', { type: 'drop-copy', ...said, ...piece.place, store, kept })
@@ -99,15 +99,19 @@ export class Copies {
     if (failedCount === 0) await volume.tell('done', { type: 'trimmed', ...said })
   }
 
-  /** Stores look at what they have and sign for it anew, which they do when they are given it again: the last good copy is never the one that goes. */
+  /**
+   * Stores look at what they have and sign for it anew, which they do when they are given it again: the last good copy is never the one that goes. It comes from
+   * any that has it, since those that stay may have lost it, and nobody else mends what has copies enough.
+   */
   async #confirm(
-    hash: string,
-    stores: readonly PeerId[],
+    { hash, stores: those }: Piece,
+    staying: readonly PeerId[],
     { volume, capability }: { readonly volume: string; readonly capability: Plain },
   ): Promise<Acknowledgement[]> {
+    const { objects, stores } = this.#dependencies
     const options = { capability, timeoutMs: COPY_MS }
-    const bytes = await firstCopy(this.#dependencies.objects, stores, { volume, hash }, options)
-    return Promise.all(stores.map((store) => this.#dependencies.objects.put(store, { volume, hash }, bytes, options)))
+    const bytes = await firstCopy(objects, stores.goodFirst(those), { volume, hash }, options)
+    return Promise.all(staying.map((store) => objects.put(store, { volume, hash }, bytes, options)))
   }
 }
 
