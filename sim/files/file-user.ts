@@ -1,23 +1,12 @@
-import { Abort, type Rng } from '../../overlay/env/index.ts'
+import { Abort, pick, type Rng } from '../../overlay/env/index.ts'
 import { asRoostError } from '../../overlay/error/index.ts'
-import type { Operation } from '../history/index.ts'
 import { bytesOf, describeBytes, textOf, type Content } from './content.ts'
 import { stateOf, type FileInput, type FileOutput } from './directory-model.ts'
 import type { FileDaemon } from './file-machine.ts'
+import { record, type FileOperation, type Recording } from './recording.ts'
 
-/** What was asked of a directory. It is filled in when it is answered; what never is may have happened. */
-export interface FileOperation extends Operation<FileInput, FileOutput> {
-  output: FileOutput | undefined
-  return: number
-  /** It is certain that nothing came of it. */
-  isVoid: boolean
-}
-
-export interface FileUserDependencies {
-  readonly history: FileOperation[]
+export interface FileUserDependencies extends Recording {
   readonly rng: Rng
-  /** The next place in the order of all calls and returns. */
-  readonly moment: () => number
   /** Told of each whole file that was written, whatever came of it. */
   readonly onWritten: (bytes: Uint8Array, outcome: 'acknowledged' | 'failed') => void
   /** Of who may make them: directories in snapshots, with what was in them. Some go again. */
@@ -32,14 +21,14 @@ const GIVEN_UP_EVERY = 12
 /** The same of what is done by who may make snapshots. */
 const SNAPSHOT_EVERY = 4
 const SNAPSHOTS_COUNT_MAX = 6
-/** One in so many things that are done is a pin or a reservation, for so long at most. */
-const RETAIN_EVERY = 24
+/** Of so many things that are done one is a pin or a reservation, one moves a directory, and one a copy. */
+const ASIDE_EVERY = 24
+/** Directories in that of the files, which are moved into each other. */
+const NESTED = ['x', 'y', 'x/y', 'y/x'] as const
 const RETAINED_MS_MAX = 2_000
 /** There is no room for two. */
 const RESERVED_BYTES = 600_000
 const WRITE_MS_MAX = 200
-/** Answers that say what a directory is like. Others say that something else went wrong. */
-const ANSWERS = ['ENOENT', 'EEXIST']
 
 type Writing = Extract<FileInput, { readonly type: 'write' | 'make' }>
 type Changing = Extract<FileInput, { readonly type: 'append' } | { readonly type: 'patch' }>
@@ -54,9 +43,12 @@ export class FileUser {
     this.#daemon = daemon
   }
 
-  /** One thing to one of the files in a directory. */
+  /** One thing in a directory. */
   async act(directory: string): Promise<void> {
-    if (this.#dependencies.rng.below(RETAIN_EVERY) === 0) await this.#retain(directory)
+    const kind = this.#dependencies.rng.below(ASIDE_EVERY)
+    if (kind === 0) await this.#retain(directory)
+    else if (kind === 1) await this.#nest(directory).catch(() => {})
+    else if (kind === 2) await this.#moveCopy(directory).catch(() => {})
     else await this.do(directory, this.#draw())
   }
 
@@ -71,21 +63,26 @@ export class FileUser {
     await this.#daemon.volume.tell('entry', command).catch(() => {})
   }
 
-  async do(directory: string, input: FileInput): Promise<FileOperation> {
-    const { history, moment } = this.#dependencies
-    const operation = { key: directory, input, output: undefined, call: moment(), return: Infinity, isVoid: false }
-    const asked: FileOperation = operation
-    history.push(asked)
-    try {
-      asked.output = await this.#do(directory, input)
-    } catch (thrown) {
-      const { code, certain } = asRoostError(thrown)
+  /** Moves a directory, be it into itself. Histories know nothing of these: the tree is looked at as a whole. */
+  async #nest(directory: string): Promise<void> {
+    const { volume } = this.#daemon
+    const draw = (): { readonly path: string } => ({ path: `${directory}/${pick(NESTED, this.#dependencies.rng)}` })
+    const from = draw()
+    await volume.tell('entry', { type: 'make-directory', place: from, mode: 0o777 }).catch(() => {})
+    await volume.tell('entry', { type: 'rename', from, to: draw() })
+  }
 
-      if (certain && ANSWERS.includes(code)) asked.output = code
-      else asked.isVoid = certain || input.type === 'read' || input.type === 'snapshot'
-    }
-    asked.return = moment()
-    return asked
+  /** Has this machine keep a file, and then any one no longer. */
+  async #moveCopy(directory: string): Promise<void> {
+    const { rng } = this.#dependencies
+    const { copies, volume, self, parts } = this.#daemon
+    const path = `${directory}/${pick(NAMES, rng)}`
+    await copies.add(volume, path, self)
+    await copies.remove(volume, path, pick(await parts.stores.offers(), rng)!.id)
+  }
+
+  do(directory: string, input: FileInput): Promise<FileOperation> {
+    return record(this.#dependencies, { key: directory, input }, () => this.#do(directory, input))
   }
 
   async #do(directory: string, input: FileInput): Promise<FileOutput> {

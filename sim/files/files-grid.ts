@@ -1,6 +1,6 @@
 import type { PeerId } from '../../overlay/env/index.ts'
 import type { AnyService, ApplyContext, ReplicaEvent } from '../../overlay/replica/index.ts'
-import { Catalog, OBJECT_BYTES_MAX, type ObjectName } from '../../xfs/protocol/index.ts'
+import { Catalog, OBJECT_BYTES_MAX, type CatalogCommand, type ObjectName } from '../../xfs/protocol/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import { faultOf } from './catalog-fault.ts'
 import { cheapCipher } from './cheap-cipher.ts'
@@ -17,6 +17,8 @@ const KEEPERS_COUNT = 3
 /** Machines that share files, and what must hold of them at any moment. */
 export class FilesGrid {
   readonly machines = new Map<PeerId, FileMachine>()
+  /** Copies that the catalog has given up as too many, or for one elsewhere while they were sound. */
+  readonly counts = { dropped: 0, moved: 0 }
   readonly #simulation: Simulation
   readonly #key: Uint8Array | undefined
   readonly #directory: GroupDirectory = new Map()
@@ -66,6 +68,11 @@ export class FilesGrid {
     return newest?.catalog
   }
 
+  /** Whether a machine has ever had a replica of the catalog. */
+  hasKept(id: PeerId): boolean {
+    return this.#catalogs.has(id)
+  }
+
   /** The power fails: of what waited for a disk a part has reached it. */
   crash(id: PeerId): void {
     if (!this.#simulation.isUp(id)) return
@@ -102,7 +109,7 @@ export class FilesGrid {
     return [...this.machines.values()].filter(({ disk }) => disk.hasTold(name)).length
   }
 
-  /** What has too few copies where the catalog says that they are, in words. */
+  /** What has too few copies where the catalog says that they are, in words. Those on machines that leave do not count. */
   get lacking(): string | undefined {
     const { catalog } = this
     if (!catalog?.volume) return 'there is no volume'
@@ -112,11 +119,22 @@ export class FilesGrid {
       return `${voters.length} nodes keep the catalog`
     const { id: volume, copiesCount } = catalog.volume
     for (const { extent } of catalog.maps.extentsFrom('')) {
-      const stores = extent.stores.map((store) => catalog.peerOf(store))
+      const stores = extent.stores
+        .map((store) => catalog.peerOf(store))
+        .filter((id) => !this.machines.get(id)!.isLeaving)
       const name = { volume, hash: extent.hash }
       const sound = stores.filter((id) => this.#simulation.isUp(id) && this.machines.get(id)!.disk.hasSound(name))
       if (sound.length < copiesCount) return `object ${extent.hash.slice(0, 8)} has ${sound.length} copies`
     }
+    return undefined
+  }
+
+  /** What has more copies than the volume wants, and no pin, in words. */
+  get surplus(): string | undefined {
+    const catalog = this.catalog!
+    for (const { place, extent } of catalog.maps.extentsFrom(''))
+      if (extent.stores.length > catalog.volume!.copiesCount && !catalog.isPinned(place.map))
+        return `object ${extent.hash.slice(0, 8)} has ${extent.stores.length} copies`
     return undefined
   }
 
@@ -144,14 +162,21 @@ export class FilesGrid {
   #heard(at: PeerId, service: AnyService): AnyService {
     const seen = { catalog: service as Catalog, index: 0 }
     this.#catalogs.set(at, seen)
+    /** Where its last command stands; unknown after a snapshot. */
+    let before: number | undefined
     return {
       command: service.command,
       query: service.query,
       apply: (command, context: ApplyContext) => {
-        this.#hearCommand(at, command, context)
-        seen.index = context.index
+        // Replicas that come to it later would hold it against other disks.
+        const isNew = !this.#log.has(context.index)
+        // What a catalog does not hear of, as a leader's first entry, is no command at any other replica either.
+        for (let index = (before ?? Infinity) + 1; index < context.index; index++) this.#hearEntry(at, index, 'none')
+        this.#hearEntry(at, context.index, `${context.peer} ${JSON.stringify(command)}`)
+        before = seen.index = context.index
         try {
           const reply = service.apply(command, context)
+          if (isNew) this.#demandCopyLeft(seen.catalog, command)
           const fault = this.#pins.hear(seen.catalog, { command, reply }, context)
           if (fault !== undefined) this.blame('a pin holds', fault)
           return reply
@@ -162,7 +187,10 @@ export class FilesGrid {
       },
       read: (query, peer) => service.read(query, peer),
       snapshot: () => service.snapshot(),
-      restore: () => service.restore(),
+      restore: () => {
+        before = undefined
+        return service.restore()
+      },
     }
   }
 
@@ -174,11 +202,22 @@ export class FilesGrid {
     if (other !== at) this.blame('a term has one leader', `${other} and ${at} lead ${place}`)
   }
 
-  #hearCommand(at: PeerId, command: unknown, { index, peer }: ApplyContext): void {
-    const said = `${peer} ${JSON.stringify(command)}`
+  #hearEntry(at: PeerId, index: number, said: string): void {
     const known = this.#log.get(index) ?? said
     this.#log.set(index, known)
     if (known !== said) this.blame('all replicas have one log', `${at} has another command at ${index}`)
+  }
+
+  /** After a command by which a store may have an object no longer. */
+  #demandCopyLeft(catalog: Catalog, command: CatalogCommand): void {
+    if (command.type !== 'drop-copy' && command.type !== 'add-copy') return
+    const { hash, stores } = catalog.maps.block(command.map, command.block)[command.at]!
+    const isSound = (id: PeerId): boolean => this.machines.get(id)!.disk.hasSound({ volume: catalog.volume!.id, hash })
+    const left = stores.map((store) => catalog.peerOf(store))
+    const gone = command.type === 'drop-copy' ? command.store : command.lost
+    if (gone === undefined || left.includes(gone) || !isSound(gone)) return
+    this.counts[command.type === 'drop-copy' ? 'dropped' : 'moved']++
+    if (!left.some(isSound)) this.blame('the last sound copy stays', `${gone} had that of ${hash.slice(0, 8)}`)
   }
 
   #demandRoom(catalog: Catalog, atMs: number): void {

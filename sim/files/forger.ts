@@ -1,14 +1,20 @@
-import { CLOCKS_APART_MS, signCapability, type Capability } from '../../xfs/protocol/index.ts'
+import { CAPABILITY_MS, CLOCKS_APART_MS, signCapability, type Capability } from '../../xfs/protocol/index.ts'
 import { digestOf } from './object-disk.ts'
 import type { FileDaemon } from './file-machine.ts'
+import type { FilesGrid } from './files-grid.ts'
 
 const OVER = 'that is over'
+/** It is a good one from who keeps the catalog. */
+const OWN = 'that its holder has signed'
 
 /**
- * Puts an object at a store with what gives no right to that: the word that another node was given, one that was for reading, one that was changed, and one
- * that is over. Gives the first that was taken, in words.
+ * Puts an object at a store with what gives no right to that: the word that another node was given, one that was for reading, one that was changed, one
+ * that is over, and the thief's own word. Gives the first that was taken, in words.
  */
-export async function forge(thief: FileDaemon, other: FileDaemon, store: FileDaemon): Promise<string | undefined> {
+export async function forge(
+  { thief, other, store }: Readonly<Record<'thief' | 'other' | 'store', FileDaemon>>,
+  grid: Pick<FilesGrid, 'hasKept'>,
+): Promise<string | undefined> {
   const { id } = await thief.volume.known()
   const [foreign, reading] = await Promise.all([other.volume.capability('write'), thief.volume.capability('read')])
   const { self, crypto } = other.surroundings
@@ -19,11 +25,13 @@ export async function forge(thief: FileDaemon, other: FileDaemon, store: FileDae
     'for reading': reading,
     'that was changed': { ...foreign, holder: thief.self },
     [OVER]: signCapability(grant, { self, crypto }),
+    [OWN]: signCapability({ ...grant, untilMs: overMs + CAPABILITY_MS }, thief.surroundings),
   }
   const bytes = Uint8Array.of(1)
   for (const [what, capability] of Object.entries(tried))
     try {
       await thief.objects.put(store.self, { volume: id, hash: digestOf(bytes) }, bytes, { capability })
+      if (what === OWN && grid.hasKept(thief.self)) continue
       // Its clock may have been set back meanwhile.
       if (what !== OVER || store.surroundings.wallMs > overMs + CLOCKS_APART_MS)
         return `${store.self} took an object by a capability ${what}`

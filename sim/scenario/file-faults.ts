@@ -12,9 +12,20 @@ const PAUSE_MS_MAX = 8_000
 const JUMP_MS_MAX = 48 * 3_600_000
 const SLOW_FACTOR = 20
 const KEEPERS_COUNT_MIN = 3
+/** With fewer a volume would not survive its one bad disk. */
+const COPIES_COUNT_MIN = 2
 
 type Counts = Record<
-  'crashes' | 'pauses' | 'slow' | 'clockJumps' | 'partitions' | 'changes' | 'fullDisks' | 'damages',
+  | 'crashes'
+  | 'pauses'
+  | 'slow'
+  | 'clockJumps'
+  | 'partitions'
+  | 'changes'
+  | 'fullDisks'
+  | 'damages'
+  | 'drains'
+  | 'trims',
   number
 >
 
@@ -32,6 +43,8 @@ export class FileFaults {
     changes: 0,
     fullDisks: 0,
     damages: 0,
+    drains: 0,
+    trims: 0,
   }
   readonly #simulation: Simulation
   readonly #grid: FilesGrid
@@ -71,6 +84,7 @@ export class FileFaults {
     for (const id of this.#grid.ids) {
       network.slow(id, 1)
       Object.assign(this.#grid.machines.get(id)!.disk, { isFull: false, isLying: false })
+      this.#grid.machines.get(id)!.isLeaving = false
     }
   }
 
@@ -79,7 +93,7 @@ export class FileFaults {
     const { chance, network } = this.#simulation
     const id = this.#simulation.drawUp(chance)
     if (id === undefined) return
-    const kind = chance.below(16)
+    const kind = chance.below(18)
     if (kind < 5) this.#crash(id)
     else if (kind < 6) this.#pause(id)
     else if (kind < 7)
@@ -91,7 +105,9 @@ export class FileFaults {
     else if (kind < 9) this.#jump(id)
     else if (kind < 12) this.#split()
     else if (kind < 13) this.#fill(id)
-    else this.#damage(unlucky)
+    else if (kind < 16) this.#damage(unlucky)
+    else if (kind < 17) this.#drain(id)
+    else this.#trim()
   }
 
   #crash(id: PeerId): void {
@@ -129,6 +145,22 @@ export class FileFaults {
       () => (disk.isFull = false),
       FULL_MS_MAX,
     )
+  }
+
+  /** Its owner thinks better of it, perhaps half way. */
+  #drain(id: PeerId): void {
+    const machine = this.#grid.machines.get(id)!
+    this.#forAWhile(
+      'drains',
+      () => (machine.isLeaving = true),
+      () => (machine.isLeaving = false),
+    )
+  }
+
+  /** The volume is to have fewer copies, until the story wants others. */
+  #trim(): void {
+    this.counts.trims++
+    this.#grid.daemons[0]?.volume.tell('done', { type: 'set-policy', copiesCount: COPIES_COUNT_MIN }).catch(() => {})
   }
 
   #forAWhile(what: keyof Counts, begin: () => void, end: () => void, msMax = SPLIT_MS_MAX): void {

@@ -1,10 +1,11 @@
-import { sample } from '../../overlay/env/index.ts'
+import { pick, sample, type PeerId } from '../../overlay/env/index.ts'
 import {
   cheapCipher,
   directoryModel,
   forge,
   FilesGrid,
   FileUser,
+  HandleUser,
   NAMES,
   VOLUME,
   type FileDaemon,
@@ -28,6 +29,10 @@ const REPAIR_MS = 10 * 60_000
 const REPLACE_MS = 40 * 60_000
 /** With room for one file of more than one object, and hardly for that. */
 const POLICY = { copiesCount: 3, quorumCount: 2, quotaBytes: 1_048_576 + 100 } as const
+/** Of what is done in a strict volume, one thing in so many is done to a file that stays open. */
+const HANDLE_EVERY = 4
+/** Of one object in so many the copy on the bad disk is damaged when all but one are to go. */
+const ROTTEN_EVERY = 2
 /** Of users, where the volume is encrypted. */
 const KEY = new Uint8Array(32).fill(0xa5)
 /** How soon a daemon that has begun has a user. */
@@ -57,8 +62,11 @@ class FilesStory {
   readonly #stage: Stage
   readonly #grid: FilesGrid
   readonly #key: Uint8Array | undefined
+  readonly #isStrict: boolean
   readonly #faults: FileFaults
   readonly #history: FileOperation[] = []
+  /** The same of files that stay open. */
+  readonly #strictHistory: FileOperation[] = []
   #moment = 0
   /** In which directory all work now; none while nobody does. */
   #directory = ''
@@ -72,8 +80,9 @@ class FilesStory {
     this.#stage = stage
     const { simulation, nodesCount } = stage
     simulation.network.duplicateShare = 0.01
-    // Half of all volumes are encrypted.
+    // Half of all volumes are encrypted, and half are strict.
     this.#key = stage.samples.below(2) === 0 ? KEY : undefined
+    this.#isStrict = stage.samples.below(2) === 0
     this.#grid = new FilesGrid(simulation, nodesCount, { key: this.#key })
     this.#faults = new FileFaults(simulation, this.#grid)
   }
@@ -94,35 +103,46 @@ class FilesStory {
     this.#faults.end()
     await simulation.run(AWAY_MS_MAX)
     progress('all are back')
+    await this.#wantCopies(POLICY.copiesCount)
     const repairedMs = await this.#restore(REPAIR_MS)
     this.#directory = directories.at(-1)!
     await this.#sleepTogether()
     this.#isOver = true
     await simulation.run(OPERATION_MS)
     await this.#restore(REPAIR_MS)
+    await this.#age()
+    await this.#trim(unlucky, directories[0]!)
     await this.#collectAll()
+    await this.#drain()
     const [gone, another] = sample(this.#grid.ids, 2, chance)
     this.#grid.crash(gone!)
     progress('one is gone for good')
     const replacedMs = await this.#restore(REPLACE_MS)
     this.#grid.crash(another!)
     await this.#readAll(directories)
-    const broken = findNonlinearizable(
-      this.#history.filter(({ isVoid }) => !isVoid),
-      directoryModel,
-    )
-    simulation.demand('who opens a file reads what was written last', broken === undefined, broken ?? '')
+    this.#demandOrder('who opens a file reads what was written last', this.#history)
+    this.#demandOrder('in a strict volume each write is seen at once', this.#strictHistory)
     return {
       files: {
         operations: this.#history.length,
         answered: this.#history.filter(({ output }) => output !== undefined).length,
         failed: this.#history.filter(({ isVoid }) => isVoid).length,
         snapshots: this.#history.filter(({ input, isVoid }) => input.type === 'snapshot' && !isVoid).length,
+        strictOperations: this.#strictHistory.length,
         repairedMs,
         replacedMs,
+        ...this.#grid.counts,
         ...this.#faults.counts,
       },
     }
+  }
+
+  #demandOrder(promise: string, history: readonly FileOperation[]): void {
+    const broken = findNonlinearizable(
+      history.filter(({ isVoid }) => !isVoid),
+      directoryModel,
+    )
+    this.#stage.simulation.demand(promise, broken === undefined, broken ?? '')
   }
 
   async #makeVolume(count: number): Promise<readonly string[]> {
@@ -132,7 +152,8 @@ class FilesStory {
     const directories = Array.from({ length: count }, (_, at) => `/${at}`)
     await simulation.converse(async () => {
       const keyId = this.#key && cheapCipher.idOf(this.#key)
-      await maker!.volumes.make(VOLUME, maker!.member, { ...POLICY, keyId })
+      const consistency = this.#isStrict ? 'strict' : 'close-to-open'
+      await maker!.volumes.make(VOLUME, maker!.member, { ...POLICY, keyId, consistency })
       for (const path of directories) {
         await maker!.volume.tell('entry', { type: 'make-directory', place: { path }, mode: 0o777 })
       }
@@ -155,9 +176,12 @@ class FilesStory {
 
   async #use(daemon: FileDaemon): Promise<void> {
     const user = this.#userOf(daemon)
+    const { rng } = daemon.surroundings
+    const holder = new HandleUser({ history: this.#strictHistory, rng, moment: () => this.#moment++ }, daemon)
     while (!this.#isOver) {
-      if (this.#directory !== '') await user.act(this.#directory)
-      await daemon.sleep(daemon.surroundings.rng.below(BREAK_MS))
+      const next = this.#isStrict && rng.below(HANDLE_EVERY) === 0 ? holder : user
+      if (this.#directory !== '') await next.act(this.#directory)
+      await daemon.sleep(rng.below(BREAK_MS))
     }
   }
 
@@ -183,7 +207,7 @@ class FilesStory {
   #steal(): void {
     const [thief, other, store] = sample(this.#grid.daemons, 3, this.#stage.simulation.chance)
     if (store === undefined) return
-    forge(thief!, other!, store).then(
+    forge({ thief: thief!, other: other!, store }, this.#grid).then(
       (taken) => void (taken !== undefined && this.#grid.blame('only who may puts objects', taken)),
       () => {},
     )
@@ -204,12 +228,47 @@ class FilesStory {
     }
   }
 
-  /** Some days later, for all clocks: what nobody wants goes, and nothing else. */
-  async #collectAll(): Promise<void> {
+  /** Some days later, for all clocks. */
+  async #age(): Promise<void> {
     const { simulation } = this.#stage
     for (const id of this.#grid.ids) simulation.jumpWall(id, LATER_MS)
     // Until its keeper has looked at the volume again.
     await simulation.run(LOOK_MS)
+  }
+
+  /** One copy of each object is to stay, but for those of files that are pinned; nobody knows yet that many on one disk are damaged. */
+  async #trim(unlucky: PeerId, pinned: string): Promise<void> {
+    const { simulation } = this.#stage
+    const { volume } = this.#grid.daemons[0]!
+    for (const name of NAMES) {
+      const pin = { type: 'pin', place: { path: `${pinned}/${name}` }, forMs: REPAIR_MS } as const
+      await simulation.converse(() => volume.tell('entry', pin).catch(() => {}), OPERATION_MS)
+    }
+    this.#grid.machines.get(unlucky)!.disk.rot(simulation.chance, ROTTEN_EVERY)
+    await this.#wantCopies(1)
+    await this.#waitFor('copies that are too many go', () => this.#grid.surplus, REPAIR_MS)
+  }
+
+  /** A machine leaves that has the only copies of some objects, while the volume gets its others back. */
+  async #drain(): Promise<void> {
+    const machine = this.#grid.machines.get(pick(this.#grid.ids, this.#stage.simulation.chance)!)!
+    machine.isLeaving = true
+    await this.#wantCopies(POLICY.copiesCount)
+    await this.#restore(REPAIR_MS)
+    machine.isLeaving = false
+  }
+
+  /** By who has made the volume. */
+  async #wantCopies(copiesCount: number): Promise<void> {
+    const { volume } = this.#grid.daemons[0]!
+    const quorumCount = Math.min(copiesCount, POLICY.quorumCount)
+    const policy = { type: 'set-policy', copiesCount, quorumCount } as const
+    await this.#stage.simulation.converse(() => volume.tell('done', policy), OPERATION_MS)
+  }
+
+  /** What nobody wants goes, and nothing else. */
+  async #collectAll(): Promise<void> {
+    const { simulation } = this.#stage
     // Twice: what was put by a clock that was ahead is seen anew by the first.
     for (const { collector } of [...this.#grid.daemons, ...this.#grid.daemons])
       await simulation.converse(() => collector.collect(0), OPERATION_MS)
@@ -219,13 +278,18 @@ class FilesStory {
   }
 
   /** Waits until each object has its copies where the catalog says, and nothing else is kept; how long it took. */
-  async #restore(boundMs: number): Promise<number> {
+  #restore(boundMs: number): Promise<number> {
+    for (const { store } of this.#grid.daemons) store.scrub()
+    return this.#waitFor('copies are made anew', () => this.#grid.lacking, boundMs)
+  }
+
+  /** Until nothing is amiss any more; how long it took. */
+  async #waitFor(promise: string, amiss: () => string | undefined, boundMs: number): Promise<number> {
     const { simulation } = this.#stage
     const beganMs = simulation.nowMs
-    for (const { store } of this.#grid.daemons) store.scrub()
-    while (this.#grid.lacking !== undefined) {
+    for (let what = amiss(); what !== undefined; what = amiss()) {
       const tookMs = simulation.nowMs - beganMs
-      simulation.demand('copies are made anew', tookMs < boundMs, `${this.#grid.lacking} after ${tookMs} ms`)
+      simulation.demand(promise, tookMs < boundMs, `${what} after ${tookMs} ms`)
       await simulation.run(CYCLE_MS)
     }
     return simulation.nowMs - beganMs

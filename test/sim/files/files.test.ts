@@ -1,11 +1,25 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { Abort } from '../../../overlay/index.ts'
+import { ReplicaCore } from '../../../overlay/replica/core.ts'
+import { Election } from '../../../overlay/replica/election.ts'
 import { GroupClient, SortedTable } from '../../../overlay/replica/index.ts'
+import { Leadership } from '../../../overlay/replica/leadership.ts'
+import { Sessions } from '../../../overlay/replica/sessions.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
+import { Neighbours } from '../../../sim/files/neighbours.ts'
 import { ObjectDisk } from '../../../sim/files/object-disk.ts'
 import { play, type Report } from '../../../sim/play.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
-import { Catalog, FileHandles, FileReader, FileWriter, Repair, UsedVolume } from '../../../xfs/protocol/index.ts'
+import {
+  Catalog,
+  Copies,
+  FileHandles,
+  FileReader,
+  FileWriter,
+  LEAVING_ATTRIBUTE,
+  Repair,
+  UsedVolume,
+} from '../../../xfs/protocol/index.ts'
 import { FileMaps } from '../../../xfs/protocol/catalog/file-maps.ts'
 import { Pins } from '../../../xfs/protocol/catalog/pins.ts'
 import { Quota } from '../../../xfs/protocol/catalog/quota.ts'
@@ -111,6 +125,49 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
         return handles
       }),
   ],
+  [
+    'an open file of a strict volume is as that of any other',
+    'in a strict volume each write is seen at once',
+    () =>
+      plant(FileHandles.prototype, 'open', (_handles, [volume, path, options], whole) =>
+        whole(volume, path, { ...options, isWriteThrough: false }),
+      ),
+  ],
+  [
+    'whoever stands for election has won',
+    'a term has one leader',
+    () => vi.spyOn(Election.prototype, 'isWon', 'get').mockReturnValue(true),
+  ],
+  [
+    'a leader needs no majority, to stay one or to commit',
+    'all replicas have one log',
+    () => {
+      plant(Leadership.prototype, 'beat', (_leadership, given, whole) => whole(...given) || true)
+      plant(ReplicaCore.prototype, 'append', (core, given, whole) => {
+        const entry = whole(...given)
+        // Once who has asked for it is waiting.
+        if (entry.type === 'command') queueMicrotask(() => core.commit(entry.index))
+        return entry
+      })
+    },
+  ],
+  ['a directory may be moved into itself', 'is in itself', () => plant(Tree.prototype, 'isWithin', () => false)],
+  [
+    'a file is moved in two steps',
+    READ,
+    () =>
+      plant(UsedVolume.prototype, 'tell', async (_volume, [type, command], whole) => {
+        if (command.type !== 'rename') return whole(type, command)
+        const copied = await whole(type, { ...command, type: 'copy' })
+        await whole('done', { type: 'remove', place: command.from, isDirectory: false })
+        return copied
+      }),
+  ],
+  [
+    'a command that is sent again is taken for a new one',
+    READ,
+    () => plant(Sessions.prototype, 'recall', () => undefined),
+  ],
   ['a moved file keeps its old name', 'a tree is a tree', () => plant(Tree.prototype, 'detach', () => undefined)],
   [
     'a command is applied twice',
@@ -125,6 +182,40 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'signatures are not looked at',
     'only who may puts objects',
     () => plant(SimulatedCrypto.prototype, 'verify', () => true),
+  ],
+  [
+    'anybody may sign capabilities',
+    'that its holder has signed',
+    () => {
+      const askers = new Map<unknown, Set<string>>()
+      plant(Catalog.prototype, 'read', (catalog, [query, peer], whole) => {
+        askers.set(catalog, (askers.get(catalog) ?? new Set<string>()).add(peer))
+        const reply = whole(query, peer)
+        return query.type === 'signers' ? { ...reply, signers: [...askers.get(catalog)!] } : reply
+      })
+    },
+  ],
+  [
+    'a store signs for what it has without looking at it',
+    'the last sound copy stays',
+    () =>
+      plant(ObjectDisk.prototype, 'open', (_disk, [machine], whole) => {
+        const store = whole(machine)
+        return {
+          ...store,
+          put: async (name: unknown, bytes: unknown) => (await store.has(name)) || store.put(name, bytes),
+        }
+      }),
+  ],
+  ['nobody trims', 'copies that are too many go', () => plant(Copies.prototype, 'trim', async () => {})],
+  ['what is pinned is trimmed too', 'has lost a copy', () => plant(Catalog.prototype, 'isPinned', () => false)],
+  [
+    'nobody hears that a store leaves',
+    'copies are made anew',
+    () =>
+      plant(Neighbours.prototype, 'find', (_nodes, [query], whole) =>
+        whole(query.where === LEAVING_ATTRIBUTE ? { where: 'false' } : query),
+      ),
   ],
   [
     'a store does not hear what is wanted of it',

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { asRoostError, pick, seededRng, type Rng } from '../../../overlay/index.ts'
 import type { ObjectName } from '../../../xfs/protocol/index.ts'
 import type { FileStore } from '../../../xfs/store/file-store.ts'
@@ -133,6 +133,12 @@ test('a store is killed at each step, and nothing is lost or invented', () =>
 test('the power is lost at each step, and nothing is lost or invented', () =>
   atEachStep({ isLast: true }, (trial) => trial.losePower()))
 
+test('it is found out when directories are not synced', async () => {
+  const sync = vi.spyOn(FaultyDisk.prototype, 'sync').mockResolvedValue()
+  onTestFinished(() => sync.mockRestore())
+  await expect(atEachStep({ isLast: true }, (trial) => trial.losePower())).rejects.toThrow('to include')
+})
+
 async function atEachStep(
   { isLast }: Pick<Fault, 'isLast'>,
   goOn: (trial: Trial, fault: Fault) => Promise<void>,
@@ -142,6 +148,8 @@ async function atEachStep(
       const hint = `seed ${seed}, step ${atStep}`
       const rng = seededRng(1_000 * seed + atStep)
       const trial = new Trial(rng)
+      // Where it does not come to its end.
+      onTestFinished(() => trial.end())
       const fault = { atStep, isLast, isDone: rng.below(2) === 0 }
       trial.disk.plan(fault)
       const errors = await trial.run()
