@@ -13,6 +13,9 @@ const REDIRECTIONS_COUNT_MAX = 5
 const VAIN_COUNT_MAX = 5
 const FIRST_WAIT_MS = 500
 
+/** What OpenSSL and Node.js call a certificate that they do not take. */
+const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/
+
 type Answer = Awaited<ReturnType<typeof request>>
 
 /** Files of web servers: `GET` reads one, `PUT` writes one, `DELETE` removes one (RFC 9110). Paths are URLs, and there are no directories. */
@@ -167,6 +170,7 @@ function failed(url: string, signal?: AbortSignal): (thrown: unknown) => never {
   return (thrown) => {
     if (thrown instanceof RoostError || signal?.aborted) throw thrown
     const { message, code } = thrown as NodeJS.ErrnoException
+    if (UNTRUSTED.test(code ?? '')) throw untrusted(url, message, thrown)
     throw unreachable(url, message || String(code), thrown)
   }
 }
@@ -175,6 +179,13 @@ function unreachable(url: string, why: string, cause: unknown): RoostError {
   return new RoostError('HOST_UNREACHABLE', `${toldOf({ url })}: ${why}`, {
     cause,
     hint: 'check the address, and whether the machine that copies reaches it',
+  })
+}
+
+function untrusted(url: string, why: string, cause: unknown): RoostError {
+  return new RoostError('TRANSFER_FAILED', `${toldOf({ url })}: the server's certificate is not trusted: ${why}`, {
+    cause,
+    hint: 'check the address; a daemon trusts an authority of your own where NODE_EXTRA_CA_CERTS names its file when it starts',
   })
 }
 
