@@ -11,6 +11,11 @@ const DAEMONS_COUNT = 5
 const USERS_COUNT = 4
 const NAMES_COUNT = 40
 const REST_MS_MAX = 400
+/** Changes that must be acknowledged, of all operations: half of those that are tried, while one daemon of five is away at most. */
+const CHANGED_SHARE_MIN = 1 / 3
+/** For each kill: with fewer, hardly any has struck a change. */
+const CHANGED_COUNT_MIN = 5
+const CHANGES = ['PUT', 'POST', 'PATCH', 'remove'] as const
 const MENDED_MS_MAX = 180_000
 const volume = 'home'
 
@@ -24,7 +29,7 @@ export interface KilledStoresOptions {
 export interface KilledStoresReport {
   /** Operations by what they were, or what they failed with. */
   readonly counts: Record<string, number>
-  /** Each read that gave what the file cannot have had. */
+  /** Each read that gave what the file cannot have had; and that too little was acknowledged to tell. */
   readonly faults: string[]
 }
 
@@ -66,11 +71,22 @@ export async function killedStores({
       MENDED_MS_MAX,
     )
     for (const user of users) await user.readAll()
+    const idleness = idlenessOf(report.counts, killsCount)
+    if (idleness !== undefined) report.faults.push(idleness)
     return report
   } finally {
     load.abort()
     await grid.end()
   }
+}
+
+/** Where hardly anything was acknowledged nothing can have been lost: that, in words. */
+export function idlenessOf(counts: KilledStoresReport['counts'], killsCount: number): string | undefined {
+  const triedCount = Object.values(counts).reduce((sum, count) => sum + count, 0)
+  const changedCount = CHANGES.reduce((sum, kind) => sum + (counts[kind] ?? 0), 0)
+  const wantedCount = Math.max(CHANGED_COUNT_MIN * killsCount, Math.ceil(CHANGED_SHARE_MIN * triedCount))
+  if (changedCount >= wantedCount) return undefined
+  return `${changedCount} of ${triedCount} operations were changes that were acknowledged; ${wantedCount} are to be`
 }
 
 /** Undefined where there is no such file. */
@@ -113,7 +129,7 @@ class User {
     const [before] = this.#files.get(path) ?? []
     const bytes = randomBytes(1 + rng.below(rng.below(4) === 0 ? 3_000_000 : 10_000))
     const from = rng.below(before?.length ?? 1)
-    const kind = before ? (['PUT', 'POST', 'PATCH', 'remove'] as const)[rng.below(4)]! : 'PUT'
+    const kind = before ? CHANGES[rng.below(CHANGES.length)]! : 'PUT'
     const parts = {
       PUT: () => [bytes],
       POST: () => [before!, bytes],
