@@ -1,3 +1,4 @@
+export { Absences } from './absences.ts'
 export {
   createDiscovery,
   type Discovery,

@@ -1,4 +1,4 @@
-import { RoostError, sample, type GroupState, type PeerId, type Rng } from '../../../overlay/index.ts'
+import { Absences, RoostError, sample, type GroupState, type PeerId, type Rng } from '../../../overlay/index.ts'
 import { HOLDERS_COUNT_MAX, signMandate } from '../mandate.ts'
 import { BOARDS_KIND, type BoardHost, type GroupOfBoard } from './board-group.ts'
 import type { BoardHead } from './board.ts'
@@ -29,11 +29,11 @@ export interface OwnBoardDependencies {
 /** The board of this very node: made once, and kept by as many nodes as it is to be, as far as there are any. */
 export class OwnBoard {
   readonly #dependencies: OwnBoardDependencies
-  /** Of members. */
-  readonly #unknownSinceMs = new Map<PeerId, number>()
+  readonly #absences: Absences
 
   constructor(dependencies: OwnBoardDependencies) {
     this.#dependencies = dependencies
+    this.#absences = new Absences(dependencies.host)
   }
 
   get group(): GroupState | undefined {
@@ -91,10 +91,9 @@ export class OwnBoard {
     const { host } = this.#dependencies
     const members = this.#members()
     const others = members.filter((peer) => peer !== host.self)
-    for (const peer of this.#unknownSinceMs.keys()) if (!others.includes(peer)) this.#unknownSinceMs.delete(peer)
     const { reachableCount } = this
     const { fresh, leaving } = nextChange(others, {
-      awayMs: (peer) => this.#awayMs(peer),
+      awayMs: (peer) => this.#absences.awayMs(peer),
       spares: this.#choose(reachableCount, new Set(members)),
       reachableCount,
     })
@@ -139,7 +138,7 @@ export class OwnBoard {
     for (;;) {
       const { voters = [], learners = [] } = this.group?.configuration ?? {}
       if (voters.length > 1 && voters.length % 2 === 1 && learners.length === 0) return
-      if (host.surroundings.nowMs > untilMs || learners.some((peer) => this.#awayMs(peer) > 0)) {
+      if (host.surroundings.nowMs > untilMs || learners.some((peer) => this.#absences.awayMs(peer) > 0)) {
         await this.#change('remove', learners)
         throw new RoostError('GROUP_UNREACHABLE', `${learners.length} nodes did not come into the group ${name}`)
       }
@@ -156,16 +155,6 @@ export class OwnBoard {
     const { host, asker } = this.#dependencies
     const mandate = signMandate(host.self, holders, host.surroundings.crypto)
     await asker().execute({ type: 'found', mandate }, { timeoutMs: ASK_MS })
-  }
-
-  /** Of one that membership does not know, since when that was noticed: it died before this node started, or is in another cell by now, where nobody would tell. */
-  #awayMs(peer: PeerId): number {
-    const { nodes, surroundings } = this.#dependencies.host
-    const node = nodes.get(peer)
-    if (node !== undefined) this.#unknownSinceMs.delete(peer)
-    else if (!this.#unknownSinceMs.has(peer)) this.#unknownSinceMs.set(peer, surroundings.nowMs)
-    if (node?.state === 'alive' || node?.state === 'suspect') return 0
-    return surroundings.nowMs - (node?.sinceMs ?? this.#unknownSinceMs.get(peer)!)
   }
 
   #choose(count: number, except: ReadonlySet<PeerId>): readonly PeerId[] {

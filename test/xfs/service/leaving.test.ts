@@ -18,7 +18,7 @@ const LEAVES = { FreeStore: 0, StoreLeaves: true }
 test.each([
   ['is drained for good', { window: FOR_GOOD }, LEAVES],
   ['is to give no room', { capacityBytes: 0 }, LEAVES],
-  ['is drained for good and empty', { window: FOR_GOOD, objectsCount: 0 }, { FreeStore: 0 }],
+  ['is drained for good and empty', { window: FOR_GOOD, objectsCount: 0 }, { FreeStore: 0, StoreLeaves: false }],
   ['is drained for a while', { window: { ...FOR_GOOD, untilMs: 2 * NOW_MS } }, STAYS],
   ['will be drained', { window: { ...FOR_GOOD, fromMs: NOW_MS + 1 } }, STAYS],
   ['is drained and keeps its jobs', { window: { ...FOR_GOOD, movesOut: false } }, STAYS],

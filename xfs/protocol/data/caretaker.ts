@@ -1,4 +1,4 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { Absences, asRoostError } from '../../../overlay/index.ts'
 import type { Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
@@ -24,6 +24,7 @@ export interface CaretakerDependencies {
 /** Sees to it that volumes whose catalogs this node leads have their keepers, and files their copies. */
 export class Caretaker {
   readonly #dependencies: CaretakerDependencies
+  readonly #absences: Absences
   readonly #unwatch: () => void
   /** When it is a volume's turn again, by name: at once, where there is none. */
   #dueMs = new Map<string, number>()
@@ -31,6 +32,7 @@ export class Caretaker {
 
   constructor(dependencies: CaretakerDependencies) {
     this.#dependencies = dependencies
+    this.#absences = new Absences(dependencies.host)
     const states = new Map<string, string>()
     this.#unwatch = dependencies.host.nodes.watch(({ id, state }) => {
       if (states.get(id) !== state) this.hurry()
@@ -76,7 +78,7 @@ export class Caretaker {
     const { host, repair, copies } = this.#dependencies
     const group = { kind: VOLUMES_KIND, name: volume.name }
     try {
-      await tendKeepers(host, group, (action, peer) => volume.change(action, peer))
+      await tendKeepers(host, this.#absences, group, (action, peer) => volume.change(action, peer))
       if (catalog.hasRemains) await this.#tidy(volume)
       const startMs = host.surroundings.nowMs
       const isWhole = await repair.round(volume, catalog)

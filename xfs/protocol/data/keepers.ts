@@ -1,4 +1,4 @@
-import { shuffle, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { shuffle, type Absences, type GroupState, type PeerId } from '../../../overlay/index.ts'
 import { zoneByZone } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { zoneOf } from './stores.ts'
@@ -43,12 +43,13 @@ export async function joined(
  */
 export async function tendKeepers(
   host: Surroundings & Pick<DataHost, 'log'>,
+  absences: Absences,
   { kind, name }: Pick<GroupState, 'kind' | 'name'>,
   change: (action: 'add' | 'remove', peer: PeerId) => Promise<void>,
 ): Promise<void> {
   const group = host.groups.list().find((one) => one.kind === kind && one.name === name)
   if (group?.role !== 'leader') return
-  const { fresh, leaving } = nextChange(host, group)
+  const { fresh, leaving } = nextChange(host, group, (peer) => absences.awayMs(peer) > REPLACE_MS)
   if (fresh.length === 0 && leaving === undefined) return
   await Promise.all(fresh.map((peer) => change('add', peer)))
   if (leaving !== undefined) await change('remove', leaving)
@@ -58,21 +59,16 @@ export async function tendKeepers(
 function nextChange(
   host: Surroundings,
   { configuration: { voters, learners } }: GroupState,
+  isGone: (peer: PeerId) => boolean,
 ): { readonly fresh: readonly PeerId[]; readonly leaving?: PeerId | undefined } {
   // Somebody is coming in already, unless he has died on the way.
-  if (learners.length > 0) return { fresh: [], leaving: learners.find((peer) => isGone(host, peer)) }
+  if (learners.length > 0) return { fresh: [], leaving: learners.find((peer) => isGone(peer)) }
   const keepers = new Set(voters.map(({ peer }) => peer))
-  const gone = [...keepers].find((peer) => isGone(host, peer))
+  const gone = [...keepers].find((peer) => isGone(peer))
   // Of four no more may be away than of three.
   if (keepers.size > KEEPERS_COUNT)
     return { fresh: [], leaving: gone ?? [...keepers].find((peer) => peer !== host.self) }
   if (gone === undefined) return { fresh: keepers.size < KEEPERS_COUNT ? chooseKeepers(host, keepers) : [] }
   const [spare] = chooseKeepers(host, new Set([...keepers].filter((peer) => peer !== gone)))
   return spare === undefined || spare === gone ? { fresh: [] } : { fresh: [spare], leaving: gone }
-}
-
-function isGone({ nodes, surroundings, self }: Surroundings, peer: PeerId): boolean {
-  const node = nodes.get(peer)
-  if (peer === self || node === undefined || node.state === 'alive' || node.state === 'suspect') return false
-  return surroundings.nowMs - node.sinceMs > REPLACE_MS
 }
