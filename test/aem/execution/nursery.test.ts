@@ -52,7 +52,7 @@ describe.runIf(nursery)('a nursery', () => {
     const many = await Promise.all(Array.from({ length: 50 }, (_, index) => beginIn(nursery!, `exit ${index}`)))
     expect(await Promise.all(many.map(({ ended }) => ended))).toEqual(many.map(() => true))
     for (const [index, { work }] of many.entries())
-      expect(readFileSync(join(dirname(work), 'exit'), 'utf8')).toBe(`exited ${index} .\n`)
+      expect(readFileSync(join(dirname(work), 'exit'), 'utf8')).toBe(`exited ${index} . itself\n`)
   })
 
   test('gives the shim of a short unit another one, which has nothing of the first', async () => {
@@ -106,7 +106,7 @@ describe.runIf(nursery)('a nursery', () => {
     await expect.poll(() => existsSync(`/proc/${shim}`), { timeout: 20_000 }).toBe(false)
     const next = await beginIn(own, 'exit 3')
     await next.ended
-    expect(readFileSync(join(dirname(next.work), 'exit'), 'utf8')).toBe('exited 3 .\n')
+    expect(readFileSync(join(dirname(next.work), 'exit'), 'utf8')).toBe('exited 3 . itself\n')
   })
 
   test('that is killed leaves those alone that run, and begins others', async () => {
