@@ -1,6 +1,6 @@
 import { DESCRIPTOR_LIFE_MS, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
-import { chooseGrouping, commonPrefix, type Plan, type Regions } from '../placement/index.ts'
+import { chooseGrouping, commonPrefix, KEY_BITS, type Plan, type Regions } from '../placement/index.ts'
 import {
   answerLocally,
   elderFirst,
@@ -446,7 +446,6 @@ interface AnswerOf {
   readonly answer: Answer & { readonly type: 'answer' }
 }
 
-const KEY_BITS = 32
 /** Regions asked about at once: so many at first, and two more with each answer, which shows that connections are made in time. */
 const PARALLEL_COUNT = 64
 const PARALLEL_COUNT_MAX = 256
