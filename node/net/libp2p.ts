@@ -21,6 +21,7 @@ import type { Counters } from './counters.ts'
 import { EVENT_BYTES_MAX, TOPICS } from './topics.ts'
 import { compareAddresses } from './dial-order.ts'
 import type { Gate } from './gate.ts'
+import { withLateOpeningsAborted } from './late-opening.ts'
 import { lazyTls } from './lazy-tls.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import { RPC_LIMITS } from './pubsub-guard.ts'
@@ -138,15 +139,17 @@ export async function makeGridNode(
     // Noise first: 16 to 24 ms of CPU a handshake, both ends, where tls takes 39 to 47; in bulk they are alike.
     connectionEncrypters: [inOneWrite(noise({ crypto: noiseCrypto })), inOneWrite(lazyTls())],
     streamMuxers: [
-      withFewerWindowUpdates(
-        yamux({
-          maxInboundStreams: INBOUND_STREAMS_COUNT_MAX,
-          streamOptions: {
-            maxStreamWindowSize: STREAM_WINDOW_BYTES_MAX,
-            maxReadBufferLength: 2 * STREAM_WINDOW_BYTES_MAX,
-            maxWriteBufferLength: STREAM_WRITE_BYTES_MAX,
-          },
-        }),
+      withLateOpeningsAborted(
+        withFewerWindowUpdates(
+          yamux({
+            maxInboundStreams: INBOUND_STREAMS_COUNT_MAX,
+            streamOptions: {
+              maxStreamWindowSize: STREAM_WINDOW_BYTES_MAX,
+              maxReadBufferLength: 2 * STREAM_WINDOW_BYTES_MAX,
+              maxWriteBufferLength: STREAM_WRITE_BYTES_MAX,
+            },
+          }),
+        ),
       ),
     ],
     connectionManager: {
