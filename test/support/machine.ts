@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { socketFetch } from '../../node/client/index.ts'
 import { SOCKET_NAME } from '../../node/data/index.ts'
 
@@ -25,8 +26,8 @@ const launcher = join(import.meta.dirname, '../../roost')
 export class Machine {
   readonly home: string
   readonly env: NodeJS.ProcessEnv
-  /** Errors that nobody in the daemons caught: each is a mistake of ours. */
-  uncaughtCount = 0
+  /** The lines of the log about errors that nobody in the daemons caught: each is a mistake of ours. */
+  readonly uncaught: string[] = []
   readonly #daemons = new Set<ChildProcess>()
 
   readonly #command: readonly string[]
@@ -116,9 +117,9 @@ export class Machine {
     })
     this.#daemons.add(child)
     let log = ''
-    child.stderr!.setEncoding('utf8').on('data', (text: string) => {
-      this.uncaughtCount += text.split('uncaught error').length - 1
-      log = (log + text).slice(-20_000)
+    createInterface(child.stderr!).on('line', (line) => {
+      if (line.includes('uncaught error')) this.uncaught.push(line)
+      log = `${log}${line}\n`.slice(-20_000)
     })
     const ended = new Promise<never>((_, reject) =>
       child.once('close', (status) => reject(new Error(`the daemon ended with ${status}:\n${log}`))),

@@ -44,5 +44,5 @@ test('it is cut off by the one, said so by doctor, and the grid goes on', async 
     const { nodes } = await machine.json('find', 'Cores >= 1', '-n', '2')
     expect(nodes.map(({ name }: { name: string }) => name).sort()).toEqual(['one', 'two'])
   }
-  expect(machines.map(({ uncaughtCount }) => uncaughtCount)).toEqual([0, 0])
+  expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
 })

@@ -14,7 +14,7 @@ beforeAll(async () => {
   await grid[1]!.machine.run('node', 'label', 'colour=red')
 }, 120_000)
 afterAll(async () => {
-  expect(machines.map(({ uncaughtCount }) => uncaughtCount)).toEqual(machines.map(() => 0))
+  expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))
 })
 

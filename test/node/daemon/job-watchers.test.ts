@@ -13,7 +13,7 @@ beforeAll(async () => {
   grid = await gridOf(2, machines)
 }, 300_000)
 afterAll(async () => {
-  expect(machines.map(({ uncaughtCount }) => uncaughtCount)).toEqual(machines.map(() => 0))
+  expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))
 })
 

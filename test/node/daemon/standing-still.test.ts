@@ -44,5 +44,5 @@ test('a daemon that stands still for a minute under jobs loses none, runs none t
     for (const { machine } of [still, other]) expect(await machine.run('wait', id)).toMatchObject({ status: 7 })
   expect(Object.keys(ids).map(begunCount)).toEqual([1, 2, 1])
   expect(await still.machine.run('run', '--where', 'Name == "n1"', '--', 'true')).toMatchObject({ status: 0 })
-  expect(machines.map(({ uncaughtCount }) => uncaughtCount)).toEqual([0, 0, 0])
+  expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
 }, 300_000)

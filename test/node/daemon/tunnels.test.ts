@@ -17,7 +17,7 @@ beforeAll(async () => {
   grid = await gridOf(3, machines)
 }, 120_000)
 afterAll(async () => {
-  expect(machines.map(({ uncaughtCount }) => uncaughtCount)).toEqual(machines.map(() => 0))
+  expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   for (const server of servers) server.close()
   await Promise.all(machines.map((machine) => machine.end()))
 })

@@ -32,7 +32,7 @@ beforeAll(async () => {
 }, 120_000)
 afterEach(async () => {
   expect((await daemon.status()).pid).toBe(pid)
-  expect(machine.uncaughtCount).toBe(0)
+  expect(machine.uncaught).toEqual([])
 })
 afterAll(async () => {
   await Promise.all(insiders.map((insider) => insider.stop()))

@@ -35,7 +35,7 @@ beforeAll(async () => {
 })
 afterEach(async () => {
   expect((await daemon.status()).pid).toBe(pid)
-  expect(machine.uncaughtCount).toBe(0)
+  expect(machine.uncaught).toEqual([])
 })
 afterAll(async () => {
   await Promise.all(insiders.map((insider) => insider.stop()))

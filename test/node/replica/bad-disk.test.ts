@@ -32,7 +32,7 @@ beforeAll(async () => {
     await until('all know all', async () => (await machine.ask('/status')).nodes.alive === grid.length)
 }, 180_000)
 afterAll(async () => {
-  expect(machines.map(({ uncaughtCount }) => uncaughtCount)).toEqual(machines.map(() => 0))
+  expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))
   disk?.unmount()
 })
