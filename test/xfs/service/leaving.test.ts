@@ -53,6 +53,9 @@ test('a real daemon that is drained can go once health names no copy on it, thou
   })
   expect(await storesOf()).not.toContain(leaving)
   await grid.kill(number)
-  const read = await grid.fetchOf(number === 1 ? 2 : 1)('/xfs/files/home/file')
+  const reader = number === 1 ? 2 : 1
+  // A request that nobody signed is served by a node for which its user has, with any command.
+  await grid.command(reader, (context) => where(context, 'home:/file'))
+  const read = await grid.fetchOf(reader)('/xfs/files/home/file')
   expect(bytes.equals(await read.bytes())).toBe(true)
 })
