@@ -136,7 +136,7 @@ export class FileHandle {
   }
 
   write(offset: number, bytes: Uint8Array): Promise<void> {
-    return this.#do(async () => {
+    return this.#alter(async () => {
       for (const { number, at, from, until } of partsOf(offset, bytes.length)) {
         const piece = await this.#change(number)
         piece.write(at, bytes.subarray(from, until))
@@ -149,13 +149,13 @@ export class FileHandle {
         if (piece.isWhole) piece.sending = this.#send(piece.bytes!)
         await this.#makeRoom()
       }
-      if (this.#isWriteThrough || this.#changed.size >= CHANGED_COUNT_MAX) await this.#commit()
+      if (this.#changed.size >= CHANGED_COUNT_MAX) await this.#commit()
     })
   }
 
   /** Shorter, or longer with zeros at its end. */
   truncate(sizeBytes: number): Promise<void> {
-    return this.#do(async () => {
+    return this.#alter(async () => {
       const last = Math.floor(sizeBytes / OBJECT_BYTES_MAX)
       const lastBytes = sizeBytes % OBJECT_BYTES_MAX
       for (const number of [...this.#changed.keys()])
@@ -163,7 +163,6 @@ export class FileHandle {
       if (this.#changed.has(last)) (await this.#change(last)).cut(lastBytes)
       this.#keptBytes = Math.min(this.#keptBytes, sizeBytes)
       this.#reachBytes = sizeBytes
-      if (this.#isWriteThrough) await this.#commit()
     })
   }
 
@@ -217,8 +216,21 @@ export class FileHandle {
   #do<Result>(act: () => Promise<Result>): Promise<Result> {
     return this.#turn.run('', async () => {
       if (this.#ending.aborted) throw posixError('EINVAL', 'this handle', 'it is closed')
-      if (this.#isOld || (this.#isWriteThrough && this.#changed.size === 0)) await this.#lookAgain()
+      if (this.#isOld || this.#isWriteThrough) await this.#lookAgain()
       return act()
+    })
+  }
+
+  /** Where each write is synced, one that has failed is over: it must not come into the file with the next. */
+  #alter(act: () => Promise<void>): Promise<void> {
+    if (!this.#isWriteThrough) return this.#do(act)
+    return this.#do(async () => {
+      try {
+        await act()
+        await this.#commit()
+      } finally {
+        this.#begin()
+      }
     })
   }
 
@@ -404,7 +416,9 @@ export class FileHandle {
   /** All is as it is in the file. */
   #begin(): void {
     this.#changed.clear()
+    this.#buffered.clear()
     this.#unnamed.clear()
+    this.#isFitted = true
     this.#draft = undefined
     this.#sentMs = Infinity
     this.#keptBytes = Infinity

@@ -28,6 +28,18 @@ test.each([
   expect([...seen]).toEqual([read])
 })
 
+test('a write that a strict volume has refused is neither read nor comes into the file with the next', async () => {
+  const story = await Story.begin({ consistency: 'strict', quotaBytes: 10 })
+  const seen = await story.do(async ({ handles, volume }) => {
+    const handle = await handles.open(volume, '/f', options)
+    await handle.write(0, Uint8Array.of(1, 2))
+    await expect(handle.write(1, new Uint8Array(20).fill(9))).rejects.toMatchObject({ code: 'EDQUOT' })
+    await handle.write(0, Uint8Array.of(3))
+    return handle.read(0, 30)
+  })
+  expect([...seen]).toEqual([3, 2])
+})
+
 test('a file of a sealed volume is neither written over, added to nor cut, until it is removed', async () => {
   const story = await Story.begin({ consistency: 'sealed' })
   const [place, refused] = [{ path: '/f' }, { code: 'EROFS' }]
