@@ -78,7 +78,8 @@ export class Caretaker {
     const { host, repair, copies } = this.#dependencies
     const group = { kind: VOLUMES_KIND, name: volume.name }
     try {
-      await tendKeepers(host, this.#absences, group, (action, peer) => volume.change(action, peer))
+      // Keepers first: health that names no copy on a node is to mean that the node can go.
+      if (await tendKeepers(host, this.#absences, group, (action, peer) => volume.change(action, peer))) return 0
       if (catalog.hasRemains) await this.#tidy(volume)
       const startMs = host.surroundings.nowMs
       const isWhole = await repair.round(volume, catalog)

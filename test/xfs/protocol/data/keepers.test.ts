@@ -1,7 +1,13 @@
 import { expect, test } from 'vitest'
 import { seededRng } from '../../../../overlay/index.ts'
 import { chooseKeepers } from '../../../../xfs/protocol/data/keepers.ts'
-import { Story } from './story.ts'
+import { OBJECT_BYTES_MAX } from '../../../../xfs/protocol/index.ts'
+import { BOUND_MS, Story } from './story.ts'
+
+function keepersOf({ daemons }: Story['grid']): string[] {
+  const led = daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')!
+  return led.configuration.voters.map(({ peer }) => peer).sort()
+}
 
 test('those who keep a catalog are of as many zones as there are', () => {
   const all = ['a1', 'a2', 'a3', 'b1', 'b2', 'b3', 'c1'].map((id) => ({
@@ -17,13 +23,37 @@ test('those who keep a catalog are of as many zones as there are', () => {
 
 test('one that died before the others restarted is replaced, though they have never heard of it since', async () => {
   const { grid, simulation } = await Story.begin()
-  const keepers = (): string[] => grid.daemons[0]!.groups.list()[0]!.configuration.voters.map(({ peer }) => peer)
-  const gone = keepers().find((peer) => peer !== grid.ids[0])!
+  const gone = keepersOf(grid).find((peer) => peer !== grid.ids[0])!
   for (const id of grid.ids) grid.crash(id)
   for (const id of grid.ids) if (id !== gone) grid.restart(id)
   await simulation.run(9 * 60_000)
-  expect(keepers()).toContain(gone)
+  expect(keepersOf(grid)).toContain(gone)
   await simulation.run(4 * 60_000)
-  expect(keepers()).toHaveLength(3)
-  expect(keepers()).not.toContain(gone)
+  expect(keepersOf(grid)).toHaveLength(3)
+  expect(keepersOf(grid)).not.toContain(gone)
+})
+
+test('all three can be switched off once they have left, the leader too', async () => {
+  const story = await Story.begin()
+  const { grid, simulation } = story
+  await story.write('/f')
+  const before = keepersOf(grid)
+  for (const id of before) grid.machines.get(id)!.isLeaving = true
+  await simulation.run(3 * 60_000)
+  for (const id of before) grid.crash(id)
+  await simulation.run(10_000)
+  expect(keepersOf(grid)).toEqual(grid.ids.filter((id) => !before.includes(id)).sort())
+  const { volume } = grid.daemons[0]!
+  const found = await simulation.converse(() => volume.ask('file', { type: 'open', place: { path: '/f' } }), BOUND_MS)
+  expect(found.entry.sizeBytes).toBe(OBJECT_BYTES_MAX)
+})
+
+test('one that leaves does not give way to another that does', async () => {
+  const { grid, simulation } = await Story.begin()
+  const before = keepersOf(grid)
+  for (const machine of grid.machines.values()) machine.isLeaving = true
+  for (let minutesCount = 0; minutesCount < 4; minutesCount++) {
+    await simulation.run(60_000)
+    expect(keepersOf(grid)).toEqual(before)
+  }
 })
