@@ -11,6 +11,7 @@ import {
   FileWriter,
   GridObjects,
   LEAVING_ATTRIBUTE,
+  Losses,
   OBJECT_BYTES_MAX,
   OwnObjects,
   Repair,
@@ -19,7 +20,6 @@ import {
   Stores,
   USE_ACTION,
   UsedVolume,
-  volumeNameOf,
   Volumes,
   type DataHost,
   type FileReaderDependencies,
@@ -120,16 +120,12 @@ export class FileMachine {
       cipher: cheapCipher,
     }
     const volumes = new Volumes(host)
+    const losses = new Losses(volumes)
     const store = this.disk.open({
       rng: surroundings.rng,
       wallMs: () => surroundings.wallMs,
       after: (delayMs, run) => timers.after(delayMs, run),
-      onDamaged: ({ volume, hash }) => {
-        volumes
-          .of(volumeNameOf(volume))
-          .ask('done', { type: 'damaged', hash })
-          .catch(() => {})
-      },
+      onDamaged: (name) => void losses.tell(name).catch(() => {}),
       onRemove: (name) => onRemove(self, name),
     })
     const { check } = new Capabilities(host, volumes)
@@ -154,7 +150,7 @@ export class FileMachine {
       [ROOM_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : ROOM_BYTES,
       ...(this.isLeaving && { [LEAVING_ATTRIBUTE]: true }),
     }))
-    const collector = new Collector({ host, store, volumes })
+    const collector = new Collector({ host, store, volumes, losses })
     collector.run().catch(() => {})
     const member = { ...memberAt(node), ...(key && { key }) }
     const [reader, writer] = [new FileReader(parts), new FileWriter(parts)]

@@ -11,9 +11,9 @@ import {
   FileReader,
   FILES_POLICY_SCHEMA,
   FileWriter,
+  Losses,
   Repair,
   Stores,
-  volumeNameOf,
   Volumes,
   type DataHost,
 } from '../protocol/index.ts'
@@ -47,17 +47,14 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   given.policy.declare(FILES_POLICY_SCHEMA)
   const directory = join(given.dataDir, 'store')
   const volumes = new Volumes(host)
+  const losses = new Losses(volumes)
   const capacityBytes = await capacityOf(given)
   const store = await openStore({
     directory,
     capacityBytes,
     onDamaged: ({ volume, hash }) => {
       host.log.warn({ volume, hash }, 'an object of a file was lost or changed by this disk; it is fetched again')
-      // Where nobody hears it, whoever reads it next finds it missing and says so again.
-      volumes
-        .of(volumeNameOf(volume))
-        .ask('done', { type: 'damaged', hash })
-        .catch(() => {})
+      losses.tell({ volume, hash }).catch(() => {})
     },
   })
   const { check } = new Capabilities(host, volumes)
@@ -77,7 +74,7 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
     tend: () => caretaker.hurry(),
   })
   // It ends with the node.
-  new Collector({ host, store, volumes }).run().catch(() => {})
+  new Collector({ host, store, volumes, losses }).run().catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => offerOf(given, store, capacityBytes))
   given.metrics.gauge('store_used_bytes', 'What this node keeps of files', () => store.usage.usedBytes)
   given.metrics.gauge('store_objects_count', 'Objects that this node keeps', () => store.usage.objectsCount)

@@ -2,6 +2,7 @@ import { asRoostError } from '../../../overlay/index.ts'
 import { CLOCKS_APART_MS } from '../capability.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
+import type { Losses } from './losses.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { ReplyOf, Volumes } from './volumes.ts'
 
@@ -29,6 +30,7 @@ export interface CollectorDependencies {
   readonly host: Pick<DataHost, 'surroundings' | 'log' | 'sleep'>
   readonly store: ObjectStore
   readonly volumes: Pick<Volumes, 'of' | 'list'>
+  readonly losses: Losses
 }
 
 /**
@@ -47,14 +49,19 @@ export class Collector {
 
   /** Until the node stops. */
   async run(): Promise<void> {
-    const { sleep } = this.#dependencies.host
-    for (let restMs = SOON_MS; ; restMs = (await this.collect()) > 0 ? AGAIN_MS : COLLECT_MS) await sleep(restMs)
+    const { host, losses } = this.#dependencies
+    await host.sleep(SOON_MS)
+    for (;;) {
+      await this.collect()
+      for (let restedMs = 0; restedMs < COLLECT_MS; restedMs += AGAIN_MS) {
+        await host.sleep(AGAIN_MS)
+        if (losses.takeNews()) break
+      }
+    }
   }
 
-  /** Gives how many objects were missing. */
-  async collect(orphanMs = ORPHAN_MS): Promise<number> {
+  async collect(orphanMs = ORPHAN_MS): Promise<void> {
     const { host } = this.#dependencies
-    let missingCount = 0
     for (const volume of await this.#volumes())
       try {
         if (await this.#isRemoved(volume)) {
@@ -62,13 +69,11 @@ export class Collector {
           continue
         }
         const { wanted, missing } = await this.#wanted(volume)
-        missingCount += missing.length
         await this.#tell(volume, missing)
         await this.#collectOf(volume, wanted, orphanMs)
       } catch (thrown) {
         host.log.debug({ volume, error: asRoostError(thrown) }, 'it is not known what of a volume is still wanted')
       }
-    return missingCount
   }
 
   /** Those of which something is here, and those that can be found: an empty disk knows of none. */
@@ -81,10 +86,10 @@ export class Collector {
   }
 
   async #tell(volume: VolumeId, missing: readonly string[]): Promise<void> {
-    const { volumes, host } = this.#dependencies
+    const { losses, host } = this.#dependencies
     if (missing.length === 0) return
     host.log.warn({ volume, missingCount: missing.length }, 'this node lacks objects of files; they are fetched again')
-    for (const hash of missing) await volumes.of(volumeNameOf(volume)).ask('done', { type: 'damaged', hash })
+    for (const hash of missing) await losses.tell({ volume, hash })
   }
 
   async #collectOf(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {

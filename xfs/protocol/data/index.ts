@@ -8,6 +8,7 @@ export { FileReader, type FileReaderDependencies, type OpenFile } from './file-r
 export { FileWriter, attestedOf, type Kept, type Sent, type WriteOptions } from './file-writer.ts'
 export { GridObjects } from './grid-objects.ts'
 export { LEAVING_ATTRIBUTE } from './leaving.ts'
+export { Losses } from './losses.ts'
 export type { GetOptions, MakeRoom, ObjectStore, StoreOptions, StoreUsage } from './object-store.ts'
 export type { AskObjects, CheckCapability, ObjectRequest, ObjectRight, Objects, TransferOptions } from './objects.ts'
 export { OwnObjects } from './own-objects.ts'

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { Collector, type CatalogQuery, type Health, type Volumes } from '../../../../xfs/protocol/index.ts'
+import { Collector, Losses, type CatalogQuery, type Health, type Volumes } from '../../../../xfs/protocol/index.ts'
 import { objectHash, openStore, type ObjectStore } from '../../../../xfs/store/index.ts'
 import { KeptCatalog, STORE } from '../catalog/keeper.ts'
 
@@ -43,9 +43,9 @@ async function collect(orphanMs: number): Promise<void> {
   const volumes = {
     list: async () => ['home'],
     of: () => ({ ask: async (_type: string, query: CatalogQuery) => kept.ask(query) }),
-  }
+  } as unknown as Volumes
   const host = { surroundings: now as never, log, sleep: async () => {} }
-  await new Collector({ host, store, volumes: volumes as unknown as Volumes }).collect(orphanMs)
+  await new Collector({ host, store, volumes, losses: new Losses(volumes) }).collect(orphanMs)
 }
 
 test('an object that no file has goes after a while, and no other', async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { FileDaemon } from '../../../../sim/files/index.ts'
 import type { Health } from '../../../../xfs/protocol/index.ts'
 import { BOUND_MS, Story } from './story.ts'
 
@@ -65,4 +66,27 @@ test('an only copy that was damaged, and has been put again since, counts again'
   await simulation.run(150_000)
   const { health } = await story.do(({ volume }) => volume.ask('health', { type: 'health' }))
   expect(health!.byCopies.slice(0, 2)).toEqual([0, 1])
+})
+
+test('a damaged copy is mended within minutes though the leader who was told of it restarts', async () => {
+  const story = await Story.begin()
+  const { grid, simulation } = story
+  await story.write('/f', 12)
+  await simulation.run(2 * 60_000)
+  const isLeader = ({ groups }: FileDaemon): boolean => groups.list().some(({ role }) => role === 'leader')
+  const leader = grid.daemons.find(isLeader)!.self
+  const unlucky = (await story.storesOf('/f')).flat().find((store) => store !== leader)!
+  const { disk, daemon } = grid.machines.get(unlucky)!
+  disk.rot(simulation.chance, 1)
+  // So that it cannot be mended before.
+  for (const machine of grid.machines.values()) machine.disk.isFull = true
+  daemon!.store.scrub()
+  await simulation.run(10_000)
+  grid.crash(leader)
+  for (const machine of grid.machines.values()) machine.disk.isFull = false
+  grid.restart(leader)
+  await simulation.run(60_000)
+  expect(grid.lacking).toMatch(/has 1 copies/)
+  await simulation.run(6 * 60_000)
+  expect(grid.lacking).toBeUndefined()
 })
