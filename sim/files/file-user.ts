@@ -21,10 +21,11 @@ const GIVEN_UP_EVERY = 12
 /** The same of what is done by who may make snapshots. */
 const SNAPSHOT_EVERY = 4
 const SNAPSHOTS_COUNT_MAX = 6
-/** Of so many things that are done one is a pin or a reservation, one moves a directory, and one a copy. */
+/** Of so many things that are done one is a pin or a reservation, one moves a directory, one a copy, and one is about a second name. */
 const ASIDE_EVERY = 24
 /** Directories in that of the files, which are moved into each other. */
 const NESTED = ['x', 'y', 'x/y', 'y/x'] as const
+const LINKED = 'linked'
 const RETAINED_MS_MAX = 2_000
 /** There is no room for two. */
 const RESERVED_BYTES = 600_000
@@ -49,6 +50,7 @@ export class FileUser {
     if (kind === 0) await this.#retain(directory)
     else if (kind === 1) await this.#nest(directory).catch(() => {})
     else if (kind === 2) await this.#moveCopy(directory).catch(() => {})
+    else if (kind === 3) await this.#link(directory).catch(() => {})
     else await this.do(directory, this.#draw())
   }
 
@@ -70,6 +72,15 @@ export class FileUser {
     const from = draw()
     await volume.tell('entry', { type: 'make-directory', place: from, mode: 0o777 }).catch(() => {})
     await volume.tell('entry', { type: 'rename', from, to: draw() })
+  }
+
+  /** Gives a file a second name, of which histories know nothing, in place of the one that had it. */
+  async #link(directory: string): Promise<void> {
+    const { volume } = this.#daemon
+    const to = { path: `${directory}/${LINKED}` }
+    await volume.tell('done', { type: 'remove', place: to, isDirectory: false }).catch(() => {})
+    const from = { path: `${directory}/${pick(NAMES, this.#dependencies.rng)}` }
+    await volume.tell('entry', { type: 'link', from, to })
   }
 
   /** Has this machine keep a file, and then any one no longer. */

@@ -3,6 +3,8 @@ import { digestOf } from './object-disk.ts'
 import type { FileDaemon } from './file-machine.ts'
 import type { FilesGrid } from './files-grid.ts'
 
+/** By when all stores know of a new epoch, and of other keepers. */
+const HEARD_MS = 70_000
 const OVER = 'that is over'
 /** It is a good one from who keeps the catalog. */
 const OWN = 'that its holder has signed'
@@ -27,16 +29,49 @@ export async function forge(
     [OVER]: signCapability(grant, { self, crypto }),
     [OWN]: signCapability({ ...grant, untilMs: overMs + CAPABILITY_MS }, thief.surroundings),
   }
-  const bytes = Uint8Array.of(1)
-  for (const [what, capability] of Object.entries(tried))
-    try {
-      await thief.objects.put(store.self, { volume: id, hash: digestOf(bytes) }, bytes, { capability })
-      if (what === OWN && grid.hasKept(thief.self)) continue
-      // Its clock may have been set back meanwhile.
-      if (what !== OVER || store.surroundings.wallMs > overMs + CLOCKS_APART_MS)
-        return `${store.self} took an object by a capability ${what}`
-    } catch {
-      // Refused; or it was not reached.
-    }
+  for (const [what, capability] of Object.entries(tried)) {
+    if (!(await isTaken(capability, thief, store))) continue
+    if (what === OWN && grid.hasKept(thief.self)) continue
+    // Its clock may have been set back meanwhile.
+    if (what !== OVER || store.surroundings.wallMs > overMs + CLOCKS_APART_MS)
+      return `${store.self} took an object by a capability ${what}`
+  }
   return undefined
+}
+
+/**
+ * The same with what once gave a right, some time after it has ended: a capability that the owner of the volume has revoked, and the own word of each
+ * who does not keep the catalog, be it no more. Nothing else is to go wrong meanwhile.
+ */
+export async function forgeFormer(daemons: readonly FileDaemon[]): Promise<string | undefined> {
+  const [owner, holder] = daemons as [FileDaemon, FileDaemon]
+  const keepers = (): string[] =>
+    daemons
+      .flatMap(({ groups }) => groups.list())
+      .flatMap(({ role, configuration }) => (role === 'leader' ? configuration.voters.map(({ peer }) => peer) : []))
+  const revoked = await holder.volume.capability('write')
+  await owner.volume.tell('done', { type: 'revoke' })
+  const before = keepers()
+  await owner.sleep(HEARD_MS)
+  if (await isTaken(revoked, holder, owner)) return `${owner.self} took an object by a capability that was revoked`
+  const { id, epoch = 0 } = await owner.volume.ask('volume', { type: 'volume' })
+  for (const thief of daemons.filter(({ self }) => ![...before, ...keepers()].includes(self))) {
+    const untilMs = Math.floor(thief.surroundings.wallMs) + CAPABILITY_MS
+    const own = signCapability({ volume: id, right: 'write', holder: thief.self, untilMs, epoch }, thief.surroundings)
+    for (const store of daemons)
+      if (store !== thief && (await isTaken(own, thief, store)))
+        return `${store.self} took an object by the word of ${thief.self}, who does not keep the catalog now`
+  }
+  return undefined
+}
+
+/** False also where the store was not reached. */
+function isTaken(capability: Capability, thief: FileDaemon, store: FileDaemon): Promise<boolean> {
+  const bytes = Uint8Array.of(1)
+  return thief.objects
+    .put(store.self, { volume: capability.volume, hash: digestOf(bytes) }, bytes, { capability })
+    .then(
+      () => true,
+      () => false,
+    )
 }

@@ -3,6 +3,7 @@ import {
   cheapCipher,
   directoryModel,
   forge,
+  forgeFormer,
   FilesGrid,
   FileUser,
   HandleUser,
@@ -39,6 +40,8 @@ const KEY = new Uint8Array(32).fill(0xa5)
 const EMPLOY_MS = 1_000
 /** How often stores look for what nobody wants. */
 const COLLECT_MS = 10_000
+/** How long that stays in the end: not for hours, but longer than a copy that is being made takes to be named. */
+const GRACE_MS = 60_000
 /** How long machines sleep that are suspended together. */
 const SLEPT_MS = 2 * 86_400_000
 /** Longer than clocks have been ahead: what was put by one counts as young until then. */
@@ -114,6 +117,8 @@ class FilesStory {
     await this.#trim(unlucky, directories[0]!)
     await this.#collectAll()
     await this.#drain()
+    const taken = await simulation.converse(() => forgeFormer(this.#grid.daemons), REPLACE_MS)
+    simulation.demand('only who may puts objects', taken === undefined, taken ?? '')
     const [gone, another] = sample(this.#grid.ids, 2, chance)
     this.#grid.crash(gone!)
     progress('one is gone for good')
@@ -269,9 +274,12 @@ class FilesStory {
   /** What nobody wants goes, and nothing else. */
   async #collectAll(): Promise<void> {
     const { simulation } = this.#stage
-    // Twice: what was put by a clock that was ahead is seen anew by the first.
-    for (const { collector } of [...this.#grid.daemons, ...this.#grid.daemons])
-      await simulation.converse(() => collector.collect(0), OPERATION_MS)
+    // What was put by a clock that was ahead is seen anew by one of them.
+    for (let looksCount = 0; looksCount < 3; looksCount++) {
+      await simulation.run(GRACE_MS)
+      for (const { collector } of this.#grid.daemons)
+        await simulation.converse(() => collector.collect(GRACE_MS), OPERATION_MS)
+    }
     const { orphan, disagreement } = this.#grid
     simulation.demand('replicas are equal', disagreement === undefined, disagreement ?? '')
     simulation.demand('what nobody wants goes', orphan === undefined, orphan ?? '')

@@ -196,6 +196,37 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     },
   ],
   [
+    'whoever has kept the catalog may sign for good',
+    'who does not keep the catalog now',
+    () => {
+      const ever = new Map<string, Set<string>>()
+      plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
+        const reply = whole(query, peer)
+        if (query.type !== 'signers') return reply
+        ever.set(reply.id, new Set([...(ever.get(reply.id) ?? []), ...reply.signers]))
+        return { ...reply, signers: [...ever.get(reply.id)!] }
+      })
+    },
+  ],
+  [
+    'stores do not hear of a new epoch',
+    'that was revoked',
+    () =>
+      plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
+        const reply = whole(query, peer)
+        if (query.type === 'signers') delete reply.epoch
+        return reply
+      }),
+  ],
+  [
+    'a second name is not counted',
+    'counts its names wrong',
+    () =>
+      plant(Tree.prototype, 'setInode', (_tree, [number, inode], whole) =>
+        whole(number, inode.type === 'file' ? { ...inode, linksCount: 1 } : inode),
+      ),
+  ],
+  [
     'a store signs for what it has without looking at it',
     'the last sound copy stays',
     () =>
