@@ -96,16 +96,20 @@ async function small(grid: BenchGrid): Promise<void> {
   row('listed (bar 1,000)', await rounds(() => timeMs(() => roost(grid, 'fs', 'ls', 'bench:/small'))), 'ms')
 }
 
-/** Directories are made over HTTP, on connections that stay open. */
-async function names({ daemons }: BenchGrid): Promise<void> {
-  const daemon = new Pool('http://roost', { socketPath: join(daemons[0]!.dataDir, SOCKET_NAME) })
+/** Directories are made over HTTP, on connections that stay open: at the daemon that has made the volume and leads its catalog, and at one that passes them on. */
+async function names(grid: BenchGrid): Promise<void> {
+  await roostAt(grid, 2, 'fs', 'mk', 'names')
+  await roost(grid, 'fs', 'ls', 'names:/')
+  const poolAt = (at: number): Pool =>
+    new Pool('http://roost', { socketPath: join(grid.daemons[at]!.dataDir, SOCKET_NAME) })
+  const [other, daemon] = [poolAt(0), poolAt(1)]
   let madeCount = 0
   const change = (): object => ({ type: 'make-directory', path: `/directory-${madeCount++}` })
   const perSecond = async (route: string, bodyOf: () => object, count: number, askersCount: number, pool = daemon) => {
     const before = madeCount
     const ask = async (): Promise<void> => {
       const request = { method: 'POST', headers: { 'content-type': 'application/json' } }
-      const path = `/xfs/volumes/bench/${route}`
+      const path = `/xfs/volumes/names/${route}`
       const { statusCode, body } = await pool.request({ ...request, path, body: JSON.stringify(bodyOf()) })
       const text = await body.text()
       if (statusCode !== 200) throw new Error(text)
@@ -122,6 +126,7 @@ async function names({ daemons }: BenchGrid): Promise<void> {
   row('a plain log of two processes', plain, '/s')
   const oneByOne = await rounds(() => perSecond('changes', change, namesCount, 1))
   row('names, one by one (bar 500)', oneByOne, '/s', summary(plain).median)
+  row('the same, passed on', await rounds(() => perSecond('changes', change, namesCount, 1, other)), '/s')
   const batch = (): object => ({ changes: Array.from({ length: GROUPED_COUNT }, change) })
   row(
     `in batches of ${GROUPED_COUNT} (bar 5,000)`,
@@ -133,7 +138,7 @@ async function names({ daemons }: BenchGrid): Promise<void> {
     await rounds(() => perSecond('changes', change, 5 * namesCount, GROUPED_COUNT)),
     '/s',
   )
-  await daemon.close()
+  await Promise.all([daemon.close(), other.close()])
 }
 
 async function rounds(measure: () => Promise<number>): Promise<number[]> {
@@ -143,7 +148,11 @@ async function rounds(measure: () => Promise<number>): Promise<number[]> {
 }
 
 /** A command at the first daemon. */
-async function roost({ dir }: BenchGrid, ...words: string[]): Promise<string> {
-  const where = ['--config', join(dir, 'config.yaml'), '--data', join(dir, '1')]
+function roost(grid: BenchGrid, ...words: string[]): Promise<string> {
+  return roostAt(grid, 1, ...words)
+}
+
+async function roostAt({ dir }: BenchGrid, number: number, ...words: string[]): Promise<string> {
+  const where = ['--config', join(dir, 'config.yaml'), '--data', join(dir, String(number))]
   return (await run(join(import.meta.dirname, '../roost'), [...where, ...words])).stdout
 }

@@ -140,7 +140,7 @@ export class FileMachine {
     const parts = { host, objects, stores }
     const repair = new Repair(parts)
     const copies = new Copies(parts)
-    const caretaker = new Caretaker({ host, volumes, repair, copies })
+    const caretaker = new Caretaker({ host, volumes, repair, copies, stores })
     void volumes.keep({
       health: (volume) => repair.health(volume),
       damaged: (volume, copy) => repair.damaged(volume, copy),

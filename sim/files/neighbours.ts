@@ -1,6 +1,6 @@
-import type { AttributeValue, Attributes } from '../../overlay/attributes/index.ts'
+import type { AttributeValue } from '../../overlay/attributes/index.ts'
 import { parseExpression } from '../../overlay/classad/index.ts'
-import type { FindResult, NodeInfo, Nodes, NodeState } from '../../overlay/discovery/index.ts'
+import type { FindOptions, FindResult, NodeInfo, Nodes, NodeState, Query } from '../../overlay/discovery/index.ts'
 import { shape, type Env, type PeerId, type Protocol, type Shape, type Wire } from '../../overlay/env/index.ts'
 import { matches } from '../../overlay/live/index.ts'
 
@@ -26,7 +26,7 @@ export const beatWire: Wire<Beat> = {
  */
 export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
   readonly #ids: () => readonly PeerId[]
-  readonly #known = new Map<PeerId, { info: NodeInfo; heardMs: number }>()
+  readonly #known = new Map<PeerId, { info: NodeInfo; said: Beat; heardMs: number }>()
   readonly #listeners = new Set<(node: NodeInfo) => void>()
   readonly #offers = new Map<string, () => Beat>()
   #env!: BeatEnv
@@ -41,17 +41,17 @@ export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
   }
 
   receive(from: PeerId, beat: Beat): void {
-    this.#note(from, 'alive', beat)
-    this.#known.get(from)!.heardMs = this.#env.nowMs
+    this.#note(from, 'alive')
+    Object.assign(this.#known.get(from)!, { said: beat, heardMs: this.#env.nowMs })
   }
 
   wake(): void {
     const { nowMs, self } = this.#env
     const beat = this.#own()
     for (const id of this.#ids()) if (id !== self) this.#env.send(id, beat)
-    for (const [id, { info, heardMs }] of this.#known) {
+    for (const [id, { heardMs }] of this.#known) {
       const silentMs = nowMs - heardMs
-      if (silentMs > SUSPECT_MS) this.#note(id, silentMs > DEAD_MS ? 'dead' : 'suspect', info.attributes as Beat)
+      if (silentMs > SUSPECT_MS) this.#note(id, silentMs > DEAD_MS ? 'dead' : 'suspect')
     }
     this.#env.wakeAfter(BEAT_MS, 'beat')
   }
@@ -64,12 +64,13 @@ export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
     return id === this.#env.self ? this.#me() : this.#known.get(id)?.info
   }
 
-  /** All who are there and have the attributes that others ask for: they are told with each beat. */
-  async find({ where }: { readonly where: string }): Promise<FindResult> {
+  /** All who are there and have the attributes that others ask for: they are told with each beat and, as in a daemon, known to nobody who does not ask. */
+  async find({ where }: Pick<Query, 'where'>, { among }: Pick<FindOptions, 'among'> = {}): Promise<FindResult> {
     const wanted = parseExpression(where)
     const candidates = this.list()
-      .filter(({ state, attributes }) => state === 'alive' && matches(wanted, attributes, this.#env))
-      .map(({ id, name, attributes }) => ({ id, name, attributes, rank: 0 }))
+      .filter(({ id, state }) => state === 'alive' && (among?.has(id) ?? true))
+      .map(({ id, name }) => ({ id, name, attributes: this.#known.get(id)?.said ?? this.#own(), rank: 0 }))
+      .filter(({ attributes }) => matches(wanted, attributes, this.#env))
     return { candidates, rejections: [], explanation: {} as FindResult['explanation'] }
   }
 
@@ -88,19 +89,19 @@ export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
   }
 
   #me(): NodeInfo {
-    return infoOf(this.#env.self, 'alive', 0, this.#own())
+    return infoOf(this.#env.self, 'alive', 0)
   }
 
-  #note(id: PeerId, state: NodeState, attributes: Attributes): void {
+  #note(id: PeerId, state: NodeState): void {
     const known = this.#known.get(id)
     const { nowMs } = this.#env
     const sinceMs = known?.info.state === state ? known.info.sinceMs : nowMs
-    const info = infoOf(id, state, sinceMs, attributes)
-    this.#known.set(id, { info, heardMs: known?.heardMs ?? nowMs })
+    const info = infoOf(id, state, sinceMs)
+    this.#known.set(id, { info, said: known?.said ?? {}, heardMs: known?.heardMs ?? nowMs })
     if (known?.info.state !== state) for (const listener of this.#listeners) listener(info)
   }
 }
 
-function infoOf(id: PeerId, state: NodeState, sinceMs: number, attributes: Attributes): NodeInfo {
-  return { id, name: id, state, sinceMs, attributes, addresses: [], sequence: 1 }
+function infoOf(id: PeerId, state: NodeState, sinceMs: number): NodeInfo {
+  return { id, name: id, state, sinceMs, attributes: {}, addresses: [], sequence: 1 }
 }

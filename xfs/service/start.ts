@@ -67,7 +67,7 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   const handles = new FileHandles({ ...ways, stores })
   const repair = new Repair(parts)
   const copies = new Copies(parts)
-  const caretaker = new Caretaker({ host, volumes, repair, copies })
+  const caretaker = new Caretaker({ host, volumes, repair, copies, stores })
   await volumes.keep({
     health: (volume) => repair.health(volume),
     damaged: (volume, copy) => repair.damaged(volume, copy),

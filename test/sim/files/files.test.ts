@@ -244,8 +244,8 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'nobody hears that a store leaves',
     'copies are made anew',
     () =>
-      plant(Neighbours.prototype, 'find', (_nodes, [query], whole) =>
-        whole(query.where === LEAVING_ATTRIBUTE ? { where: 'false' } : query),
+      plant(Neighbours.prototype, 'find', (_nodes, [query, options], whole) =>
+        whole(query.where === LEAVING_ATTRIBUTE ? { where: 'false' } : query, options),
       ),
   ],
   [

@@ -29,6 +29,21 @@ test.each([
   expect(offerOf(host as unknown as Host, store as ObjectStore, capacityBytes)).toEqual(offer)
 })
 
+/** For good, and until health says that they can go. */
+async function drain(grid: LiveGrid, numbers: readonly number[]): Promise<void> {
+  const [headers, body] = [{ 'content-type': 'application/json' }, JSON.stringify({ movesOut: true })]
+  for (const number of numbers) await grid.fetchOf(number)('/maintenance', { method: 'POST', headers, body })
+  for (const { number } of await grid.daemons())
+    await until('they are known to leave', async () => {
+      const { nodes } = await grid.find(number, 'StoreLeaves =!= undefined', numbers.length)
+      return nodes.length === numbers.length
+    })
+  await until('no copy is on them', async () => {
+    const [{ leavingCount }] = (await grid.command(1, (context) => health(context, 'home', { now: true }))).volumes
+    return leavingCount === 0
+  })
+}
+
 test('a real daemon that is drained can go once health names no copy on it, though it had the only ones', async () => {
   const grid = await LiveGrid.start(3, () => {})
   onTestFinished(() => grid.end())
@@ -43,14 +58,7 @@ test('a real daemon that is drained can go once health names no copy on it, thou
   await grid.fetchOf(1)('/xfs/files/home/file', { method: 'PUT', body: bytes })
   const [leaving] = await storesOf()
   const number = ids.indexOf(leaving!) + 1
-  const [headers, body] = [{ 'content-type': 'application/json' }, JSON.stringify({ movesOut: true })]
-  await grid.fetchOf(number)('/maintenance', { method: 'POST', headers, body })
-  for (const at of [1, 2, 3])
-    await until('it is known to leave', async () => (await grid.find(at, 'StoreLeaves', 1)).nodes.length === 1)
-  await until('no copy is on it', async () => {
-    const [{ leavingCount }] = (await grid.command(1, (context) => health(context, 'home', { now: true }))).volumes
-    return leavingCount === 0
-  })
+  await drain(grid, [number])
   expect(await storesOf()).not.toContain(leaving)
   await grid.kill(number)
   const reader = number === 1 ? 2 : 1
@@ -58,4 +66,16 @@ test('a real daemon that is drained can go once health names no copy on it, thou
   await grid.command(reader, (context) => where(context, 'home:/file'))
   const read = await grid.fetchOf(reader)('/xfs/files/home/file')
   expect(bytes.equals(await read.bytes())).toBe(true)
+})
+
+test('real daemons that are drained hand on the catalog, so that they and one more can go', async () => {
+  const grid = await LiveGrid.start(5, () => {})
+  onTestFinished(() => grid.end())
+  await until('all stores are known', async () => (await grid.command(1, room)).stores.length === 5)
+  await grid.command(1, (context) => makeVolume(context, 'home', {}))
+  await grid.fetchOf(1)('/xfs/files/home/file', { method: 'PUT', body: 'kept' })
+  await drain(grid, [1, 2])
+  for (const number of [1, 2, 3]) await grid.kill(number)
+  await grid.command(4, (context) => where(context, 'home:/file'))
+  expect(await (await grid.fetchOf(4)('/xfs/files/home/file')).text()).toBe('kept')
 })

@@ -1,8 +1,8 @@
 import { shuffle, type Absences, type GroupState, type PeerId } from '../../../overlay/index.ts'
 import { zoneByZone } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
-import { isLeaving } from './leaving.ts'
-import { zoneOf } from './stores.ts'
+import { leavingAmong } from './leaving.ts'
+import { zoneOf, type Stores } from './stores.ts'
 
 /** Nodes that keep a catalog: any one of them may die. */
 export const KEEPERS_COUNT = 3
@@ -12,22 +12,20 @@ const POLL_MS = 25
 
 type Surroundings = Pick<DataHost, 'self' | 'nodes' | 'groups' | 'surroundings'>
 
-/**
- * Who is to keep a new catalog with this node: two others, of other zones where there are some, and such as leave only where there are no others; or nobody, since
- * of two either would stop both.
- */
-export function chooseKeepers(host: Surroundings, except: ReadonlySet<PeerId> = new Set([host.self])): PeerId[] {
-  const spares = host.nodes.list().filter(({ id, state }) => state === 'alive' && !except.has(id))
+/** Who is to keep a new catalog with this node: two others, of other zones where there are some; or nobody, since of two either would stop both. */
+export function chooseKeepers(
+  host: Surroundings,
+  except: ReadonlySet<PeerId> = new Set([host.self]),
+  among: readonly { readonly id: PeerId }[] = host.nodes.list(),
+): PeerId[] {
+  const spares = among.filter(({ id }) => host.nodes.get(id)?.state === 'alive' && !except.has(id))
   const wantedCount = KEEPERS_COUNT - except.size
   if (except.size === 1 && spares.length < wantedCount) return []
   const drawn = shuffle(spares, host.surroundings.rng).map(({ id }) => ({ id, zone: zoneOf(host, id) }))
-  const zones = Array.from(except, (id) => zoneOf(host, id))
-  const inOrder = (areLeaving: boolean): PeerId[] =>
-    zoneByZone(
-      drawn.filter(({ id }) => isLeaving(host, id) === areLeaving),
-      zones,
-    )
-  return [...inOrder(false), ...inOrder(true)].slice(0, wantedCount)
+  return zoneByZone(
+    drawn,
+    Array.from(except, (id) => zoneOf(host, id)),
+  ).slice(0, wantedCount)
 }
 
 /** Resolves once all count who were named, or after so long. */
@@ -44,42 +42,60 @@ export async function joined(
   while (!isWhole() && surroundings.nowMs < untilMs) await sleep(POLL_MS)
 }
 
+export interface KeepersCare {
+  readonly host: Surroundings & Pick<DataHost, 'log'>
+  readonly absences: Absences
+  readonly stores: Stores
+}
+
+interface Change {
+  readonly fresh: readonly PeerId[]
+  readonly going?: PeerId | undefined
+}
+const NO_CHANGE: Change = { fresh: [] }
+
 /**
  * Brings a catalog that this node leads to as many keepers as there can be, and finds another for one that is away for long, or leaves. One change at
  * a time: true where it has made one.
  */
 export async function tendKeepers(
-  host: Surroundings & Pick<DataHost, 'log'>,
-  absences: Absences,
+  care: KeepersCare,
   { kind, name }: Pick<GroupState, 'kind' | 'name'>,
   change: (action: 'add' | 'remove', peer: PeerId) => Promise<void>,
 ): Promise<boolean> {
+  const { host } = care
   const group = host.groups.list().find((one) => one.kind === kind && one.name === name)
   if (group?.role !== 'leader') return false
-  const { fresh, leaving } = nextChange(host, group, (peer) => absences.awayMs(peer) > REPLACE_MS)
-  if (fresh.length === 0 && leaving === undefined) return false
+  const { fresh, going } = await nextChange(care, group)
+  if (fresh.length === 0 && going === undefined) return false
   await Promise.all(fresh.map((peer) => change('add', peer)))
-  if (leaving !== undefined) await change('remove', leaving)
-  host.log.info({ volume: name, fresh, leaving }, 'the catalog of a volume has other keepers')
+  if (going !== undefined) await change('remove', going)
+  host.log.info({ volume: name, fresh, going }, 'the catalog of a volume has other keepers')
   return true
 }
 
-function nextChange(
-  host: Surroundings,
+async function nextChange(
+  { host, absences, stores }: KeepersCare,
   { configuration: { voters, learners } }: GroupState,
-  isGone: (peer: PeerId) => boolean,
-): { readonly fresh: readonly PeerId[]; readonly leaving?: PeerId | undefined } {
+): Promise<Change> {
+  const isGone = (peer: PeerId): boolean => absences.awayMs(peer) > REPLACE_MS
   // Somebody is coming in already, unless he has died on the way.
-  if (learners.length > 0) return { fresh: [], leaving: learners.find((peer) => isGone(peer)) }
+  if (learners.length > 0) return { fresh: [], going: learners.find(isGone) }
   const keepers = new Set(voters.map(({ peer }) => peer))
-  const gone = [...keepers].find((peer) => isGone(peer))
-  const going = gone ?? [...keepers].find((peer) => isLeaving(host, peer))
+  const gone = [...keepers].find(isGone)
+  if (gone === undefined && keepers.size < KEEPERS_COUNT) return { fresh: chooseKeepers(host, keepers) }
+  const [going] = gone === undefined ? await leavingAmong(host, keepers) : [gone]
   // Of four no more may be away than of three.
   if (keepers.size > KEEPERS_COUNT)
-    return { fresh: [], leaving: going ?? [...keepers].find((peer) => peer !== host.self) }
-  if (gone === undefined && keepers.size < KEEPERS_COUNT) return { fresh: chooseKeepers(host, keepers) }
-  if (going === undefined) return { fresh: [] }
-  const [spare] = chooseKeepers(host, new Set([...keepers].filter((peer) => peer !== going)))
-  const isBetter = spare !== undefined && spare !== going && (going === gone || !isLeaving(host, spare))
-  return isBetter ? { fresh: [spare], leaving: going } : { fresh: [] }
+    return { fresh: [], going: going ?? [...keepers].find((peer) => peer !== host.self) }
+  if (going === undefined) return NO_CHANGE
+  // For one that is gone anybody is better; for one that leaves only who has room, and so stays.
+  const among = going === gone ? host.nodes.list() : await stores.renew().then(() => stores.offers())
+  const staying = new Set([...keepers].filter((peer) => peer !== going))
+  const [spare] = chooseKeepers(
+    host,
+    staying,
+    among.filter(({ id }) => id !== going),
+  )
+  return spare === undefined ? NO_CHANGE : { fresh: [spare], going }
 }

@@ -51,6 +51,8 @@ test('all three can be switched off once they have left, the leader too', async 
 test('one that leaves does not give way to another that does', async () => {
   const { grid, simulation } = await Story.begin()
   const before = keepersOf(grid)
+  for (const [id, machine] of grid.machines) machine.isLeaving = !before.includes(id)
+  await simulation.run(5_000)
   for (const machine of grid.machines.values()) machine.isLeaving = true
   for (let minutesCount = 0; minutesCount < 4; minutesCount++) {
     await simulation.run(60_000)
