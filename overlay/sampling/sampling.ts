@@ -111,6 +111,8 @@ export class Sampling implements CrowdMember<SamplingMessage, SamplingTimer, Sam
       : this.#commons.hearReply(this.place, message.round, number, border)
     // Only what is wanted is checked: a signature takes longer than all the rest.
     if (isTaken) this.#commons.take(this.place, this.#admit(from, number, message, env), 0, border)
+    // One that is only late, or for a former life of this node, cannot be told from one that is replayed; but it is seldom.
+    else if (!isShuffle && !this.#allows(from, env.nowMs)) env.emit({ type: 'refused', peer: from, reason: 'unasked' })
   }
 
   /** In numbers, what is to be believed of a message. What others hold for this node's own word is told of: it may be newer than this node remembers. */

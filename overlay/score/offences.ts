@@ -25,6 +25,8 @@ export const OFFENCE_WEIGHTS: Readonly<Record<string, number>> = {
   /** More than its share, which a node that has fallen behind may well ask for. */
   rate: 0.1,
   busy: 0.05,
+  /** Answers that nobody waits for, more than can be late. */
+  unasked: 0.05,
   /** By this machine's clock, which may be the one that is wrong. */
   expired: 0.02,
   'lives-too-long': 0.02,

@@ -1,5 +1,5 @@
 import type { Connection, Libp2p } from '@libp2p/interface'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { encode } from '../../../node/codec/index.ts'
 import { DaemonClient } from '../../support/daemon.ts'
 import { makeInsider } from '../../support/insider.ts'
@@ -45,4 +45,21 @@ test('it is cut off by the one, said so by doctor, and the grid goes on', async 
     expect(nodes.map(({ name }: { name: string }) => name).sort()).toEqual(['one', 'two'])
   }
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
+})
+
+test('what is well formed and refused by its protocol counts too: one that replays an answer without end is cut off', async () => {
+  const made = await makeInsider(machines[0], (await first.status()).addresses[0])
+  onTestFinished(async () => made.insider.stop())
+  const connection = await made.connect()
+  const stream = await connection.newStream('/roost/grid/1')
+  const reply = encode({ type: 'shuffle-reply', round: 1, descriptors: [], marks: [] })
+  const replayed = frame(encode(['/roost/sampling/1', 0, 0, reply]))
+  await until('it is cut off', async () => {
+    for (let count = 0; count < 200 && stream.status === 'open'; count++) stream.send(replayed)
+    return connection.status !== 'open'
+  })
+  expect(await first.metric('roost_net_refused_sampling_unasked_messages')).toBeGreaterThan(100)
+  const { checks } = (await first.ask('/doctor')).body
+  const told = checks.filter(({ name }: { name: string }) => name === `peer ${made.insider.peerId.toString()}`)
+  expect(told).toMatchObject([{ detail: expect.stringContaining('sampling unasked') }])
 })
