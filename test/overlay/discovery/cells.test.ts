@@ -165,7 +165,7 @@ test('where half of a cell goes but for a few, those and the other half are one 
   for (const discovery of grid.up()) expect(discovery.selectionState.nodeCount).toBe(18)
 })
 
-test('groupings follow what people ask for: a label that they look for gets borders of its own', async () => {
+test('groupings follow what people ask for: a label that they look for gets borders of its own, and all is found while they move', async () => {
   const grid = new Grid({
     seed: 4,
     count: 120,
@@ -176,22 +176,18 @@ test('groupings follow what people ask for: a label that they look for gets bord
   await simulation.run(SETTLE_MS)
   const [before] = grid.up().map(({ selectionState }) => selectionState)
   expect(before!.groupings.flat()).not.toContain('bench')
-  for (let asked = 0; asked < 60; asked++) {
-    const asker = grid.up()[simulation.chance.below(grid.up().length)]!
-    await grid.ask(() =>
-      asker.find({ where: `bench >= ${asked} && bench < ${asked + 9}`, count: 50 }, { timeoutMs: 9_000 }),
+  for (let asked = 0; asked < 180; asked++) {
+    const from = asked % 60
+    const { found, there } = await compare(
+      grid,
+      `bench >= ${from} && bench < ${from + 9}`,
+      ({ bench }) => (bench as number) >= from && (bench as number) < from + 9,
     )
+    expect(found).toEqual(there)
     await simulation.run(1_000)
   }
-  await simulation.run(2 * SETTLE_MS)
   for (const { selectionState } of grid.up()) {
     expect(selectionState.epoch).toBeGreaterThan(before!.epoch)
     expect(selectionState.groupings.flat()).toContain('bench')
   }
-  const { found, there } = await compare(
-    grid,
-    'bench >= 10 && bench < 20',
-    ({ bench }) => (bench as number) >= 10 && (bench as number) < 20,
-  )
-  expect(found).toEqual(there)
 })
