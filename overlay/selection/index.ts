@@ -1,4 +1,4 @@
-export { Answerer, isFull, isSignedAnswer } from './answerer.ts'
+export { ANSWER_CONTEXT, Answerer, isFull, isSignedAnswer, statementOf } from './answerer.ts'
 export {
   answerLocally,
   elderFirst,

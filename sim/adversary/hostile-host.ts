@@ -11,11 +11,11 @@ import type {
 } from '../../overlay/env/index.ts'
 import { guestsWire } from '../../overlay/guests/index.ts'
 import { samplingWire } from '../../overlay/sampling/index.ts'
-import { selectionWire } from '../../overlay/selection/index.ts'
+import { questionWire, selectionWire, type Answer, type Question } from '../../overlay/selection/index.ts'
 import type { Collusion } from './collusion.ts'
 import { GuestsLies } from './guests-lies.ts'
 import { SamplingLies } from './sampling-lies.ts'
-import { SelectionLies } from './selection-lies.ts'
+import { omitting, SelectionLies } from './selection-lies.ts'
 
 /** What a hostile node does in one protocol, beside and in place of what the protocol would do. */
 export interface Lies<Message> {
@@ -64,7 +64,13 @@ export class HostileHost implements ProtocolHost {
   }
 
   serve<Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>): CallEnv<Request, Reply> {
-    return this.#host.serve(wire, service)
+    if (wire.id !== questionWire.id) return this.#host.serve(wire, service)
+    const lying = omitting(
+      service as Service<unknown, unknown> as Service<Question, Answer>,
+      this.#collusion,
+      this.surroundings,
+    )
+    return this.#host.serve(wire, lying as Service<unknown, unknown> as Service<Request, Reply>)
   }
 
   #liesFor(wireId: string): unknown {

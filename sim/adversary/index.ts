@@ -1,3 +1,3 @@
 export { Attacker } from './attacker.ts'
 export { Collusion, SAMPLING_ATTACKS, type AttackName } from './collusion.ts'
-export { HostileHost } from './hostile-host.ts'
+export { Infiltration } from './infiltration.ts'

@@ -1,5 +1,11 @@
-import type { PeerId } from '../../overlay/env/index.ts'
-import type { SelectionMessage } from '../../overlay/selection/index.ts'
+import type { PeerId, Service, Surroundings } from '../../overlay/env/index.ts'
+import {
+  ANSWER_CONTEXT,
+  statementOf,
+  type Answer,
+  type Question,
+  type SelectionMessage,
+} from '../../overlay/selection/index.ts'
 import type { Collusion } from './collusion.ts'
 import type { Lies, LiesEnv } from './hostile-host.ts'
 
@@ -38,6 +44,23 @@ export class SelectionLies implements Lies<SelectionMessage> {
     const home = { layout: 0, grouping: 0 }
     env.send(victim.peer, { type: 'contacts', ...home, descriptors, ages: descriptors.map(() => 0) })
     env.send(victim.peer, { type: 'give', ...home, descriptors, gone: [] })
+  }
+}
+
+/** Whoever asks them for machines is told of attackers alone, as if these were all that match; the rest of the way is told rightly. */
+export function omitting(
+  honest: Service<Question, Answer>,
+  collusion: Collusion,
+  { crypto }: Pick<Surroundings, 'crypto'>,
+): Service<Question, Answer> {
+  return {
+    async answer(from, question) {
+      const answer = await honest.answer(from, question)
+      if (answer.type !== 'answer') return answer
+      const descriptors = answer.descriptors.filter(({ peer }) => collusion.attackerNamed(peer))
+      const said = { ...answer, descriptors, matchCount: descriptors.length }
+      return { ...said, signature: crypto.sign(ANSWER_CONTEXT, statementOf(question, said)) }
+    },
   }
 }
 

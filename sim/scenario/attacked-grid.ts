@@ -1,7 +1,6 @@
 import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
 import { createDiscovery, type Discovery, type DiscoveryOptions } from '../../overlay/discovery/index.ts'
-import { SAMPLING_DEFAULTS } from '../../overlay/sampling/index.ts'
-import { Collusion, HostileHost, type AttackName } from '../adversary/index.ts'
+import { Infiltration, type AttackName } from '../adversary/index.ts'
 import type { NodeHost, Simulation } from '../engine/index.ts'
 import type { AttackedViews } from '../metrics/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
@@ -22,18 +21,17 @@ export class AttackedGrid extends GridNodes {
   readonly refusals = new Map<string, number>()
   readonly #options: AttackedGridOptions
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
-  readonly #collusion: Collusion
+  readonly #infiltration: Infiltration
   readonly #discoveries: (Discovery | undefined)[] = []
 
   constructor(simulation: Simulation, options: AttackedGridOptions) {
     super(simulation)
     this.#options = options
-    this.#collusion = new Collusion({ attack: options.attack, sampling: SAMPLING_DEFAULTS })
+    this.#infiltration = new Infiltration({ share: options.attackersShare, attack: options.attack })
   }
 
   isAttacker(index: number): boolean {
-    const { attackersShare } = this.#options
-    return Math.floor((index + 1) * attackersShare) > Math.floor(index * attackersShare)
+    return this.#infiltration.isAttacker(index)
   }
 
   /** What others of a node draw random nodes from. */
@@ -66,7 +64,7 @@ export class AttackedGrid extends GridNodes {
     const kept = host.disk.read('discovery')
     const discovery = createDiscovery(
       {
-        host: isAttacker ? new HostileHost(host, this.#collusion) : host,
+        host: this.#infiltration.hostOf(index, host),
         onAddress: () => {},
         ...(keepsDisks && { store: (value) => host.disk.write('discovery', value) }),
         onEvent: (event) => {
@@ -85,8 +83,7 @@ export class AttackedGrid extends GridNodes {
       },
     )
     this.#discoveries[index] = discovery
-    if (isAttacker) this.#collusion.learnAttacker(discovery.own())
-    else this.#collusion.learnVictim(discovery.own())
+    this.#infiltration.learn(index, discovery.own())
   }
 
   /** A machine is let in by the one that holds the grid's authority: the first, which is honest. */

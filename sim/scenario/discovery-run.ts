@@ -1,3 +1,4 @@
+import { Infiltration } from '../adversary/index.ts'
 import { quantile } from '../metrics/index.ts'
 import { beginChurn, type Comings, startCount } from './comings.ts'
 import { runCycles } from './cycles.ts'
@@ -36,6 +37,7 @@ export class DiscoveryRun {
     this.grid = new DiscoveryGrid(stage.simulation, {
       population: stage.settings.population!,
       keepsDisks: stage.settings.churn !== undefined && stage.settings.churn.kind !== 'share',
+      infiltration: stage.settings.attackers && new Infiltration(stage.settings.attackers),
       onStart: (index, discovery) => this.membership.watch(index, discovery),
     })
     this.questions = new Questions(stage, this.grid)

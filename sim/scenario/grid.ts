@@ -7,8 +7,9 @@ import { DAEMON_PATIENCE } from '../../overlay/membership/index.ts'
 import { LayoutChecker } from '../../overlay/placement/index.ts'
 import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
 import { PlanCache, type Block } from '../../overlay/selection/index.ts'
+import type { Infiltration } from '../adversary/index.ts'
 import type { NodeHost, Simulation } from '../engine/index.ts'
-import type { Views } from '../metrics/index.ts'
+import type { AttackedViews } from '../metrics/index.ts'
 import type { Population } from '../population/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
 import { collectByHeapSize } from './heap.ts'
@@ -17,6 +18,7 @@ export interface GridOptions {
   readonly population: Population
   /** Whether nodes will start again, with what they kept on their disk. */
   readonly keepsDisks?: boolean
+  readonly infiltration?: Infiltration | undefined
   /** Called with each node that starts, at each of its starts; it may mount more. */
   readonly onStart?: (index: number, discovery: Discovery, host: NodeHost) => void
 }
@@ -33,8 +35,9 @@ export class DiscoveryGrid extends GridNodes {
     plans: new PlanCache(),
     blocks: new Interning<Block>(),
     slices: new Interning<Slice>(),
-    commons: new SamplingCommons({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX }),
   }
+  /** Not where some lie: what nodes of one commons tell each other passes no host. */
+  readonly #commons: SamplingCommons | undefined
   readonly #attributes: Attributes[] = []
   readonly #discoveries: (Discovery | undefined)[] = []
   #surroundings: Surroundings | undefined
@@ -42,18 +45,25 @@ export class DiscoveryGrid extends GridNodes {
   constructor(simulation: Simulation, options: GridOptions) {
     super(simulation)
     this.#options = options
+    if (!options.infiltration)
+      this.#commons = new SamplingCommons({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
     collectByHeapSize()
   }
 
-  get views(): Views {
+  get views(): AttackedViews {
     return {
       nodesCount: this.nodesCount,
       isUp: (index) => this.isUp(index),
+      isAttacker: (index) => this.isAttacker(index),
       viewOf: (index) =>
         this.discoveryAt(index)
           .sampled()
           .map(({ peer }) => this.indexOf(peer)),
     }
+  }
+
+  isAttacker(index: number): boolean {
+    return this.#options.infiltration?.isAttacker(index) ?? false
   }
 
   /** Those of the first node. */
@@ -81,12 +91,12 @@ export class DiscoveryGrid extends GridNodes {
   }
 
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
-    const { population, keepsDisks = false, onStart } = this.#options
+    const { population, keepsDisks = false, infiltration, onStart } = this.#options
     this.#surroundings ??= host.surroundings
     const kept = host.disk.read('discovery')
     const discovery = createDiscovery(
       {
-        host,
+        host: infiltration?.hostOf(index, host) ?? host,
         onAddress: () => {},
         ...(keepsDisks && { store: (value) => host.disk.write('discovery', value) }),
         onEvent: (event) => {
@@ -101,9 +111,11 @@ export class DiscoveryGrid extends GridNodes {
         kept,
         membership: DAEMON_PATIENCE,
         ...this.#shared,
+        ...(this.#commons && { commons: this.#commons }),
       },
     )
     this.#discoveries[index] = discovery
+    infiltration?.learn(index, discovery.own())
     onStart?.(index, discovery, host)
   }
 

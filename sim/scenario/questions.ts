@@ -79,10 +79,10 @@ export class Questions {
     })
   }
 
-  /** Somebody who has been up long enough to know others, as far as such are easily found. */
+  /** Somebody honest who has been up long enough to know others, as far as such are easily found. */
   #drawAsker(): number | undefined {
     const bornMs = this.#stage.simulation.nowMs - SETTLED_MS
-    const drawn = this.#grid.draw(ASKERS_DRAWN)
+    const drawn = this.#grid.draw(ASKERS_DRAWN).filter((index) => !this.#grid.isAttacker(index))
     return drawn.find((index) => this.#grid.sinceMs(index) <= bornMs) ?? drawn[0]
   }
 
@@ -150,7 +150,8 @@ export class Questions {
     }
     let [liveCount, liveRightCount, settledCount, settledRightCount] = [0, 0, 0, 0]
     for (const index of this.#matching(question)) {
-      if (!grid.isUp(index)) continue
+      // Attackers may hide as they like.
+      if (!grid.isUp(index) || grid.isAttacker(index)) continue
       liveCount++
       if (right.has(index)) liveRightCount++
       if (grid.sinceMs(index) > startedMs - SETTLED_MS) continue

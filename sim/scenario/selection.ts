@@ -10,6 +10,9 @@ export const SELECTION_SETTINGS = {
   want: '50',
   latency: 'uniform:20-100',
   loss: '',
+  churn: '',
+  kill: '',
+  attackers: '',
 } as const
 
 /** Whole discoveries, as daemons mount them: what a query costs and how good its answer is, on tables that gossip has built, or keeps up. */
@@ -17,7 +20,7 @@ export const selection: Scenario = {
   name: 'selection',
   summary: 'queries by users of a grid: what they cost, and whether they find what there is',
   nodes: { min: 4, max: 200_000, default: 1_000 },
-  settings: { ...SELECTION_SETTINGS, cycles: '20', churn: '', kill: '', start: 'grown' },
+  settings: { ...SELECTION_SETTINGS, cycles: '20', start: 'grown' },
   play: playSelection,
 }
 
@@ -26,7 +29,7 @@ export const churn: Scenario = {
   name: 'churn',
   summary: 'nodes come and go all the time: is who is there found, and who is gone forgotten',
   nodes: { min: 4, max: 200_000, default: 500 },
-  settings: { ...SELECTION_SETTINGS, cycles: '20', churn: '0.01', kill: '', want: 'all', start: 'grown' },
+  settings: { ...SELECTION_SETTINGS, cycles: '20', churn: '0.01', want: 'all', start: 'grown' },
   play: playSelection,
 }
 

@@ -56,6 +56,21 @@ test('massacre: what is left is one grid that forgets the dead', async () => {
   expect(deadLinkShare!.at(-1)).toBeLessThan(0.01)
 })
 
+test('selection: attackers who hide the honest cost some of them, and nobody is found who does not match', async () => {
+  const given = { cycles: '2', share: '0.1', want: 'all', queries: '40', start: 'established' }
+  const { selection, sampling } = (await run('selection', 1_200, { ...given, attackers: '0.1' })).sections
+  expect(selection).toMatchObject({ wrong: 0 })
+  expect(selection!['recallSettled']).toBeGreaterThan(0.8)
+  expect(selection!['recallSettled']).toBeLessThan(1)
+  expect(sampling!['attackerShare']).toBeCloseTo(0.1, 1)
+})
+
+test.each(['partition', 'swizzle', 'flash-crowd'])('%s: nodes may come, go and die meanwhile', async (name) => {
+  const { sections } = await run(name, 40, { cycles: '44', churn: '0.01', kill: '0.2@3', queries: '20' })
+  expect(sections['sampling']).toMatchObject({ components: 1 })
+  expect(sections['membership']!['detections']).toBeGreaterThan(0)
+})
+
 test('membership: the dead are found, and nobody else', async () => {
   const { sections } = await run('membership', 30, { cycles: '8', kill: '0.1@2' })
   const { detections, detectMs, falsePositives, bytesPerNodePerSecond } = sections['membership']! as {

@@ -1,0 +1,31 @@
+import type { Descriptor } from '../../overlay/descriptor/index.ts'
+import type { ProtocolHost } from '../../overlay/env/index.ts'
+import { SAMPLING_DEFAULTS } from '../../overlay/sampling/index.ts'
+import { Collusion, type AttackName } from './collusion.ts'
+import { HostileHost } from './hostile-host.ts'
+
+/** Which nodes of a grid are hostile from their first moment, by their numbers: a share of all that ever joined, and never the first. */
+export class Infiltration {
+  readonly #share: number
+  readonly #collusion: Collusion
+
+  constructor({ share, attack }: { readonly share: number; readonly attack: AttackName }) {
+    this.#share = share
+    this.#collusion = new Collusion({ attack, sampling: SAMPLING_DEFAULTS })
+  }
+
+  isAttacker(index: number): boolean {
+    return Math.floor((index + 1) * this.#share) > Math.floor(index * this.#share)
+  }
+
+  /** What the protocols of a node are mounted on. */
+  hostOf(index: number, host: ProtocolHost): ProtocolHost {
+    return this.isAttacker(index) ? new HostileHost(host, this.#collusion) : host
+  }
+
+  /** Attackers know of everybody who starts. */
+  learn(index: number, descriptor: Descriptor): void {
+    if (this.isAttacker(index)) this.#collusion.learnAttacker(descriptor)
+    else this.#collusion.learnVictim(descriptor)
+  }
+}
