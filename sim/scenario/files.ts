@@ -274,8 +274,9 @@ class FilesStory {
   /** What nobody wants goes, and nothing else. */
   async #collectAll(): Promise<void> {
     const { simulation } = this.#stage
-    // What was put by a clock that was ahead is seen anew by one of them.
-    for (let looksCount = 0; looksCount < 3; looksCount++) {
+    // Nothing goes while damaged copies are still being mended.
+    const untilMs = simulation.nowMs + REPAIR_MS
+    while (this.#grid.orphan !== undefined && simulation.nowMs < untilMs) {
       await simulation.run(GRACE_MS)
       for (const { collector } of this.#grid.daemons)
         await simulation.converse(() => collector.collect(GRACE_MS), OPERATION_MS)
