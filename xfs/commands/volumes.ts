@@ -74,7 +74,7 @@ export async function removeVolume(
 export async function revoke(context: CommandContext, name: string): Promise<void> {
   await new GridFiles(context).send(name, 'POST', `/volumes/${name}/revocations`)
   context.output.document({ name })
-  context.output.line(`${name}: within a minute only those get at its bytes who may now`)
+  context.output.line(`${name}: within a minute only those get at its bytes whom the policy allows now`)
 }
 
 async function answerTo(question: string, signal: AbortSignal): Promise<string> {

@@ -359,6 +359,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   /** At once: nobody finds neither name, or both. */
   #rename({ from, to, atMs }: Of<'rename'>, by: number, groupMs: number): CatalogReply {
+    for (const place of [from, to]) this.tree.demandOwnName(place, by)
     const source = this.tree.findExisting(from, by, { isLink: true })
     const target = this.tree.find(to, by, { isLink: true })
     if (source.name === undefined) throw posixError('EINVAL', source.path, 'it has no name of its own there')
@@ -402,6 +403,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #remove({ place, isDirectory, atMs }: Of<'remove'>, by: number, groupMs: number): CatalogReply {
+    this.tree.demandOwnName(place, by)
     const spot = this.tree.findExisting(place, by, { isLink: true })
     if (spot.name === undefined) throw posixError('EINVAL', spot.path, 'it has no name of its own there')
     this.#demandRemoved(spot, by, isDirectory)
@@ -739,7 +741,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   ): CatalogReply {
     const { surroundings, members } = this.#keeper
     // Those who keep the catalog mend its files in nobody's name.
-    if (!members(id).includes(holder)) this.#demandAllowed(`fs.${right}`, by, holder)
+    if (by !== holder || !members(id).includes(holder)) this.#demandAllowed(`fs.${right}`, by, holder)
     const untilMs = Math.floor(surroundings.wallMs + CAPABILITY_MS)
     return {
       type: 'permit',

@@ -39,6 +39,18 @@ export function wantsDirectory(path: string): boolean {
   return path.endsWith('/')
 }
 
+/** The path of a name in a directory. Dots stay: where they lead after a link only a walk can tell. */
+export function below(directory: string, name: string): string {
+  return `${withoutSlash(directory).replace(/^\/$/, '')}/${name}`
+}
+
+/** Without those at its end; a root keeps its own. */
+export function withoutSlash(path: string): string {
+  let length = path.length
+  while (length > 1 && path[length - 1] === '/') length--
+  return path.slice(0, length)
+}
+
 function utf8Bytes(text: string): number {
   let bytes = 0
   for (const character of text) {

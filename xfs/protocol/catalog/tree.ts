@@ -1,5 +1,5 @@
 import { mayUse, STICKY, type Right } from './access.ts'
-import { LINKS_COUNT_MAX, namesOf, SNAPSHOTS_NAME, wantsDirectory } from './path.ts'
+import { LINKS_COUNT_MAX, namesOf, SNAPSHOTS_NAME, wantsDirectory, withoutSlash } from './path.ts'
 import { posixError } from './posix.ts'
 import type { Place } from './messages.ts'
 import type { TreeTables } from './past-trees.ts'
@@ -86,6 +86,13 @@ export class Tree {
     const spot = this.find(place, by, options)
     if (spot.inode === undefined) throw posixError('ENOENT', spot.path)
     return { ...spot, inode: spot.inode }
+  }
+
+  /** `ENOTDIR` where a name that is to go is written with a slash and is a link: what goes would be the directory that it leads to. */
+  demandOwnName(place: Place, by: number): void {
+    if (!wantsDirectory(place.path)) return
+    const { inode } = this.find({ ...place, path: withoutSlash(place.path) }, by, { isLink: true })
+    if (inode !== undefined && this.inode(inode).type === 'link') throw posixError('ENOTDIR', place.path)
   }
 
   /** Who made the volume may do everything. */

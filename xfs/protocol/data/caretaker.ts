@@ -5,7 +5,7 @@ import type { DataHost } from './data-host.ts'
 import { tendKeepers } from './keepers.ts'
 import type { Repair } from './repair.ts'
 import type { Stores } from './stores.ts'
-import { VOLUMES_KIND, type Volume, type Volumes } from './volumes.ts'
+import type { Volume, Volumes } from './volumes.ts'
 
 /** How soon a volume is looked after when this node has come to lead its catalog, and when another node has come, or is gone. */
 const SOON_MS = 2_000
@@ -78,15 +78,9 @@ export class Caretaker {
   /** Gives how long the volume may be left alone. */
   async #tend(volume: Volume, catalog: Catalog): Promise<number> {
     const { host, repair, copies, stores } = this.#dependencies
-    const group = { kind: VOLUMES_KIND, name: volume.name }
     try {
       // Keepers first: health that names no copy on a node is to mean that the node can go.
-      if (
-        await tendKeepers({ host, absences: this.#absences, stores }, group, (action, peer) =>
-          volume.change(action, peer),
-        )
-      )
-        return 0
+      if (await tendKeepers({ host, absences: this.#absences, stores }, volume)) return 0
       if (catalog.hasRemains) await this.#tidy(volume)
       const startMs = host.surroundings.nowMs
       const isWhole = await repair.round(volume, catalog)

@@ -39,8 +39,9 @@ export class Copies {
     let addedCount = 0
     for await (const { place, hash, stores: those } of piecesOf(volume, path)) {
       if (those.includes(store) || those.length >= copiesCountMax) continue
-      const [{ id }, capability] = await Promise.all([volume.known(), volume.capability('write')])
-      const options = { capability, timeoutMs: COPY_MS }
+      // In this order: the first says whether capabilities were revoked.
+      const { id } = await volume.known()
+      const options = { capability: await volume.capability('write'), timeoutMs: COPY_MS }
       const bytes = await firstCopy(objects, stores.goodFirst(those), { volume: id, hash }, options)
       const copy = await objects.put(store, { volume: id, hash }, bytes, options)
       await volume.tell('done', { type: 'add-copy', ...place, copy })
@@ -54,7 +55,8 @@ export class Copies {
     let removedCount = 0
     for await (const piece of piecesOf(volume, path)) {
       if (!piece.stores.includes(store)) continue
-      const [{ id, copiesCount }, capability] = await Promise.all([volume.known(), volume.capability('write')])
+      const { id, copiesCount } = await volume.known()
+      const capability = await volume.capability('write')
       if (piece.stores.length <= copiesCount)
         throw new RoostError('EINVAL', `${path} has ${piece.stores.length} copies, and is to have ${copiesCount}`, {
           hint: '`roost fs replica add` makes one elsewhere first; `roost fs policy` says how many there are to be',

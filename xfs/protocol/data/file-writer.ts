@@ -248,16 +248,17 @@ async function demandWritable(
     ifVersion,
   }: { readonly path: string; readonly sizeBytes: number; readonly ifVersion: number | undefined },
 ): Promise<void> {
+  const query = { type: 'writable', place: { path }, sizeBytes, ...(ifVersion !== undefined && { ifVersion }) } as const
   try {
-    await volume.ask('done', {
-      type: 'writable',
-      place: { path },
-      sizeBytes,
-      ...(ifVersion !== undefined && { ifVersion }),
-    })
+    await volume.ask('done', query)
   } catch (thrown) {
+    const { code } = asRoostError(thrown)
     // A catalog of an earlier version does not know the question.
-    if (asRoostError(thrown).code !== 'MESSAGE_MALFORMED') throw thrown
+    if (code === 'MESSAGE_MALFORMED') return
+    if (code !== 'EBUSY' && code !== 'EDQUOT') throw thrown
+    // The pin or the reservation may be over: a catalog's time goes on with commands alone.
+    await volume.tell('done', { type: 'batch', changes: [] })
+    await volume.ask('done', query)
   }
 }
 

@@ -3,6 +3,7 @@ import { zoneByZone } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { leavingAmong } from './leaving.ts'
 import { zoneOf, type Stores } from './stores.ts'
+import type { Volume } from './volumes.ts'
 
 /** Nodes that keep a catalog: any one of them may die. */
 export const KEEPERS_COUNT = 3
@@ -60,16 +61,17 @@ const NO_CHANGE: Change = { fresh: [] }
  */
 export async function tendKeepers(
   care: KeepersCare,
-  { kind, name }: Pick<GroupState, 'kind' | 'name'>,
-  change: (action: 'add' | 'remove', peer: PeerId) => Promise<void>,
+  volume: Pick<Volume, 'name' | 'group' | 'change'>,
 ): Promise<boolean> {
   const { host } = care
-  const group = host.groups.list().find((one) => one.kind === kind && one.name === name)
+  const { group, name } = volume
   if (group?.role !== 'leader') return false
   const { fresh, going } = await nextChange(care, group)
   if (fresh.length === 0 && going === undefined) return false
-  await Promise.all(fresh.map((peer) => change('add', peer)))
-  if (going !== undefined) await change('remove', going)
+  await Promise.all(fresh.map((peer) => volume.change('add', peer)))
+  // One hands on to one; a catalog that has had three is never left with fewer.
+  const leftCountMin = group.configuration.voters.length < KEEPERS_COUNT ? 1 : KEEPERS_COUNT
+  if (going !== undefined) await volume.change('remove', going, leftCountMin)
   host.log.info({ volume: name, fresh, going }, 'the catalog of a volume has other keepers')
   return true
 }
@@ -83,7 +85,8 @@ async function nextChange(
   if (learners.length > 0) return { fresh: [], going: learners.find(isGone) }
   const keepers = new Set(voters.map(({ peer }) => peer))
   const gone = [...keepers].find(isGone)
-  if (gone === undefined && keepers.size < KEEPERS_COUNT) return { fresh: chooseKeepers(host, keepers) }
+  const more = gone === undefined && keepers.size < KEEPERS_COUNT ? chooseKeepers(host, keepers) : []
+  if (more.length > 0) return { fresh: more }
   const [going] = gone === undefined ? await leavingAmong(host, keepers) : [gone]
   // Of four no more may be away than of three.
   if (keepers.size > KEEPERS_COUNT)
@@ -97,5 +100,7 @@ async function nextChange(
     staying,
     among.filter(({ id }) => id !== going),
   )
-  return spare === undefined ? NO_CHANGE : { fresh: [spare], going }
+  if (spare !== undefined) return { fresh: [spare], going }
+  // Of two either would stop both.
+  return keepers.size === 2 ? { fresh: [], going } : NO_CHANGE
 }

@@ -90,6 +90,8 @@ export class Repair {
   async #begin(volume: Volume, catalog: Catalog): Promise<Round | undefined> {
     const { stores, host } = this.#dependencies
     const fromMs = this.#said.atMs
+    // It may have been revoked since the last round.
+    volume.doubtCapability('write', host.self)
     await stores.renew()
     const [emptied, offers] = await Promise.all([leavingStores(host), stores.offers()])
     if (!catalog.volume) return undefined

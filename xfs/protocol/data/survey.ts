@@ -79,7 +79,10 @@ export class Survey {
     const mayMove = there.length === stores.length && stores.length === copiesCount
     const misplaced = mayMove ? this.#misplaced(hash, place, there) : []
     const leaving = there.filter((store) => emptied.has(store) || misplaced.includes(store))
-    const missingCount = Math.max(0, copiesCount - (stores.length - lost.length - leaving.length))
+    const lackingCount = copiesCount - (stores.length - lost.length - leaving.length)
+    // No copy that can be read goes for one that is only expected back.
+    const movingCount = Math.min(leaving.length, copiesCount - (there.length - leaving.length))
+    const missingCount = Math.max(0, lackingCount, movingCount)
     return { hash, bytes, place, there, lost, leaving, missingCount }
   }
 

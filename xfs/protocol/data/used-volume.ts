@@ -72,7 +72,7 @@ export class UsedVolume {
       return await ask(shown)
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'DENIED') throw thrown
-      this.#volume.doubtCapability(right)
+      this.#volume.doubtCapability(right, this.#member.id)
       const other = await this.capability(right)
       if (other === shown) throw thrown
       return ask(other)

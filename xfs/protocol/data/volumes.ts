@@ -1,4 +1,11 @@
-import { asRoostError, RoostError, type GroupAsker, type PeerId, type Rng } from '../../../overlay/index.ts'
+import {
+  asRoostError,
+  RoostError,
+  type GroupAsker,
+  type GroupState,
+  type PeerId,
+  type Rng,
+} from '../../../overlay/index.ts'
 import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
   Catalog,
@@ -33,6 +40,8 @@ const RENEW_MS = 1_000
 const JOIN_MS_MAX = 10_000
 /** Volumes whose catalogs are remembered; beyond it the one that was found first is looked up again. */
 const KNOWN_COUNT_MAX = 1_000
+/** The same of capabilities for one volume. */
+const CAPABILITIES_COUNT_MAX = 256
 
 export type ReplyOf<Type extends CatalogReply['type']> = Extract<CatalogReply, { readonly type: Type }>
 export type VolumeInfo = ReplyOf<'volume'>
@@ -98,7 +107,7 @@ export class Volumes {
 
   /** `EEXIST` where there is one of this name. */
   async make(name: string, { id: by, word }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
-    const { groups, surroundings, log } = this.#host
+    const { surroundings, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `nobody has signed for the volume ${name}`)
     const { quotaBytes, keyId, ...rest } = policy
     const found: CatalogCommand = {
@@ -118,8 +127,7 @@ export class Volumes {
     await this.#create(name)
     const volume = this.of(name)
     await volume.tell('entry', found)
-    const group = groups.list().find((one) => one.kind === VOLUMES_KIND && one.name === name)
-    log.info({ volume: name, keepersCount: group?.configuration.voters.length }, 'a volume was made')
+    log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'a volume was made')
     return volume.info()
   }
 
@@ -153,8 +161,9 @@ export class Volume {
   readonly keys: VolumeKeys
   readonly #host: DataHost
   readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery>
+  /** By right and member: one who may is no reason that another may. */
   readonly #capabilities = new Map<
-    Capability['right'],
+    string,
     { readonly given: Promise<Capability>; readonly atMs: number; readonly wallMs: number }
   >()
   #info: VolumeInfo | undefined
@@ -211,28 +220,37 @@ export class Volume {
     )
   }
 
+  /** Its catalog's, where this node is one of those who keep that. */
+  get group(): GroupState | undefined {
+    return this.#host.groups.list().find(({ kind, name }) => kind === VOLUMES_KIND && name === this.name)
+  }
+
   /** Makes a node one of those who keep the catalog, or no longer where enough are left. */
-  change(action: 'add' | 'remove', peer: PeerId): Promise<void> {
-    return this.#catalog.change(action, peer, { timeoutMs: ASK_MS, votersCountMin: KEEPERS_COUNT })
+  change(action: 'add' | 'remove', peer: PeerId, votersCountMin = KEEPERS_COUNT): Promise<void> {
+    return this.#catalog.change(action, peer, { timeoutMs: ASK_MS, votersCountMin })
   }
 
   /** With which this node may use the volume's objects. */
   capability(right: Capability['right'], by: PeerId): Promise<Capability> {
     const { nowMs, wallMs } = this.#host.surroundings
-    const before = this.#capabilities.get(right)
+    const key = `${right} ${by}`
+    const before = this.#capabilities.get(key)
     // Stores go by their clocks: all machines that slept take it for over when they wake up.
     const ageMs = before === undefined ? Infinity : Math.max(nowMs - before.atMs, wallMs - before.wallMs)
     if (before !== undefined && ageMs < CAPABILITY_MS / 2) return before.given
     const given = this.ask('permit', { type: 'permit', by, right }).then(({ capability }) => capability)
-    this.#capabilities.set(right, { given, atMs: nowMs, wallMs })
-    given.catch(() => this.#capabilities.delete(right))
+    this.#capabilities.set(key, { given, atMs: nowMs, wallMs })
+    if (this.#capabilities.size > CAPABILITIES_COUNT_MAX)
+      this.#capabilities.delete(this.#capabilities.keys().next().value!)
+    given.catch(() => this.#capabilities.delete(key))
     return given
   }
 
   /** A store has refused a capability: the next one is asked for anew, unless it has just been. */
-  doubtCapability(right: Capability['right']): void {
-    const { atMs = 0 } = this.#capabilities.get(right) ?? {}
-    if (this.#host.surroundings.nowMs - atMs > FRESH_MS) this.#capabilities.delete(right)
+  doubtCapability(right: Capability['right'], by: PeerId): void {
+    const key = `${right} ${by}`
+    const { atMs = 0 } = this.#capabilities.get(key) ?? {}
+    if (this.#host.surroundings.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
   }
 
   /** A name that nobody has heard of is looked for briefly; a catalog that is known is waited for. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { RoostError, type PolicyRequest } from '../../../../overlay/index.ts'
-import { KeptCatalog, OTHER, OWNER } from './keeper.ts'
+import { KeptCatalog, OTHER, OWNER, STORE } from './keeper.ts'
 
 function watched(): { kept: KeptCatalog; asked: PolicyRequest[] } {
   const asked: PolicyRequest[] = []
@@ -29,7 +29,7 @@ test('a batch hides nothing, and what keeps a volume in order is not asked about
   ] as const
   kept.tell({ type: 'batch', changes })
   kept.tell({ type: 'tidy' })
-  kept.ask({ type: 'permit', right: 'write' })
+  kept.ask({ type: 'permit', right: 'write', by: STORE })
   expect(asked.map(({ action }) => action)).toEqual(['fs.write', 'fs.remove'])
 })
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { VOLUME } from '../../../../sim/files/index.ts'
 import { Abort } from '../../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
 import { Story } from './story.ts'
@@ -76,4 +77,29 @@ test('a capability that was revoked is refused within a minute, and who may gets
   )
   expect(bytes).toHaveLength(OBJECT_BYTES_MAX)
   await story.write('/b')
+})
+
+test('a large file is not refused for a pin that has ended while nothing happened', async () => {
+  const story = await Story.begin()
+  await story.write('/f')
+  await story.do(({ volume }) => volume.tell('entry', { type: 'pin', place: { path: '/f' }, forMs: 5_000 }))
+  const write = (): Promise<unknown> =>
+    story.do(({ writer, volume }) => {
+      const bytes = new Uint8Array(2 * OBJECT_BYTES_MAX).fill(9)
+      return writer.write(volume, '/f', ReadableStream.from([bytes]), {
+        mode: 0o644,
+        signal: new Abort(),
+        expectedBytes: bytes.length,
+      })
+    })
+  await expect(write()).rejects.toMatchObject({ code: 'EBUSY' })
+  await story.simulation.run(6_000)
+  await write()
+})
+
+test('who has no right gets no capability by one who has, at a node that keeps the catalog either', async () => {
+  const story = await Story.begin()
+  await story.do(({ volume }) => volume.capability('read'))
+  const asking = story.do(({ volumes }) => volumes.of(VOLUME).capability('read', story.grid.ids[1]!))
+  await expect(asking).rejects.toMatchObject({ code: 'SIGNATURE_REQUIRED' })
 })

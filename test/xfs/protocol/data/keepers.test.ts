@@ -59,3 +59,11 @@ test('one that leaves does not give way to another that does', async () => {
     expect(keepersOf(grid)).toEqual(before)
   }
 })
+
+test('of two machines the one that keeps it alone hands it on to the other when it leaves', async () => {
+  const { grid, simulation } = await Story.begin({}, 4)
+  expect(keepersOf(grid)).toEqual([grid.ids[0]])
+  grid.machines.get(grid.ids[0]!)!.isLeaving = true
+  await simulation.run(3 * 60_000)
+  expect(keepersOf(grid)).toEqual([grid.ids[1]])
+})

@@ -44,3 +44,15 @@ test('a store that leaves does not wait for a copy without which a file has enou
   await story.do(({ copies, volume }) => copies.add(volume, '/f', third))
   expect(await drain(story, third)).toMatchObject({ leavingCount: 0 })
 })
+
+test('a store that leaves does not count on a copy whose machine is away', async () => {
+  const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
+  await story.write('/f')
+  const [away, leaving] = story.grid.daemons.filter(({ groups }) => groups.list().length === 0).map(({ self }) => self)
+  const [[first]] = (await story.storesOf('/f')) as [[PeerId]]
+  for (const store of [away!, leaving!]) await story.do(({ copies, volume }) => copies.add(volume, '/f', store))
+  if (first !== away && first !== leaving) await story.do(({ copies, volume }) => copies.remove(volume, '/f', first))
+  story.grid.crash(away!)
+  expect(await drain(story, leaving!)).toMatchObject({ leavingCount: 0, byCopies: expect.arrayContaining([1]) })
+  expect((await story.storesOf('/f')).flat()).not.toContain(leaving)
+})

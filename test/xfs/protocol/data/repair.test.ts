@@ -90,3 +90,21 @@ test('a damaged copy is mended within minutes though the leader who was told of 
   await simulation.run(6 * 60_000)
   expect(grid.lacking).toBeUndefined()
 })
+
+test('mending goes on after capabilities were revoked', async () => {
+  const story = await Story.begin()
+  const { grid, simulation } = story
+  await story.write('/f', 12)
+  const damage = async (): Promise<void> => {
+    const { disk, daemon } = grid.machines.get((await story.storesOf('/f')).flat().find((id) => id !== grid.ids[0])!)!
+    disk.rot(simulation.chance, 1)
+    daemon!.store.scrub()
+    expect(grid.lacking).toBeDefined()
+    await simulation.run(70_000)
+    expect(grid.lacking).toBeUndefined()
+  }
+  await damage()
+  await story.do(({ volume }) => volume.tell('done', { type: 'revoke' }))
+  await simulation.run(61_000)
+  await damage()
+})
