@@ -1,5 +1,6 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { withoutSlash } from '../protocol/index.ts'
 import type { NameChange } from '../service/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
@@ -41,7 +42,7 @@ export async function remove(
     removedCount++
     line.say(() => `${removedCount} removed so far`)
   }
-  const places = await expand(grid, paths)
+  const places = await expand(grid, paths, { keepsUnmatched: force === true })
   // The catalog would refuse it too, when all that is in it has gone.
   const nameless = places.find(isNameless)
   if (nameless) {
@@ -50,7 +51,9 @@ export async function remove(
   }
   for (const place of places)
     try {
-      const isDirectory = (await grid.look(place, { isLink: true })).type === 'directory'
+      // With its slash a link would be taken for the directory that it leads to.
+      const name = { ...place, path: withoutSlash(place.path) }
+      const isDirectory = (await grid.look(name, { isLink: true })).type === 'directory'
       await grid.changeAll(place.volume, removals(place, isDirectory && recursive === true))
     } catch (thrown) {
       if (!force || asRoostError(thrown).code !== 'ENOENT') throw thrown
@@ -85,7 +88,7 @@ export async function link(
 /** `roost fs touch`: an empty file, or one that was changed just now. */
 export async function touch(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
-  for (const place of await expand(grid, paths))
+  for (const place of await expand(grid, paths, { keepsUnmatched: true }))
     if (await grid.find(place))
       await grid.change(place.volume, { type: 'set', path: place.path, modifiedMs: Date.now() })
     else await grid.write(place, new Uint8Array(0), { mode: 0o644, headers: { 'if-none-match': '*' } })

@@ -199,11 +199,20 @@ async function getTree(copying: Copying, source: GridPath, entry: FileEntry, tar
 
 async function getFile(copying: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
   const { grid, tally, options } = copying
-  if (!options.force && (await lstat(target).catch(() => undefined)))
-    throw new RoostError('CONFLICT', `${target} is there already`, { hint: '--force writes over it' })
-  if (entry.type === 'link') {
-    if (options.force) await rm(target, { force: true })
-    await symlink((await grid.look(source, { isLink: true })).target!, target)
+  const leadsTo = entry.type === 'link' ? (await grid.look(source, { isLink: true })).target! : undefined
+  const found = options.force ? undefined : await lstat(target).catch(() => undefined)
+  if (found) {
+    // What an earlier try has brought.
+    const isSame = found.isSymbolicLink()
+      ? (await readlink(target)) === leadsTo
+      : entry.type === 'file' &&
+        found.isFile() &&
+        found.size === entry.sizeBytes &&
+        found.mtime.getTime() === entry.modifiedMs
+    if (!isSame) throw new RoostError('CONFLICT', `${target} is there already`, { hint: '--force writes over it' })
+  } else if (leadsTo !== undefined) {
+    await rm(target, { force: true })
+    await symlink(leadsTo, target)
   } else await fetchFile(copying, source, entry, target)
   tally.file()
 }

@@ -23,21 +23,28 @@ interface Fetching {
  * off, that is left for the next try, under a name that stands for these very bytes.
  */
 export async function fetchFile(fetching: Fetching, source: GridPath, entry: FileEntry, target: string): Promise<void> {
-  const { sizeBytes, mode, version } = entry
+  const { sizeBytes, mode, version, modifiedMs } = entry
   const left = leftPathOf(source, entry, target)
   const part = `${left}.${process.pid}`
   const isLarge = sizeBytes >= DELIVERED_BYTES_MIN
+  let isAsLookedAt = true
   try {
     const from = isLarge ? await takeUp(left, part) : 0
     fetching.tally.expect(sizeBytes - from)
     await using file = await open(part, from > 0 ? 'a' : 'w', 0o600)
-    if (from > 0) await byCommand(fetching, source, file.fd, { range: `bytes=${from}-`, 'if-match': `"${version}"` })
-    else if (!isLarge || !(await byDaemon(fetching, source, file.fd, part))) await byCommand(fetching, source, file.fd)
+    if (from > 0 || !isLarge || !(await byDaemon(fetching, { ...source, version }, file.fd, part))) {
+      const tag = `"${version}"`
+      const response = await fetching.grid.read(source, from > 0 ? { range: `bytes=${from}-`, 'if-match': tag } : {})
+      isAsLookedAt = response.headers.get('etag') === tag
+      await byCommand(fetching, response, file.fd)
+    }
+    if (isAsLookedAt) await file.utimes(new Date(), new Date(modifiedMs))
     await file.chmod(mode & 0o777)
     await file.close()
     await rename(part, target)
   } catch (thrown) {
     if (
+      isAsLookedAt &&
       thrown instanceof RoostError &&
       thrown.code !== 'ESTALE' &&
       thrown.code !== 'DISK_FULL' &&
@@ -45,7 +52,7 @@ export async function fetchFile(fetching: Fetching, source: GridPath, entry: Fil
     )
       throw new RoostError(thrown.code, thrown.message, {
         cause: thrown,
-        hint: `the same command goes on with what is in ${left}`,
+        hint: `${thrown.hint === undefined ? '' : `${thrown.hint}; `}the same command goes on with what is in ${left}`,
       })
     await rm(part, { force: true })
     if (thrown instanceof RoostError) throw thrown
@@ -84,18 +91,18 @@ async function takeUp(left: string, part: string): Promise<number> {
   return wholeBytes
 }
 
-async function byCommand({ grid, tally }: Fetching, source: GridPath, fd: number, headers = {}): Promise<void> {
-  for await (const bytes of tally.counting((await grid.read(source, headers)).body ?? [])) {
+async function byCommand({ tally }: Fetching, { body }: Response, fd: number): Promise<void> {
+  for await (const bytes of tally.counting(body ?? [])) {
     // A command has nothing else to do, and another thread would take longer to wake than this to write.
     writeFileSync(fd, bytes)
     free(bytes)
   }
 }
 
-/** False where it cannot. */
+/** False where it cannot, or finds another version. */
 async function byDaemon(
   { grid, tally }: Fetching,
-  { volume, path }: GridPath,
+  { volume, path, version }: GridPath & Pick<FileEntry, 'version'>,
   fd: number,
   file: string,
 ): Promise<boolean> {
@@ -108,7 +115,7 @@ async function byDaemon(
   }
   const looking = setInterval(look, LOOK_MS)
   try {
-    const asked = { path, file, identity: `${dev}:${ino}` }
+    const asked = { path, ifVersion: version, file, identity: `${dev}:${ino}` }
     return (await grid.send<{ isDelivered: boolean }>(volume, 'POST', `/volumes/${volume}/deliveries`, asked))
       .isDelivered
   } catch (thrown) {

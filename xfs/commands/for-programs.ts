@@ -1,12 +1,13 @@
 import type { Fetch } from '../../overlay/contract/index.ts'
+import { asRoostError } from '../../overlay/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import { GridFiles, type FilesContext } from './grid-files.ts'
-import { gridPath } from './grid-path.ts'
+import { gridPath, type GridPath } from './grid-path.ts'
 
 /** The bytes of files, by paths such as `home:/a.csv`. Failures are thrown `RoostError`s, with the codes of POSIX. */
 export interface FileBytes {
   /** A file, or its bytes from an offset on and up to another; as it was when this resolved. */
-  read(path: string, range?: { readonly from: number; readonly until?: number }): Promise<Response>
+  read(path: string, range?: Part): Promise<Response>
   /** All of it at once: it is on its stores when this resolves. `ifVersion` is the one that it must have now, 0 where it must not be there. */
   write(
     path: string,
@@ -15,6 +16,11 @@ export interface FileBytes {
   ): Promise<FileEntry>
   /** At its end, whoever else writes there. */
   append(path: string, bytes: Bytes): Promise<FileEntry>
+}
+
+interface Part {
+  readonly from: number
+  readonly until?: number
 }
 
 type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
@@ -26,11 +32,7 @@ const MODE = 0o644
 export function forPrograms(context: FilesContext): FileBytes & { readonly fetch: Fetch } {
   const grid = new GridFiles(context)
   return {
-    read: (path, range) =>
-      grid.read(
-        gridPath(path),
-        range && { range: `bytes=${range.from}-${range.until === undefined ? '' : range.until - 1}` },
-      ),
+    read: (path, range) => (range ? readPart(grid, gridPath(path), range) : grid.read(gridPath(path))),
     write: (path, bytes, { mode = MODE, ifVersion } = {}) =>
       grid.write(gridPath(path), bytes, {
         mode,
@@ -44,6 +46,17 @@ export function forPrograms(context: FilesContext): FileBytes & { readonly fetch
         headers.set(name, value)
       return context.fetch(input, { ...init, headers: Object.fromEntries(headers) })
     },
+  }
+}
+
+/** HTTP has no word for a part that is empty, and refuses one behind the end. */
+async function readPart(grid: GridFiles, place: GridPath, { from, until = Infinity }: Part): Promise<Response> {
+  if (until <= from) return grid.look(place).then(() => new Response())
+  try {
+    return await grid.read(place, { range: `bytes=${from}-${until === Infinity ? '' : until - 1}` })
+  } catch (thrown) {
+    if (asRoostError(thrown).code === 'INTERNAL' && (await grid.look(place)).sizeBytes <= from) return new Response()
+    throw thrown
   }
 }
 

@@ -1,4 +1,5 @@
 import { RoostError } from '../../overlay/index.ts'
+import { below } from '../protocol/index.ts'
 
 /** `volume:/path`, as people name what is on the grid. */
 export interface GridPath {
@@ -29,7 +30,7 @@ export function volumeName(text: string): string {
 }
 
 export function within({ volume, path }: GridPath, name: string): GridPath {
-  return { volume, path: `${path.replace(/\/+$/, '')}/${name}` }
+  return { volume, path: below(path, name) }
 }
 
 /** The last name on a path; empty for a root. */

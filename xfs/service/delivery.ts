@@ -13,6 +13,8 @@ export interface Target {
   readonly file: string
   /** `DEVICE:INODE`. */
   readonly identity: string
+  /** The version that it is for, where no other will do. */
+  readonly ifVersion?: number | undefined
 }
 
 /**
@@ -21,9 +23,10 @@ export interface Target {
  */
 export async function deliver(
   { entry, read }: OpenFile,
-  { file, identity }: Target,
+  { file, identity, ifVersion = entry.version }: Target,
   signal: AbortSignal,
 ): Promise<boolean> {
+  if (ifVersion !== entry.version) return false
   await using handle = await open(file, constants.O_WRONLY | constants.O_NONBLOCK).catch(() => undefined)
   const found = await handle?.stat({ bigint: true })
   if (!handle || !found?.isFile() || found.size > 0n || `${found.dev}:${found.ino}` !== identity) return false

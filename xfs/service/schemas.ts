@@ -146,6 +146,7 @@ export const whereSchema = z.object({
 
 export const deliverySchema = z.object({
   path,
+  ifVersion: count.optional().openapi({ description: 'No other is delivered.' }),
   file: text.max(PATH_CHARS_MAX).openapi({ description: 'An absolute path of this machine.' }),
   identity: text.max(64).openapi({ description: 'Of that file, as `stat -c %d:%i` prints it.' }),
 })

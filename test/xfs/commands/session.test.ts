@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect, type RoostClient } from '../../../client.ts'
@@ -89,6 +89,54 @@ test('dots lead where they do on a disk, and never out of where a command is to 
   expect(readdirSync(join(machine.home, 'into'))).toEqual(['b', 'one.txt', 'two.txt'])
 })
 
+test('a slash at the end takes nothing along that was not named', async () => {
+  await fs('mkdir', '-p', 'home:/runs/1', 'home:/runs/2')
+  for (const path of ['notes', '1/log', '2/log']) await client.write(`home:/runs/${path}`, Buffer.from(path))
+  await fs('ln', '-s', 'runs/1', 'home:/first')
+  await expect(fs('rm', '-r', 'home:/first/')).rejects.toThrow('ENOTDIR')
+  await expect(fs('mv', 'home:/first/', 'home:/moved')).rejects.toThrow('ENOTDIR')
+  expect(await fs('cat', 'home:/runs/*/log')).toBe('1/log2/log')
+  await fs('rm', '-r', 'home:/runs/*/')
+  expect(await fs('ls', 'home:/runs')).toBe('notes\n')
+})
+
+test('a pattern that matches nothing is a name for touch, and nothing for rm -f', async () => {
+  await fs('touch', 'home:/new[1]')
+  expect(await entryOf('/new[1]')).toMatchObject({ sizeBytes: 0 })
+  await fs('rm', '-f', 'home:/*.tmp', 'home:/new[1]')
+  await expect(entryOf('/new[1]')).rejects.toMatchObject({ code: 'ENOENT' })
+})
+
+test('a transfer follows dots after a link as the volume does', async () => {
+  writeFileSync(join(machine.home, 'sent'), 'sent')
+  await fs('cp', `file://${machine.home}/sent`, 'home:/link/..')
+  expect(await fs('cat', 'home:/a/sent')).toBe('sent')
+  await fs('rm', 'home:/a/sent')
+  await fs('cp', '-r', 'home:/link/../../a', `file://${machine.home}/carried`)
+  expect(readdirSync(join(machine.home, 'carried'))).toEqual(['b', 'one.txt', 'two.txt'])
+})
+
+test.each([
+  [{ from: 2, until: 3 }, '2'],
+  [{ from: 2, until: 2 }, ''],
+  [{ from: 0, until: 0 }, ''],
+  [{ from: 6 }, ''],
+])('a program reads the part %o as %o', async (part, text) => {
+  expect(await (await client.read('home:/a/one.txt', part)).text()).toBe(text)
+})
+
+test('a get of a tree goes on beside what has come, and writes over nothing else', async () => {
+  const [one, two] = ['one.txt', 'two.txt'].map((name) => join(machine.home, 'again', 'a', name)) as [string, string]
+  mkdirSync(join(machine.home, 'again'))
+  await fs('get', '-r', 'home:/a', 'again')
+  const { ino } = statSync(one)
+  rmSync(two)
+  await fs('get', '-r', 'home:/a', 'again')
+  expect([statSync(one).ino, readFileSync(two, 'utf8')]).toEqual([ino, '4\n'])
+  writeFileSync(two, '5\n')
+  await expect(fs('get', '-r', 'home:/a', 'again')).rejects.toThrow('is there already')
+})
+
 test('the longest name is fetched; one that is no UTF-8 is refused, not left out', async () => {
   const long = 'n'.repeat(255)
   await client.write(`home:/${long}`, Buffer.from('x'))
@@ -106,7 +154,7 @@ test('a get that broke off goes on where it was, unless the file has changed', a
   const directory = join(machine.home, 'resumed')
   mkdirSync(directory)
   /** Gives how many bytes came. The daemon is one that cannot write here itself. */
-  const fetchUpTo = async (bytesMax: number): Promise<number> => {
+  const fetchUpTo = async (bytesMax: number, meanwhile?: () => Promise<unknown>): Promise<number> => {
     let bytesCount = 0
     const cut = async function* (body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const bytes of body) {
@@ -115,9 +163,14 @@ test('a get that broke off goes on where it was, unless the file has changed', a
       }
     }
     const fetch: CommandContext['fetch'] = async (url, init) => {
-      if (String(url).endsWith('/deliveries')) return Response.json({ isDelivered: false })
+      if (String(url).endsWith('/deliveries')) {
+        await meanwhile?.()
+        return Response.json({ isDelivered: false })
+      }
       const response = await client.fetch(url, init)
-      return String(url).includes('/files/') ? new Response(ReadableStream.from(cut(response.body!))) : response
+      return String(url).includes('/files/')
+        ? new Response(ReadableStream.from(cut(response.body!)), response)
+        : response
     }
     const node = async (): Promise<string> => (await machine.ask('/status')).id
     const output = { progress: () => {}, document: () => {} }
@@ -135,5 +188,20 @@ test('a get that broke off goes on where it was, unless the file has changed', a
   await expect(fetchUpTo(10.5 * MIB)).rejects.toThrow('cut')
   await client.write('home:/large', second)
   expect(await fetchUpTo(Infinity)).toBe(12 * MIB)
+  expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
+
+  // The name is another file's for just as long as the first try takes.
+  await client.write('home:/other', first)
+  const swap = async (): Promise<void> => {
+    for (const [from, to] of [
+      ['large', 'aside'],
+      ['other', 'large'],
+      ['aside', 'other'],
+    ])
+      await fs('mv', `home:/${from}`, `home:/${to}`)
+  }
+  await expect(fetchUpTo(10.5 * MIB, swap)).rejects.toThrow('cut')
+  await swap()
+  await fetchUpTo(Infinity)
   expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
 })

@@ -1,5 +1,6 @@
 import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { below } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import { copy, type Progress } from './copying.ts'
 import { isOpenEnded, nameOf, pathOf, toldOf, within, type TransferPlace } from './place.ts'
@@ -26,7 +27,7 @@ export async function attempt(record: Readonly<TransferRecord>, means: Attempt):
   signal.addEventListener('abort', close)
   try {
     if (!record.isPlaced) await means.place(await placeIn(to, record))
-    const aside = posix.join(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
+    const aside = below(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
     const { isRecursive, isMove = false, beginningsCount } = record
     const isThere = async (site: Site, place: TransferPlace) =>
       (await site.look(pathOf(place), { isLink: true })) !== undefined

@@ -1,6 +1,5 @@
-import { posix } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
-import { safeName, several } from '../../protocol/index.ts'
+import { below, safeName, several } from '../../protocol/index.ts'
 import type { Site, Thing } from './sites/index.ts'
 
 /** A path, and where it is one. */
@@ -62,7 +61,7 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
     // Whoever copies puts files into it.
     await to.site.makeDirectory(target, (found.mode & 0o777) | 0o700)
     for await (const { name, ...child } of from.site.list(source))
-      yield* walk(posix.join(source, safeName(name)), posix.join(target, name), child)
+      yield* walk(below(source, safeName(name)), below(target, name), child)
     if (isMove) emptied.push(source)
   }
   await several(walk(from.path, to.path, thing), to.site.atOnceCount)

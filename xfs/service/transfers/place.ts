@@ -1,5 +1,6 @@
 import { posix } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
+import { below } from '../../protocol/index.ts'
 
 /** Where a transfer reads or writes: in a volume, or wherever a URL leads. */
 export type TransferPlace = { readonly volume: string; readonly path: string } | { readonly url: string }
@@ -39,7 +40,7 @@ export function nameOf(place: TransferPlace): string {
 }
 
 export function within(place: TransferPlace, name: string): TransferPlace {
-  if ('volume' in place) return { ...place, path: posix.join(place.path, name) }
+  if ('volume' in place) return { ...place, path: below(place.path, name) }
   const url = parsed(place)
   url.pathname = posix.join(url.pathname, encodeURIComponent(name))
   return { url: url.href }

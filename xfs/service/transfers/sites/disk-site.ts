@@ -13,10 +13,10 @@ import {
   symlink,
   unlink,
 } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
-import { demandUtf8 } from '../../../protocol/index.ts'
+import { below, demandUtf8 } from '../../../protocol/index.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
 
 const READ_BYTES = 131_072
@@ -34,10 +34,10 @@ export class DiskSite implements Site {
   async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
     const directory = await opendir(path).catch(failed(path))
     for await (const { name } of directory) {
-      const below = join(path, name)
-      const found = await lstat(below).catch(unless('ENOENT', below))
-      if (found) yield { name, ...thingOf(below, found) }
-      else demandUtf8(below)
+      const inner = below(path, name)
+      const found = await lstat(inner).catch(unless('ENOENT', inner))
+      if (found) yield { name, ...thingOf(inner, found) }
+      else demandUtf8(inner)
     }
   }
 
