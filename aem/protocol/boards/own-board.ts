@@ -10,6 +10,10 @@ const POLL_MS = 25
 const REPLACE_MS = 60_000
 /** And until it leaves where there is no other, which costs the jobs their copies: longer than a night's update. */
 const SHRINK_MS = 10 * 60_000
+/** How long a new member may take to catch up: a large board over a slow line fits in. */
+const LEARN_MS_MAX = 10 * 60_000
+/** Between two tries to give a member what it needs, which may be much. */
+const EQUIP_AGAIN_MS = 60_000
 const ASK_MS = 10_000
 
 export interface OwnBoardDependencies {
@@ -30,6 +34,10 @@ export interface OwnBoardDependencies {
 export class OwnBoard {
   readonly #dependencies: OwnBoardDependencies
   readonly #absences: Absences
+  /** Since when those have been coming in who do not count yet. */
+  #learningSinceMs = new Map<PeerId, number>()
+  /** Members that may lack what `equip` gives, with when that is to be tried. */
+  readonly #unequipped = new Map<PeerId, number>()
 
   constructor(dependencies: OwnBoardDependencies) {
     this.#dependencies = dependencies
@@ -84,6 +92,30 @@ export class OwnBoard {
     if (!this.isShared && this.#members().length > 1) return
     // Who is replaced leaves when the other has come.
     if (await this.#changeOnce()) await this.#changeOnce()
+    await this.#equipNew()
+  }
+
+  async #equipNew(): Promise<void> {
+    const { nowMs } = this.#dependencies.host.surroundings
+    for (const [peer, dueMs] of this.#unequipped)
+      if (!this.#members().includes(peer)) this.#unequipped.delete(peer)
+      else if (dueMs <= nowMs && !this.group!.configuration.learners.includes(peer)) {
+        this.#unequipped.set(peer, nowMs + EQUIP_AGAIN_MS)
+        await this.#equip([peer])
+        this.#unequipped.delete(peer)
+      }
+  }
+
+  /** While some do not count yet no voter leaves for them; one that never comes in leaves itself. */
+  #leavingFor(wanted: PeerId | undefined): PeerId | undefined {
+    const { nowMs } = this.#dependencies.host.surroundings
+    const { learners = [] } = this.group?.configuration ?? {}
+    const sinceMs = new Map(learners.map((peer) => [peer, this.#learningSinceMs.get(peer) ?? nowMs]))
+    this.#learningSinceMs = sinceMs
+    if (learners.length === 0 || (wanted !== undefined && learners.includes(wanted))) return wanted
+    return learners.find(
+      (peer) => this.#absences.awayMs(peer) > REPLACE_MS || nowMs - sinceMs.get(peer)! > LEARN_MS_MAX,
+    )
   }
 
   /** By word of the home. False where there is nothing to change. */
@@ -92,18 +124,20 @@ export class OwnBoard {
     const members = this.#members()
     const others = members.filter((peer) => peer !== host.self)
     const { reachableCount } = this
-    const { fresh, leaving } = nextChange(others, {
+    const change = nextChange(others, {
       awayMs: (peer) => this.#absences.awayMs(peer),
       spares: this.#choose(reachableCount, new Set(members)),
       reachableCount,
     })
+    const { fresh } = change
+    const leaving = fresh.length > 0 ? undefined : this.#leavingFor(change.leaving)
     const holders = [...members.filter((peer) => peer !== leaving), ...fresh]
     // Also where a change broke off after the word for it: a member that may not hold the board can come to lead it.
     if (!this.#isMandated(holders)) await this.#mandate(holders)
     if (fresh.length === 0 && leaving === undefined) return false
+    for (const peer of fresh) this.#unequipped.set(peer, 0)
     await (leaving === undefined ? this.#change('add', fresh) : this.#change('remove', [leaving]))
     host.log.info({ fresh, leaving }, 'the board of jobs has other members')
-    await this.#equip(fresh)
     return true
   }
 
