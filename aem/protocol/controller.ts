@@ -171,7 +171,7 @@ export class Controller {
       const event = { type: 'taken-over', from, controller: this.#world.surroundings.self } as const
       const say = (): Promise<unknown> =>
         surely(this.#world, job.id, () => job.append((view) => (isFinal(view.state) ? undefined : event)))
-      await (this.#unplaced.has(job.id) ? this.#places.with(say) : say())
+      await (this.#unplaced.has(job.id) && !job.view.array ? this.#places.with(say) : say())
     }
     await this.#drive(job)
   }

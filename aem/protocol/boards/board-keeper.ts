@@ -34,6 +34,8 @@ export class BoardKeeper {
   readonly #actions: KeeperActions
   /** Boards that are held here, or being taken. */
   readonly #held = new Map<string, Holding>()
+  /** Who held those that are being taken: after a try whose answer was lost a board names this node already. */
+  readonly #takenFrom = new Map<string, PeerId>()
 
   constructor(service: JobService, replicas: () => readonly BoardReplica[], actions: KeeperActions) {
     this.#service = service
@@ -57,6 +59,7 @@ export class BoardKeeper {
       // Between two looks another may have led, and held the board: what that one has written of its jobs is not known here.
       if (!replica || replica.board!.head!.epoch > epoch) this.#letGo(name, holding)
     }
+    for (const name of this.#takenFrom.keys()) if (!led.some((one) => one.name === name)) this.#takenFrom.delete(name)
     for (const replica of led) {
       if (this.#held.has(replica.name)) continue
       const holding: Holding = {}
@@ -69,7 +72,8 @@ export class BoardKeeper {
   }
 
   async #take({ name, board, asker }: BoardReplica, holding: Holding): Promise<void> {
-    const before = board!.head!.holder
+    const before = this.#takenFrom.get(name) ?? board!.head!.holder
+    if (before !== undefined) this.#takenFrom.set(name, before)
     const { epoch, holder } = await asker.execute({ type: 'lead' }, { timeoutMs: BOARD_ASK_MS })
     const { home } = board!.head!.mandate
     if (this.#held.get(name) !== holding) return
@@ -87,7 +91,9 @@ export class BoardKeeper {
         return board!.head!.mandate
       },
     }
-    if (this.#held.get(name) === holding) await this.#service.lead(tenure, store)
+    if (this.#held.get(name) !== holding) return
+    await this.#service.lead(tenure, store)
+    this.#takenFrom.delete(name)
   }
 
   /** Unless it was let go before, and perhaps taken again. */

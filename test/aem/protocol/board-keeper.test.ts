@@ -33,3 +33,22 @@ test('who leads again, and has not noticed that another did meanwhile, takes the
   await look()
   expect(held).toEqual([2, 'yields', 4])
 })
+
+test('who has taken a board and did not hear so still knows from whom', async () => {
+  const board = new JobBoard()
+  let index = 0
+  const mandate = { home, holders: [home, other], signature: new Uint8Array(64) }
+  board.apply({ type: 'found', mandate }, { peer: home, index: ++index, atMs: 0 })
+  board.apply({ type: 'lead' }, { peer: home, index: ++index, atMs: 0 })
+  const execute: BoardAsker['execute'] = async (command) => {
+    const reply = board.apply(command, { peer: other, index: ++index, atMs: 0 })
+    if (index === 3) throw new Error('the answer is lost')
+    return reply
+  }
+  const predecessors: unknown[] = []
+  const service = { lead: async ({ predecessor }: { predecessor: unknown }) => void predecessors.push(predecessor) }
+  const replicas = [{ name: 'board', isLeader: true, board, asker: { execute, read: async () => board.read() } }]
+  const keeper = new BoardKeeper(service as unknown as JobService, () => replicas, { onTrouble: () => {} })
+  for (let turn = 0; turn < 20; turn++) await Promise.resolve(keeper.look())
+  expect(predecessors).toEqual([home])
+})
