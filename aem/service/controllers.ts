@@ -24,7 +24,7 @@ const ERROR_BYTES_MAX = 65_536
 /** How long a log may take to arrive: a controller that stands still would hold its watchers for ever. */
 const LOG_TIMEOUT_MS = 15_000
 
-type Reach = Pick<Host, 'self' | 'nodes' | 'directory' | 'peerFetch'>
+type Reach = Pick<Host, 'self' | 'nodes' | 'directory' | 'peerFetch' | 'trust'>
 
 /** Where jobs are controlled, and how to ask there. */
 export class Controllers {
@@ -54,7 +54,7 @@ export class Controllers {
   }
 
   /**
-   * The job whose id begins so, and its controller; a prefix is asked of the living nodes. `JOB_NOT_FOUND`, `ID_AMBIGUOUS`;
+   * The job whose id begins so, and its controller; a prefix is asked of the living nodes, as far as they can all be asked. `JOB_NOT_FOUND`, `ID_AMBIGUOUS`;
    * `GROUP_UNREACHABLE` where it is there, and nobody takes it over in time; `PEER_UNREACHABLE` where none is found, and not all were searched.
    */
   async resolve(prefix: string): Promise<{ id: JobId; controller: PeerId }> {
@@ -68,7 +68,7 @@ export class Controllers {
       this.#remember(prefix, controller)
       return { id: prefix, controller }
     }
-    const { answers, unreached } = await this.list({ prefix, all: true }, this.#living())
+    const { answers, unreached } = await this.list({ prefix, all: true }, await this.#likeliestFirst())
     const found = new Map<JobId, PeerId>()
     // A node of an older version knows no prefix, and lists its newest jobs.
     for (const { node, list } of answers)
@@ -81,6 +81,12 @@ export class Controllers {
         data: { ids: [...found.keys()].slice(0, 10) },
       })
     return { id: first[0], controller: first[1] }
+  }
+
+  /** In a large grid those first who control jobs of this node's user. */
+  async #likeliestFirst(): Promise<readonly PeerId[]> {
+    const living = this.#living()
+    return this.isSmallGrid ? living : [...new Set([...(await this.of(this.#host.trust.user)), ...living])]
   }
 
   /**
@@ -179,7 +185,10 @@ export class Controllers {
 
 /** That there is no such job is said only where every node has looked through all of its own. */
 function notFound(prefix: string, unsearchedCount: number): RoostError {
-  if (unsearchedCount === 0) return new RoostError('JOB_NOT_FOUND', `no job has an id that begins with ${prefix}`)
+  if (unsearchedCount === 0)
+    return new RoostError('JOB_NOT_FOUND', `no job has an id that begins with ${prefix}`, {
+      hint: 'a job whose controller has only just gone is found by its whole id',
+    })
   const nodes = unsearchedCount === 1 ? 'one node' : `${unsearchedCount} nodes`
   return new RoostError(
     'PEER_UNREACHABLE',

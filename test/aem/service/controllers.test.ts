@@ -3,9 +3,11 @@ import { readDescription, type JobView } from '../../../aem/protocol/index.ts'
 import { Controllers } from '../../../aem/service/controllers.ts'
 import { Jobs } from '../../../aem/service/jobs.ts'
 import { jobListQuerySchema } from '../../../aem/service/schemas.ts'
-import { peerIdOf, USER } from './grid.ts'
+import { peerIds } from '../../overlay/descriptor/hand-env.ts'
+import { USER } from './grid.ts'
 
 const description = readDescription({ run: 'true' })
+const IDS = peerIds(100)
 const idOf = (prefix: string): string => prefix.padEnd(26, '0')
 
 /** More than a list holds. */
@@ -19,7 +21,7 @@ interface Other {
 }
 
 function among(...others: readonly Other[]): Controllers {
-  const ids = others.map((_, index) => peerIdOf(index))
+  const ids = IDS.slice(0, others.length)
   const peerFetch = (controller: string) => async (url: string) => {
     const { jobs, isOld } = others[ids.indexOf(controller)]!
     const job = { owner: USER, controller, description, state: 'done', reason: '', units: [] }
@@ -30,13 +32,22 @@ function among(...others: readonly Other[]): Controllers {
     return Response.json(await there.list(isOld ? { all: query.all } : query, asking))
   }
   const nodes = { list: () => ids.map((id) => ({ id, state: 'alive' })) }
-  const controllers = new Controllers({ self: peerIdOf(7), nodes, peerFetch } as never, undefined as never)
+  const directory = { findControllers: async () => ids.slice(-1) }
+  const controllers = new Controllers(
+    { self: 'self', nodes, peerFetch, directory, trust: { user: USER } } as never,
+    undefined as never,
+  )
   return controllers
 }
 
 test('a prefix finds the job of another node, however many came after it', async () => {
   const found = await among({ jobs: ['ac'] }, { jobs: ['ab', ...CROWD] }).resolve('ab')
-  expect(found).toEqual({ id: idOf('ab'), controller: peerIdOf(1) })
+  expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
+})
+
+test('among more nodes than are asked, a prefix finds a job at the controller that the directory has for this user', async () => {
+  const others = Array.from({ length: 80 }, () => ({ jobs: [] }))
+  expect(await among(...others, { jobs: ['ab'] }).resolve('ab')).toMatchObject({ id: idOf('ab') })
 })
 
 test.each([
