@@ -70,11 +70,13 @@ export class NumberedLogs<Entry extends Numbered> {
     const limit = `${this.#prefix}"`
     try {
       for (;;) {
-        const [key] = await this.#database.keys({ gt: after, lt: limit, limit: 1 })
-        if (key === undefined) return ids
-        const id = key.slice(this.#prefix.length + 1, -(NUMBER_DIGITS + 1))
-        ids.push(id)
-        after = this.#end(id)
+        const keys = await this.#database.keys({ gt: after, lt: limit, limit: LISTED_KEYS_COUNT })
+        if (keys.length === 0) return ids
+        for (const key of keys) {
+          const id = key.slice(this.#prefix.length + 1, -(NUMBER_DIGITS + 1))
+          if (id !== ids.at(-1)) ids.push(id)
+        }
+        after = this.#end(ids.at(-1)!)
       }
     } catch (thrown) {
       throw storeError(thrown, 'the logs could not be listed')
@@ -117,5 +119,7 @@ export class NumberedLogs<Entry extends Numbered> {
   }
 }
 
+/** Keys that are read in one go to list logs: most are short, and the rest of a long one is skipped. */
+const LISTED_KEYS_COUNT = 1_000
 /** As many as `Number.MAX_SAFE_INTEGER` has. */
 const NUMBER_DIGITS = 16

@@ -172,12 +172,15 @@ export class UnitHost {
   async recover(): Promise<void> {
     const { surroundings, sleep } = this.#world
     await this.#governors.recover()
-    for (const unitId of await this.#ports.units.list()) {
-      const events = await this.#ports.units.read(unitId, 1)
-      if (events.length === 0) continue
-      const unit = new UnitRecord(events, this.#ports.units, surroundings, sleep)
-      this.#units.set(unitId, unit)
-      if (unit.status.isSettled) this.#kept.restore(unitId, this.#steadyMs(lastNewsMs(unit)))
+    const unitIds = await this.#ports.units.list()
+    for (let from = 0; from < unitIds.length; from += READ_AT_ONCE_COUNT) {
+      const some = unitIds.slice(from, from + READ_AT_ONCE_COUNT)
+      for (const events of await Promise.all(some.map((unitId) => this.#ports.units.read(unitId, 1)))) {
+        if (events.length === 0) continue
+        const unit = new UnitRecord(events, this.#ports.units, surroundings, sleep)
+        this.#units.set(unit.id, unit)
+        if (unit.status.isSettled) this.#kept.restore(unit.id, this.#steadyMs(lastNewsMs(unit)))
+      }
     }
     this.#usage = new Usage(surroundings.nowMs, this.#pastUse())
     const recovered = await this.#ports.launcher.recover((unitId) => this.#isShelved(unitId))
@@ -679,3 +682,6 @@ function confirmed({ leaseMs }: UnitOrder): JobReply {
 function refused(reason: string): JobReply {
   return { type: 'refused', reason: shorten(reason) }
 }
+
+/** Logs that are read together at a start: there may be 20,000, and no lease is renewed meanwhile. */
+const READ_AT_ONCE_COUNT = 64
