@@ -1,4 +1,4 @@
-import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+import type { StreamMuxer } from '@libp2p/interface'
 
 /** What is used of a stream of `@libp2p/yamux`, and of who makes it. */
 interface YamuxStream {
@@ -13,22 +13,10 @@ interface YamuxMuxer {
  * Yamux tells the other side of a new stream in a microtask of its own, and throws there, at nobody, where the connection has ended meanwhile. With this the
  * stream is aborted instead, which whoever has opened it hears.
  */
-export function withLateOpeningsAborted<Components>(
-  make: (components: Components) => StreamMuxerFactory,
-): (components: Components) => StreamMuxerFactory {
-  return (components) => {
-    const factory = make(components)
-    return {
-      protocol: factory.protocol,
-      createStreamMuxer: (connection) => guarded(factory.createStreamMuxer(connection)),
-    }
-  }
-}
-
-function guarded(muxer: StreamMuxer): StreamMuxer {
+export function abortLateOpenings(muxer: StreamMuxer): void {
   const yamux = muxer as YamuxMuxer
   const { onCreateStream } = yamux
-  if (!onCreateStream) return muxer
+  if (!onCreateStream) return
   yamux.onCreateStream = (options) => {
     const stream = onCreateStream.call(yamux, options)
     const { sendWindowUpdate } = stream
@@ -41,5 +29,4 @@ function guarded(muxer: StreamMuxer): StreamMuxer {
     }
     return stream
   }
-  return muxer
 }

@@ -21,8 +21,9 @@ import type { Counters } from './counters.ts'
 import { EVENT_BYTES_MAX, TOPICS } from './topics.ts'
 import { compareAddresses } from './dial-order.ts'
 import type { Gate } from './gate.ts'
-import { withLateOpeningsAborted } from './late-opening.ts'
+import { abortLateOpenings } from './late-opening.ts'
 import { lazyTls } from './lazy-tls.ts'
+import { mendingMuxers } from './muxer-mending.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import { RPC_LIMITS } from './pubsub-guard.ts'
 import { cachePeers } from './peer-cache.ts'
@@ -31,7 +32,7 @@ import type { Prefer } from './record-store.ts'
 import type { ReservationStore } from './relays.ts'
 import { SLOW_STEP_MS } from './slow.ts'
 import { Strangers } from './strangers.ts'
-import { inOneWrite, withFewerWindowUpdates } from './thrift.ts'
+import { gatherWindowUpdates, inOneWrite } from './thrift.ts'
 
 /** Makes the libp2p node, with the settings that measuring it asked for. Why each is there stands beside it. */
 
@@ -139,17 +140,16 @@ export async function makeGridNode(
     // Noise first: 16 to 24 ms of CPU a handshake, both ends, where tls takes 39 to 47; in bulk they are alike.
     connectionEncrypters: [inOneWrite(noise({ crypto: noiseCrypto })), inOneWrite(lazyTls())],
     streamMuxers: [
-      withLateOpeningsAborted(
-        withFewerWindowUpdates(
-          yamux({
-            maxInboundStreams: INBOUND_STREAMS_COUNT_MAX,
-            streamOptions: {
-              maxStreamWindowSize: STREAM_WINDOW_BYTES_MAX,
-              maxReadBufferLength: 2 * STREAM_WINDOW_BYTES_MAX,
-              maxWriteBufferLength: STREAM_WRITE_BYTES_MAX,
-            },
-          }),
-        ),
+      mendingMuxers(
+        yamux({
+          maxInboundStreams: INBOUND_STREAMS_COUNT_MAX,
+          streamOptions: {
+            maxStreamWindowSize: STREAM_WINDOW_BYTES_MAX,
+            maxReadBufferLength: 2 * STREAM_WINDOW_BYTES_MAX,
+            maxWriteBufferLength: STREAM_WRITE_BYTES_MAX,
+          },
+        }),
+        [gatherWindowUpdates, abortLateOpenings],
       ),
     ],
     connectionManager: {

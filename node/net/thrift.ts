@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { ConnectionEncrypter, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+import type { ConnectionEncrypter, StreamMuxer } from '@libp2p/interface'
 
 /**
  * Fewer system calls for what libp2p sends. A small message costs it two or three writes, one for each piece that encryption leaves,
@@ -84,22 +84,10 @@ const WINDOW_UPDATE = 1
 const OWED_BYTES_MAX = 65_536
 
 /** Has windows given back some kilobytes at a time. */
-export function withFewerWindowUpdates<Components>(
-  make: (components: Components) => StreamMuxerFactory,
-): (components: Components) => StreamMuxerFactory {
-  return (components) => {
-    const factory = make(components)
-    return {
-      protocol: factory.protocol,
-      createStreamMuxer: (connection) => owing(factory.createStreamMuxer(connection)),
-    }
-  }
-}
-
-function owing(muxer: StreamMuxer): StreamMuxer {
+export function gatherWindowUpdates(muxer: StreamMuxer): void {
   const yamux = muxer as YamuxMuxer
   const { sendFrame } = yamux
-  if (!sendFrame) return muxer
+  if (!sendFrame) return
   /** By stream; those that have ended are dropped when another is owed for the first time. */
   const owedBytes = new Map<number, number>()
   yamux.sendFrame = (header, data) => {
@@ -114,7 +102,6 @@ function owing(muxer: StreamMuxer): StreamMuxer {
     owedBytes.set(streamID, bytes)
     return true
   }
-  return muxer
 }
 
 function forgetEnded(owedBytes: Map<number, number>, { streams }: StreamMuxer): void {

@@ -5,7 +5,8 @@ import { yamux } from '@libp2p/yamux'
 import type { ConnectionEncrypter, Libp2p, Stream, StreamMuxerFactory } from '@libp2p/interface'
 import { createLibp2p } from 'libp2p'
 import { afterEach, expect, test, vi } from 'vitest'
-import { inOneWrite, withFewerWindowUpdates } from '../../../node/net/thrift.ts'
+import { mendingMuxers } from '../../../node/net/muxer-mending.ts'
+import { gatherWindowUpdates, inOneWrite } from '../../../node/net/thrift.ts'
 
 const ECHO = '/echo'
 const nodes: Libp2p[] = []
@@ -92,7 +93,9 @@ async function start(counts: Counts): Promise<Libp2p> {
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
     connectionEncrypters: [inOneWrite<NoiseComponents>((components) => countingWrites(noise()(components), counts))],
-    streamMuxers: [withFewerWindowUpdates(() => countingWindowUpdates(yamux()() as StreamMuxerFactory, counts))],
+    streamMuxers: [
+      mendingMuxers(() => countingWindowUpdates(yamux()() as StreamMuxerFactory, counts), [gatherWindowUpdates]),
+    ],
   })
   nodes.push(node)
   return node
