@@ -138,6 +138,8 @@ async function names(grid: BenchGrid): Promise<void> {
     await rounds(() => perSecond('changes', change, 5 * namesCount, GROUPED_COUNT)),
     '/s',
   )
+  const later = await rounds(() => perSecond('changes', change, namesCount, 1))
+  row('one by one again, with all compiled', later, '/s', summary(plain).median)
   await Promise.all([daemon.close(), other.close()])
 }
 
