@@ -40,7 +40,7 @@ const KEY = new Uint8Array(32).fill(0xa5)
 const EMPLOY_MS = 1_000
 /** How often stores look for what nobody wants. */
 const COLLECT_MS = 10_000
-/** How long that stays in the end: not for hours, but longer than a copy that is being made takes to be named. */
+/** How long stores keep what nobody wants at the end of a run: not for hours, but longer than a copy that is being made takes to be named. */
 const GRACE_MS = 60_000
 /** How long machines sleep that are suspended together. */
 const SLEPT_MS = 2 * 86_400_000
@@ -274,9 +274,11 @@ class FilesStory {
   /** What nobody wants goes, and nothing else. */
   async #collectAll(): Promise<void> {
     const { simulation } = this.#stage
-    // Nothing goes while damaged copies are still being mended.
     const untilMs = simulation.nowMs + REPAIR_MS
-    while (this.#grid.orphan !== undefined && simulation.nowMs < untilMs) {
+    // Nothing goes while damaged copies are still being mended.
+    const isAwaited = (): boolean => this.#grid.orphan !== undefined && simulation.nowMs < untilMs
+    // Twice at least: the second look is the first to remove, be it what it must not.
+    for (let looksCount = 0; looksCount < 2 || isAwaited(); looksCount++) {
       await simulation.run(GRACE_MS)
       for (const { collector } of this.#grid.daemons)
         await simulation.converse(() => collector.collect(GRACE_MS), OPERATION_MS)
