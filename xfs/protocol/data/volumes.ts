@@ -68,11 +68,8 @@ export class Volumes {
   /** Keeps catalogs on this node from now on: those that it has, and those that it is chosen for. */
   async keep(care: Pick<CatalogKeeper, 'health' | 'damaged' | 'tend'>): Promise<void> {
     const { groups, surroundings, trust, policy } = this.#host
-    const members = (volume: VolumeId): readonly PeerId[] => {
-      const name = volumeNameOf(volume)
-      const group = groups.list().find((one) => one.kind === VOLUMES_KIND && one.name === name)
-      return group?.configuration.voters.map(({ peer }) => peer) ?? []
-    }
+    const members = (volume: VolumeId): readonly PeerId[] =>
+      this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
     await groups.register(VOLUMES_KIND, () => {
       const catalog = new Catalog({ surroundings, vo: trust.vo, policy, members, ...care })
       this.#catalogs.push(catalog)
