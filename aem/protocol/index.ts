@@ -129,7 +129,7 @@ export {
 } from './shapes.ts'
 export { SIGNAL_NUMBERS } from './signals.ts'
 export { lineupOf, ownUnits } from './size.ts'
-export type { GovernorStore, JobStore, LedgerStore, UnitStore } from './stores.ts'
+export type { GovernorStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 export {
   CANCEL_ACTION,
   EVENT_ACTION,

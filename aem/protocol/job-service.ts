@@ -17,6 +17,7 @@ import type { JobView } from './job-view.ts'
 import type { UnitExit, UnitOrder } from './launcher.ts'
 import type { JobReply, JobRequest, QueuePlace } from './messages.ts'
 import { Ends, keyOf } from './orchestration/index.ts'
+import { PastJobs } from './past-jobs.ts'
 import type { JobPorts, JobWorld } from './ports.ts'
 import { PREEMPTS_ATTRIBUTE } from './preemption.ts'
 import type { ReservationView } from './reserved-nodes.ts'
@@ -34,6 +35,7 @@ import { Refusals, type Refusal, type Room } from './why/index.ts'
 export class JobService implements Service<JobRequest, JobReply> {
   readonly #ports: JobPorts
   readonly #options: JobOptions
+  readonly #past: PastJobs
   #host: UnitHost | undefined
   #world: JobWorld | undefined
   #refusals: Refusals | undefined
@@ -50,6 +52,7 @@ export class JobService implements Service<JobRequest, JobReply> {
   constructor(ports: JobPorts, options: JobOptions = {}) {
     this.#ports = ports
     this.#options = options
+    this.#past = new PastJobs(ports.archive)
   }
 
   /** Takes up what an earlier life left, then opens; before that everything but reading is `BUSY`. */
@@ -188,7 +191,7 @@ export class JobService implements Service<JobRequest, JobReply> {
         return { type: 'controls', epoch, ...(mandate && { mandate }) }
       }
       case 'who-has': {
-        const isController = this.view(request.jobId) !== undefined
+        const isController = await this.answersFor(request.jobId)
         if (isController || (await this.#ports.keeps?.(request.jobId))) return { type: 'has', isController }
         return { type: 'refused', reason: 'no such job is kept here' }
       }
@@ -344,7 +347,7 @@ export class JobService implements Service<JobRequest, JobReply> {
       throw new RoostError('CONFLICT', 'reason' in reply ? reply.reason : 'the job does not take that')
   }
 
-  /** Removes a job that has ended, with its log; one that has not stays. */
+  /** Lets go of a job that has ended, and removes its log; one that has not stays. */
   async forget(jobId: JobId): Promise<void> {
     await this.#controllerOf(jobId).forget(jobId)
   }
@@ -357,9 +360,14 @@ export class JobService implements Service<JobRequest, JobReply> {
     return undefined
   }
 
-  /** The same, and any element of an array here; `JOB_NOT_FOUND`. */
+  /** Whether a job is controlled here, or in the archive. */
+  async answersFor(jobId: JobId): Promise<boolean> {
+    return this.view(jobId) !== undefined || this.#past.has(jobId)
+  }
+
+  /** A job that this node answers for, or any element of one; `JOB_NOT_FOUND`. */
   async find(jobId: JobId): Promise<JobView> {
-    return this.#controllerOf(jobId).find(jobId)
+    return (this.#holderOf(jobId) ?? this.#past).find(jobId)
   }
 
   views(): JobView[] {
@@ -381,7 +389,7 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Durable events from this number on, at most `EVENTS_COUNT_MAX`; none where there are none yet; `JOB_NOT_FOUND`. */
   async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
-    return this.#controllerOf(jobId).events(jobId, fromNumber)
+    return (this.#holderOf(jobId) ?? this.#past).events(jobId, fromNumber)
   }
 
   /** A unit that this node has confirmed, runs or ran. */
@@ -481,10 +489,14 @@ export class JobService implements Service<JobRequest, JobReply> {
   }
 
   #controllerOf(jobId: JobId): Controller {
-    this.#openHost()
-    const controller = this.#controllers().find((one) => one.view(submittedIdOf(jobId)))
+    const controller = this.#holderOf(jobId)
     if (!controller) throw jobNotFound(jobId)
     return controller
+  }
+
+  #holderOf(jobId: JobId): Controller | undefined {
+    this.#openHost()
+    return this.#controllers().find((one) => one.view(submittedIdOf(jobId)))
   }
 
   #openHost(): UnitHost {

@@ -6,7 +6,7 @@ import type { JobView } from './job-view.ts'
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { MaintenanceWindow } from './maintenance.ts'
 import type { ReservationView } from './reserved-nodes.ts'
-import type { GovernorStore, JobStore, LedgerStore, UnitStore } from './stores.ts'
+import type { GovernorStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 import type { JobReply, JobRequest } from './messages.ts'
 import type { CheckStatement } from './submission.ts'
 
@@ -21,6 +21,7 @@ export interface JobPorts {
   readonly inputs?: JobInputs | undefined
   /** The jobs of this very node, where they are on its own disk alone: it controls them from its start. */
   readonly jobs?: JobStore
+  readonly archive?: JobArchive
   readonly units: UnitStore
   readonly governors: GovernorStore
   readonly ledger: LedgerStore

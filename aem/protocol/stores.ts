@@ -27,6 +27,14 @@ export interface JobStore {
   remove(jobId: JobId): Promise<void>
 }
 
+/** The logs of jobs that have ended, and that were removed from where their controllers wrote them. */
+export interface JobArchive {
+  /** All of it; nothing where the job is unknown. */
+  read(jobId: JobId): Promise<readonly JobEvent[]>
+  /** Up to so many ids that begin so. */
+  ids(prefix: string, countMax: number): Promise<readonly JobId[]>
+}
+
 /** Who controls the jobs of each home; one entry a home, on disk when `put` resolves. */
 export interface GovernorStore {
   put(governor: Governor): Promise<void>

@@ -69,18 +69,18 @@ export class Controllers {
       return { id: prefix, controller }
     }
     const { answers, unreached } = await this.list({ prefix, all: true }, await this.#likeliestFirst())
-    const found = new Map<JobId, PeerId>()
+    const found = new Map<JobId, PeerId | undefined>()
     // A node of an older version knows no prefix, and lists its newest jobs.
     for (const { node, list } of answers)
       for (const job of list.jobs) if (job.id.startsWith(prefix)) found.set(job.id, node)
+    for (const id of answers.flatMap(({ list }) => list.kept ?? []))
+      if (isJobId(id) && id.startsWith(prefix) && !found.has(id)) found.set(id, undefined)
     const [first, second] = found
     if (first === undefined)
       throw notFound(prefix, unreached.length + answers.filter(({ list }) => !list.isWhole).length)
-    if (second !== undefined)
-      throw new RoostError('ID_AMBIGUOUS', `${found.size} jobs have an id that begins with ${prefix}`, {
-        data: { ids: [...found.keys()].slice(0, 10) },
-      })
-    return { id: first[0], controller: first[1] }
+    if (second !== undefined) throw ambiguous(prefix, [...found.keys()])
+    const [id, controller] = first
+    return controller === undefined ? this.resolve(id) : { id, controller }
   }
 
   /** In a large grid those first who control jobs of this node's user. */
@@ -183,12 +183,15 @@ export class Controllers {
   }
 }
 
+export function ambiguous(prefix: string, ids: readonly JobId[]): RoostError {
+  return new RoostError('ID_AMBIGUOUS', `several jobs have an id that begins with ${prefix}`, {
+    data: { ids: ids.slice(0, 10) },
+  })
+}
+
 /** That there is no such job is said only where every node has looked through all of its own. */
 function notFound(prefix: string, unsearchedCount: number): RoostError {
-  if (unsearchedCount === 0)
-    return new RoostError('JOB_NOT_FOUND', `no job has an id that begins with ${prefix}`, {
-      hint: 'a job whose controller has only just gone is found by its whole id',
-    })
+  if (unsearchedCount === 0) return new RoostError('JOB_NOT_FOUND', `no job has an id that begins with ${prefix}`)
   const nodes = unsearchedCount === 1 ? 'one node' : `${unsearchedCount} nodes`
   return new RoostError(
     'PEER_UNREACHABLE',

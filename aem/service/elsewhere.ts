@@ -48,7 +48,7 @@ export class JobsElsewhere {
   /** Events from a job's log; this node may have come to control it meanwhile. */
   async events(id: JobId, from: number, signal: AbortSignal): Promise<readonly JobEvent[]> {
     const { service, controllers } = this.#dependencies
-    if (service.view(id)) return (await service.events(id, from)).map(publicEvent)
+    if (await service.answersFor(id)) return (await service.events(id, from)).map(publicEvent)
     return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal }))
   }
 
@@ -73,7 +73,7 @@ export class JobsElsewhere {
   /** A job as everybody sees it, whoever controls it. */
   async look(id: JobId): Promise<Job> {
     const { service } = this.#dependencies
-    if (service.view(submittedIdOf(id))) return publicJob(await service.find(id))
+    if (await service.answersFor(submittedIdOf(id))) return publicJob(await service.find(id))
     const response = await this.ask(id, `/jobs/${id}`, { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) })
     return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
   }

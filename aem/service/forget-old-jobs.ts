@@ -3,7 +3,7 @@ import type { JobId, JobStore, JobView } from '../protocol/index.ts'
 import { expired, JOB_RETENTION, type Ended } from '../store/index.ts'
 
 /**
- * Forgets ended jobs beyond their count and age, oldest first, with their input files. At the start of the daemon, before
+ * Removes ended jobs beyond their count and age, oldest first, with their input files. At the start of the daemon, before
  * anybody reads them. A log that cannot be read is left for who looks into it.
  */
 export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: number; log: Log }): Promise<void> {
@@ -16,10 +16,13 @@ export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: n
       log.error({ job: jobId, error }, 'the log of a job cannot be read')
     }
   }
-  for (const jobId of expired(ended, JOB_RETENTION, wallMs)) await jobs.remove(jobId)
+  const removals = expired(ended, JOB_RETENTION, wallMs).map((jobId) =>
+    jobs.remove(jobId).catch((error: unknown) => log.warn({ job: jobId, error }, 'an old job stays')),
+  )
+  await Promise.all(removals)
 }
 
-/** Of jobs that have ended, those that are kept no longer. */
+/** Of jobs that have ended, those that their controller is to let go. */
 export function expiredJobs(jobs: readonly JobView[], wallMs: number): readonly JobId[] {
   const ended = jobs.map(({ id, endedAtMs = 0 }) => ({ id, endedAtMs }))
   return expired(ended, JOB_RETENTION, wallMs)

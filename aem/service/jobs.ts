@@ -13,6 +13,7 @@ import {
   unitIdOf,
   type Boards,
   type CheckStatement,
+  type JobArchive,
   type JobEvent,
   type JobId,
   type JobService,
@@ -23,7 +24,7 @@ import {
 } from '../protocol/index.ts'
 import type { InputFiles } from '../store/index.ts'
 import { boundedJson } from './bounded-body.ts'
-import type { Controllers } from './controllers.ts'
+import { ambiguous, type Controllers } from './controllers.ts'
 import type { ExecInput, ExecSessions } from './exec-sessions.ts'
 import type { JobsElsewhere } from './elsewhere.ts'
 import { ownJob, passedOn, publicJob, type Readers, type Reading } from './readers.ts'
@@ -51,6 +52,8 @@ import { formOf, readForm } from './submitted-form.ts'
 
 /** Jobs in one list; there may be more, and these are the newest. */
 const JOBS_LISTED_MAX = 1_000
+/** Ids that are told of a prefix: more than one say that it is ambiguous. */
+const KEPT_COUNT_MAX = 10
 
 /** Who controls the jobs of this node may change while one is submitted: for so long it is tried again, with a pause. */
 const HOLDER_MS_MAX = 60_000
@@ -75,6 +78,7 @@ export interface JobsDependencies {
   readonly inputs: InputFiles
   readonly controllers: Controllers
   readonly boards: Boards
+  readonly archive: JobArchive
   readonly growth: Growth
   readonly check: CheckStatement
   readonly readers: Readers
@@ -186,7 +190,18 @@ export class Jobs {
       jobs: jobs.slice(0, JOBS_LISTED_MAX),
       unreached,
       isWhole: jobs.length <= JOBS_LISTED_MAX && answers.every(({ list }) => list.isWhole),
+      ...(isAsked && query.prefix && { kept: await this.#kept(query.prefix) }),
     }
+  }
+
+  /** Jobs whose logs lie here, whoever controls them, if anybody does. */
+  async #kept(prefix: string): Promise<JobId[]> {
+    const { boards, archive } = this.#dependencies
+    if (prefix === '') return []
+    return [...new Set([...boards.ids(prefix), ...(await archive.ids(prefix, KEPT_COUNT_MAX))])].slice(
+      0,
+      KEPT_COUNT_MAX,
+    )
   }
 
   async show(prefix: string, asking: Asking): Promise<Job> {
@@ -261,6 +276,7 @@ export class Jobs {
   async wish(what: Wish, prefix: string, statement: Uint8Array, asking: Asking): Promise<Job> {
     const { service } = this.#dependencies
     const place = await this.#place(prefix, asking)
+    if (place.isPast) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
     if (place.controller === undefined) return ownJob(await service[what](place.id, decodeStatement(statement)))
     const response = await this.#dependencies.elsewhere.ask(place.id, `/jobs/${place.id}/${what}`, {
       method: 'POST',
@@ -414,14 +430,18 @@ export class Jobs {
   }
 
   async #placeSubmitted(prefix: string, caller: Caller): Promise<Place> {
-    await this.#dependencies.boards.takenUp()
+    const { service, controllers, boards } = this.#dependencies
+    await boards.takenUp()
     try {
-      return { id: this.#dependencies.service.resolve(prefix) }
+      return { id: service.resolve(prefix) }
     } catch (thrown) {
-      const isElsewhere = thrown instanceof RoostError && thrown.code === 'JOB_NOT_FOUND' && caller.via !== 'peer'
-      if (!isElsewhere) throw thrown
-      const { controllers, boards } = this.#dependencies
-      return controllers.resolve(boards.idOf(prefix) ?? prefix)
+      if (!(thrown instanceof RoostError) || thrown.code !== 'JOB_NOT_FOUND') throw thrown
+      const kept = await this.#kept(prefix.toLowerCase())
+      if (kept.length > 1) throw ambiguous(prefix, kept)
+      const [id] = kept
+      if (id !== undefined && (await service.answersFor(id))) return { id, ...(!service.view(id) && { isPast: true }) }
+      if (caller.via === 'peer') throw thrown
+      return controllers.resolve(id ?? prefix)
     }
   }
 
@@ -499,6 +519,8 @@ function jobOf({ job }: Caller): JobCaller {
 interface Place {
   readonly id: JobId
   readonly controller?: PeerId
+  /** It is in this node's archive. */
+  readonly isPast?: true
 }
 
 function summaryOf(view: JobView): JobSummary {

@@ -285,6 +285,9 @@ export const jobListSchema = z
     isWhole: z
       .boolean()
       .openapi({ description: 'False where there are more jobs than are listed; these are the newest.' }),
+    kept: z.array(jobId).optional().openapi({
+      description: 'Between nodes, with a prefix: some ids that begin so, of jobs whose logs lie at who answers.',
+    }),
   })
   .openapi('JobList')
 

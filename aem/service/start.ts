@@ -20,7 +20,9 @@ import {
 } from '../protocol/index.ts'
 import {
   CheckpointFiles,
+  DiskArchive,
   InputFiles,
+  JOB_RETENTION,
   openBoardMark,
   openDatabase,
   openGovernorStore,
@@ -28,6 +30,7 @@ import {
   openUnitStore,
   ToldStore,
   UsageLedger,
+  withArchive,
   withInputs,
 } from '../store/index.ts'
 import { openBackEnd } from './back-end.ts'
@@ -63,7 +66,12 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const database = await openDatabase(join(dataDir, 'database'))
   const inputs = new InputFiles(join(dataDir, 'inputs'))
   const jobLogs = openJobLogs(database)
-  const loneJobs = new LoneJobs(withInputs(jobLogs, inputs), await openBoardMark(database))
+  const archive = new DiskArchive(database, {
+    ageMaxMs: Math.max(JOB_RETENTION.ageMaxMs, keep.keepMs ?? 0),
+    wallMs: () => host.surroundings.wallMs,
+    onTrouble: (error) => log.warn({ error }, 'old jobs stay in the archive'),
+  })
+  const loneJobs = new LoneJobs(withArchive(withInputs(jobLogs, inputs), archive), await openBoardMark(database))
   const ledger = await UsageLedger.open(database)
   const toldStore = await ToldStore.open(database, host.surroundings)
   const mailCommand = mailCommandOf(host)
@@ -114,6 +122,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     publisher: files && new PublishedOutputs(files, launcher),
     inputs: files && jobInputs(files, check),
     ...(!loneJobs.isClosed && { jobs: loneJobs }),
+    archive,
     units: openUnitStore(database),
     governors: openGovernorStore(database),
     ledger,
@@ -155,6 +164,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       spread: async (job, others) => spreadInputs(await keptForm(job, inputs), others, controllers),
       remove: (jobId) => inputs.remove(jobId),
     },
+    archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.surroundings.wallMs),
   })
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, elsewhere, check })
@@ -163,6 +173,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   // What a crash left of jobs that were never acknowledged. Of others' jobs it is their boards that know.
   if (boards.isEmpty && !loneJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
   void records.refresh()
+  void archive.trim()
   checkpoints.tend(env).catch(() => {})
 
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
@@ -178,6 +189,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     inputs,
     controllers,
     boards,
+    archive,
     growth,
     check,
     sendsMail: mailCommand !== undefined,
@@ -205,6 +217,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       pastUsage.stop()
       service.stop()
       launcher.close()
+      await archive.close()
       await database.close()
     },
   }

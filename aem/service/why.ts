@@ -59,7 +59,7 @@ export interface WhyDependencies {
   readonly surroundings: Host['surroundings']
   readonly service: Pick<
     JobService,
-    'view' | 'find' | 'refusals' | 'places' | 'room' | 'avoided' | 'forgive' | 'tenures'
+    'answersFor' | 'view' | 'find' | 'refusals' | 'places' | 'room' | 'avoided' | 'forgive' | 'tenures'
   >
   readonly boards: Pick<Boards, 'holdersOf' | 'ownHolder'>
   readonly controllers: Pick<Controllers, 'ask' | 'resolve'>
@@ -87,12 +87,12 @@ export class WhyNot {
           hint: '`roost show JOB` says whose it is and how it stands',
         },
       )
-    const view = service.view(submittedIdOf(id)) && (await service.find(id))
-    if (view === undefined) {
+    if (!(await service.answersFor(submittedIdOf(id)))) {
       const { controller } = await controllers.resolve(submittedIdOf(id))
       const response = await controllers.ask(controller, `/jobs/${id}/why`, passedOn(asking))
       return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
     }
+    const view = await service.find(id)
     const job = { id, state, reason }
     const standing = standingOf(view, (node) => nodes.get(node)?.name || node)
     if (standing !== undefined && isGrowing(view)) {

@@ -1,4 +1,4 @@
-/** How long what has ended is kept, on each node: the fewer of both bounds. What still runs is never touched. */
+/** How long a controller holds what has ended: the fewer of both bounds. What still runs is never touched. */
 export interface Retention {
   readonly countMax: number
   readonly ageMaxMs: number

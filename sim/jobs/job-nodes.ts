@@ -100,6 +100,7 @@ export class JobNodes implements JobsGrid {
       loneJobs,
       jobLogs,
       inputs: { spread: async (_job, others) => others.length, remove: async () => {} },
+      archive: async () => {},
       expired: () => [],
     })
     const daemon: Daemon = { boards, groups, isOpen: false }

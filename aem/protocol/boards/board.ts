@@ -131,9 +131,10 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     this.#demandHolder(epoch, peer)
     const lengths = this.#lengthsNow()
     for (const id of [first, ...others]) {
-      for (let number = lengths.get(id) ?? 0; number > 0; number--) this.#rows.delete(keyOf(id, number))
+      const log = this.log(id, 1)
+      for (const { number } of log) this.#rows.delete(keyOf(id, number))
       lengths.delete(id)
-      this.#hears.onRemoved?.(id)
+      this.#hears.onRemoved?.(id, log)
     }
     return this.read()
   }
@@ -198,8 +199,8 @@ const HEAD = 'head'
 export interface BoardHears {
   /** Whose board this is, once that is known. */
   readonly onHome?: (home: PeerId, board: JobBoard) => void
-  /** A job was forgotten: what is kept with it can go. */
-  readonly onRemoved?: (jobId: JobId) => void
+  /** A job was taken off it, with this log: what is kept with it can go. */
+  readonly onRemoved?: (jobId: JobId, log: readonly JobEvent[]) => void
 }
 
 export interface BoardHead {

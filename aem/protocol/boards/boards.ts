@@ -6,7 +6,7 @@ import {
   type PeerId,
   type Plain,
 } from '../../../overlay/index.ts'
-import { isFinal } from '../events.ts'
+import { isFinal, type JobEvent } from '../events.ts'
 import { parseElementId, submittedIdOf, type JobId } from '../ids.ts'
 import type { JobService } from '../job-service.ts'
 import { viewOf, type JobView } from '../job-view.ts'
@@ -45,7 +45,9 @@ export interface BoardsDependencies {
   /** The same logs, for what the board has taken over to be removed from. */
   readonly jobLogs: JobStore
   readonly inputs: BoardInputs
-  /** Those of a board's jobs that have ended which are kept no longer. */
+  /** Takes the log of a job that leaves a board. */
+  readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
+  /** Those of a board's jobs that have ended which are to leave it. */
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
 }
 
@@ -113,11 +115,12 @@ export class Boards {
    * the jobs of this node again, or after a while without.
    */
   async start(env: Sleeper): Promise<void> {
-    const { host, service, loneJobs, inputs } = this.#dependencies
+    const { host, service, loneJobs, inputs, archive } = this.#dependencies
     this.#env = env
     const hears: BoardHears = {
       onHome: (home, board) => this.#boards.set(this.#nameOf(home), board),
-      onRemoved: (jobId) => {
+      onRemoved: (jobId, log) => {
+        archive(jobId, log).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'a job is not archived'))
         inputs.remove(jobId).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'input files stay'))
       },
     }
@@ -252,10 +255,9 @@ export class Boards {
     return [...this.#boards.values()].some((board) => board.log(jobId, 1).length > 0)
   }
 
-  /** The one job on the boards that this node keeps whose id begins so. */
-  idOf(prefix: string): JobId | undefined {
-    const ids = [...this.#boards.values()].flatMap((board) => board.jobs().filter((id) => id.startsWith(prefix)))
-    return ids.length === 1 ? ids[0] : undefined
+  /** The jobs on the boards that this node keeps whose ids begin so. */
+  ids(prefix: string): readonly JobId[] {
+    return [...this.#boards.values()].flatMap((board) => board.jobs().filter((id) => id.startsWith(prefix)))
   }
 
   /** A job on a board that this node keeps, as far as it has heard. */
@@ -377,7 +379,7 @@ export class Boards {
     for (const { home, mandate } of service.tenures) {
       if (!mandate) continue
       const ended = service.views().filter((view) => view.controller === home && isFinal(view.state))
-      for (const jobId of expired(ended)) await service.forget(jobId)
+      await Promise.all(expired(ended).map((jobId) => service.forget(jobId)))
     }
   }
 

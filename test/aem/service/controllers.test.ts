@@ -13,9 +13,13 @@ const idOf = (prefix: string): string => prefix.padEnd(26, '0')
 /** More than a list holds. */
 const CROWD = Array.from({ length: 1_000 }, (_, index) => `z${index}z`)
 
+const HEIR = 'who takes over'
+
 interface Other {
   /** How the ids of its jobs begin, the oldest first; without them it does not answer. */
   readonly jobs?: readonly string[]
+  /** The same of those on a board that it keeps, and that nobody controls at the moment. */
+  readonly kept?: readonly string[]
   /** Of a version that knows no prefix. */
   readonly isOld?: boolean
 }
@@ -23,11 +27,13 @@ interface Other {
 function among(...others: readonly Other[]): Controllers {
   const ids = IDS.slice(0, others.length)
   const peerFetch = (controller: string) => async (url: string) => {
-    const { jobs, isOld } = others[ids.indexOf(controller)]!
+    const { jobs, kept = [], isOld } = others[ids.indexOf(controller)]!
     const job = { owner: USER, controller, description, state: 'done', reason: '', units: [] }
     const views = jobs!.map((id, submittedAtMs) => ({ ...job, id: idOf(id), submittedAtMs }) as unknown as JobView)
     const query = jobListQuerySchema.parse(Object.fromEntries(new URL(url).searchParams))
-    const there = new Jobs({ service: { views: () => views }, controllers } as never)
+    const boards = { ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)) }
+    const archive = { ids: async () => [] }
+    const there = new Jobs({ service: { views: () => views }, boards, archive, controllers } as never)
     const asking = { caller: { via: 'peer' } } as never
     return Response.json(await there.list(isOld ? { all: query.all } : query, asking))
   }
@@ -35,7 +41,7 @@ function among(...others: readonly Other[]): Controllers {
   const directory = { findControllers: async () => ids.slice(-1) }
   const controllers = new Controllers(
     { self: 'self', nodes, peerFetch, directory, trust: { user: USER } } as never,
-    undefined as never,
+    async () => HEIR,
   )
   return controllers
 }
@@ -50,7 +56,13 @@ test('among more nodes than are asked, a prefix finds a job at the controller th
   expect(await among(...others, { jobs: ['ab'] }).resolve('ab')).toMatchObject({ id: idOf('ab') })
 })
 
+test('a prefix finds a job that is being taken over', async () => {
+  const keeper = { jobs: [], kept: ['ab', 'b'] }
+  expect(await among({}, keeper, keeper).resolve('a')).toEqual({ id: idOf('ab'), controller: HEIR })
+})
+
 test.each([
+  ['a job that is controlled and one that is kept', [{ jobs: ['ab'] }, { jobs: [], kept: ['ac'] }]],
   ['two jobs of one node', [{ jobs: ['ab', ...CROWD, 'ac'] }]],
   ['jobs of two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
 ])('a prefix of %s is ambiguous', async (_name, others) => {

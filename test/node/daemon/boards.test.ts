@@ -1,6 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { JOB_RETENTION } from '../../../aem/store/index.ts'
+import { connect } from '../../../client.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
@@ -100,6 +102,35 @@ test('a job of a small grid is kept by three when there are three, with its file
   await kill(first)
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
+})
+
+test('a job after which a thousand have ended is read and waited for as before, also without the node it was submitted at', async () => {
+  const [first, second, , fourth] = members as [Member, Member, Member, Member]
+  const array = await submit('run: echo element $ROOST_ARRAY_INDEX\narray: 3-4\nwhere: worker == "n2"\n')
+  const id = await submit('run: echo said; exit 3\nwhere: worker == "n2"\n')
+  expect((await first.machine.run('wait', array, id)).status).toBe(3)
+  const client = await connect({ dataDir: first.machine.dataDir, userDir: first.machine.userDir })
+  let leftCount = JOB_RETENTION.countMax
+  const submitter = async (): Promise<void> => {
+    while (leftCount-- > 0) await client.submit({ run: 'true', where: 'false', 'queue-timeout': '1s' })
+  }
+  await Promise.all(Array.from({ length: 16 }, submitter))
+  const isListed = async (): Promise<boolean> =>
+    (await first.machine.ask(`/aem/jobs?all=true&prefix=${id}`)).jobs.length > 0
+  await until('it is not listed any more', async () => !(await isListed()), 60_000)
+  expect(await first.machine.run('logs', id.slice(0, 8))).toMatchObject({ status: 0, stdout: 'said\n' })
+
+  await kill(first)
+  const asOwner = ({ machine }: Member, ...words: string[]) => first.machine.run('--data', machine.dataDir, ...words)
+  for (const member of members.slice(1))
+    expect(await asOwner(member, 'logs', `${array.slice(0, 8)}_4`)).toMatchObject({ status: 0, stdout: 'element 4\n' })
+  expect(await asOwner(fourth, 'why', id)).toMatchObject({ status: 0, stdout: expect.stringContaining('ended') })
+  expect((await fourth.machine.run('logs', id)).status).toBe(4)
+  expect((await fourth.machine.run('wait', id)).status).toBe(3)
+  expect((await fourth.machine.run('show', `${array}_5`)).stderr).toContain('no job')
+  const next = await connect({ dataDir: second.machine.dataDir, userDir: second.machine.userDir })
+  const after = await next.submit({ run: 'true', after: [{ job: id, on: 'failed' }] })
+  expect((await second.machine.run('wait', after.id)).status).toBe(0)
 })
 
 /** Undefined while nobody who controls it answers. */

@@ -1,0 +1,58 @@
+import { join } from 'node:path'
+import { encode } from 'cborg'
+import { expect, onTestFinished, test } from 'vitest'
+import type { JobEvent } from '../../../aem/protocol/index.ts'
+import { DiskArchive, openDatabase } from '../../../aem/store/index.ts'
+import { temporaryDirectory } from '../execution/fixture.ts'
+
+const idOf = (number: number): string => String(number).padStart(26, '0')
+const logOf = (atMs: number): JobEvent[] => [
+  { type: 'queued', reason: 'no room', number: 1, atMs },
+  { type: 'ended', state: 'done', exitCode: 0, reason: 'it is done', number: 2, atMs },
+]
+
+async function open({ path = join(temporaryDirectory(), 'database'), bytesMax = Infinity, wallMs = 0 } = {}) {
+  const database = await openDatabase(path)
+  const troubles: unknown[] = []
+  const options = {
+    ageMaxMs: 1_000,
+    bytesMax,
+    wallMs: () => wallMs,
+    onTrouble: (error: unknown) => troubles.push(error),
+  }
+  const archive = new DiskArchive(database, options)
+  const close = async (): Promise<void> => archive.close().then(() => database.close())
+  onTestFinished(async () => {
+    await close()
+    expect(troubles).toEqual([])
+  })
+  return { archive, path, close }
+}
+
+test('a log is there from the moment it is put, and in the next life; one without an end is not taken', async () => {
+  const { archive, path, close } = await open()
+  void archive.put(idOf(12), logOf(5))
+  void archive.put(idOf(13), logOf(5).slice(0, 1))
+  expect(await Promise.all([archive.read(idOf(12)), archive.ids('0', 5)])).toEqual([logOf(5), [idOf(12)]])
+  await close()
+  const { archive: later } = await open({ path })
+  expect(await later.read(idOf(12))).toEqual(logOf(5))
+  for (const other of [idOf(13), idOf(12).slice(0, -1)]) expect(await later.read(other)).toEqual([])
+  expect(await later.ids(idOf(12).slice(0, -1), 5)).toEqual([idOf(12)])
+  expect(await later.ids('1', 5)).toEqual([])
+})
+
+test('those go that have ended too long ago, in whichever order they came', async () => {
+  const { archive } = await open({ wallMs: 1_250 })
+  const times = Array.from({ length: 300 }, (_, index) => (index * 7) % 300)
+  await Promise.all(times.map((atMs) => archive.put(idOf(atMs), logOf(atMs))))
+  await archive.trim()
+  expect(await archive.ids('0', 300)).toEqual(Array.from({ length: 49 }, (_, index) => idOf(251 + index)))
+})
+
+test('it keeps to its bound by itself, with the newest', async () => {
+  const { archive } = await open({ bytesMax: 10 * encode(logOf(300)).length })
+  await Promise.all(Array.from({ length: 200 }, (_, index) => archive.put(idOf(300 + index), logOf(300 + index))))
+  await archive.close()
+  expect(await archive.ids('0', 300)).toEqual(Array.from({ length: 10 }, (_, index) => idOf(490 + index)))
+})
