@@ -40,12 +40,16 @@ export class Home {
     return furthest?.groups.serviceOf(this.#group) as JobBoard | undefined
   }
 
+  /** Whether others may control its jobs. */
+  get isShared(): boolean {
+    return (this.board?.head?.mandate.holders.length ?? 0) > 1
+  }
+
   /** Those without whom nothing is promised: the home while nobody else may control its jobs or a user waits for it, and all members where most are down. */
   get needed(): readonly PeerId[] {
     const members = this.members
-    const isShared = (this.board?.head?.mandate.holders.length ?? 0) > 1
     const areMostUp = 2 * members.filter(this.#isUp).length > members.length
-    return [...(isShared && this.unansweredCount === 0 ? [] : [this.id]), ...(areMostUp ? [] : members)]
+    return [...(this.isShared && this.unansweredCount === 0 ? [] : [this.id]), ...(areMostUp ? [] : members)]
   }
 
   /** Whether it is up, and a member of its board is not. */

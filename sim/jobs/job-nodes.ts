@@ -12,13 +12,13 @@ import {
   type UnitId,
 } from '../../aem/protocol/index.ts'
 import { seededRng, type Crypto, type PeerId, type Plain } from '../../overlay/env/index.ts'
-import { RoostError } from '../../overlay/error/index.ts'
+import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import type { MemoryDisk } from '../../overlay/replica/index.ts'
 import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
 import { Home } from './home.ts'
-import { Machine } from './machine.ts'
+import { Machine, type MachineBugs, type Process } from './machine.ts'
 import type { JobsGrid } from './promises.ts'
 
 /** What a node that runs jobs is made of: what it knows of others, and what it has to promise. */
@@ -52,8 +52,11 @@ export class JobNodes implements JobsGrid {
   readonly acknowledged = new Map<JobId, PeerId>()
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, readonly JobEvent[]>()
+  /** The first failure that no protocol has foreseen. */
+  mistake: string | undefined
   readonly homes = new Map<PeerId, Home>()
   readonly #simulation: Simulation
+  readonly #bugs: MachineBugs
   readonly #daemons = new Map<PeerId, Daemon>()
   readonly #groupDisks = new Map<PeerId, Map<string, MemoryDisk>>()
   readonly #directory: GroupDirectory = new Map()
@@ -62,7 +65,8 @@ export class JobNodes implements JobsGrid {
   #crypto: Crypto | undefined
   #nonce = 0
 
-  constructor(simulation: Simulation) {
+  constructor(simulation: Simulation, bugs: MachineBugs = {}) {
+    this.#bugs = bugs
     this.#simulation = simulation
   }
 
@@ -90,6 +94,7 @@ export class JobNodes implements JobsGrid {
       check: believe,
       capacity: { cores, memoryBytes: MEMORY_BYTES },
       holdersOf: (home) => boards.holdersOf(home),
+      onTrouble: ({ about, error }) => this.#noteFailure(about, error),
       onJobEvent: (_event, { controller: home }) => this.#homeAt(home).noteWritten(self, boards.holdersOf(home)),
     })
     const groups = this.#mountGroups(host)
@@ -137,26 +142,26 @@ export class JobNodes implements JobsGrid {
     })
   }
 
-  /** A user submits at a node, and again under the same key until it is acknowledged. */
+  /** A user submits at a node, and signs anew under the same key until it is acknowledged. */
   submit(at: PeerId, description: Plain, { user, key }: { readonly user: string; readonly key: string }): void {
     const body = { controller: at, description, inputs: [], key }
-    const statement = { action: SUBMIT_ACTION, body, signer: user, nonce: this.#nonce++ }
-    const jobId = jobIdOf(statement, this.#crypto!)
     const home = this.#homeAt(at)
-    this.keys.set(jobId, key)
-    this.#homeOfJob.set(jobId, home)
     home.unansweredCount++
     let isTaken = false
     const ask = (): void => {
       if (isTaken) return
       this.#simulation.act(ASK_AGAIN_MS, ask)
+      const statement = { action: SUBMIT_ACTION, body, signer: user, nonce: this.#nonce++ }
+      const jobId = jobIdOf(statement, this.#crypto!)
+      this.keys.set(jobId, key)
+      this.#homeOfJob.set(jobId, home)
       this.#handIn(at, statement).then(
         (id) => {
           if (!isTaken) home.unansweredCount--
           isTaken = true
           this.acknowledged.set(id, at)
         },
-        () => undefined,
+        (thrown: unknown) => this.#noteFailure(jobId, thrown),
       )
     }
     ask()
@@ -188,6 +193,19 @@ export class JobNodes implements JobsGrid {
     return { begun: begun.size, running: running.size, busyCores }
   }
 
+  /** Nodes at which a unit has yet to run for so long. */
+  runningFor(leftMs: number): PeerId[] {
+    const untilMs = this.#simulation.nowMs + leftMs
+    const lasts = ({ exit, dueMs }: Process): boolean => exit === undefined && dueMs > untilMs
+    return [...this.machines].filter(([, { started }]) => started.some(lasts)).map(([id]) => id)
+  }
+
+  /** Units that were stopped because their lease was over. */
+  get fencedCount(): number {
+    return [...this.machines.values()].flatMap(({ started }) => started).filter(({ exit }) => exit?.kind === 'unleased')
+      .length
+  }
+
   /** When the units of each job's last attempt ran, by its key. */
   runnings(): ReadonlyMap<string, Running> {
     const runnings = new Map<string, Running & { readonly attempt: number }>()
@@ -209,8 +227,18 @@ export class JobNodes implements JobsGrid {
     const daemon = this.#daemons.get(at)
     if (!daemon?.isOpen || daemon.untold) throw new RoostError('PEER_UNREACHABLE', 'not now')
     const holder = await daemon.boards.ownHolder()
-    if (!this.#reaches(at, holder)) throw new RoostError('PEER_UNREACHABLE', 'not now')
-    return (await this.services.get(holder)!.submit(statement)).id
+    const demandWay = (): void => {
+      if (this.#daemons.get(at) !== daemon || !this.#reaches(at, holder))
+        throw new RoostError('PEER_UNREACHABLE', 'not now')
+    }
+    demandWay()
+    const { id } = await this.services.get(holder)!.submit(statement)
+    demandWay()
+    return id
+  }
+
+  #noteFailure(about: string, thrown: unknown): void {
+    if (asRoostError(thrown).code === 'INTERNAL') this.mistake ??= `${about}: ${String(thrown)}`
   }
 
   #reaches(from: PeerId, to: PeerId): boolean {
@@ -236,7 +264,12 @@ export class JobNodes implements JobsGrid {
   #machineOf(id: PeerId, cores: number): Machine {
     const known = this.machines.get(id)
     if (known !== undefined) return known
-    const machine = new Machine(this.#simulation, cores, seededRng(this.#simulation.seed + this.machines.size), {})
+    const machine = new Machine(
+      this.#simulation,
+      cores,
+      seededRng(this.#simulation.seed + this.machines.size),
+      this.#bugs,
+    )
     machine.diskFaultShare = 0
     this.machines.set(id, machine)
     return machine

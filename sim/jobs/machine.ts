@@ -34,6 +34,8 @@ export interface MachineBugs {
   readonly lyingLedger?: boolean
   /** Units run on when their lease is over. */
   readonly deafShims?: boolean
+  /** A daemon is told that a process has ended when half of its time is over. */
+  readonly hastyExits?: boolean
   /** The steady clocks of machines are half as fast as they should be. */
   readonly slowClocks?: boolean
   /** Machines say that the sandboxes of units are kept, and drop them. */
@@ -49,6 +51,8 @@ export interface Process {
   readonly beganMs: number
   endedMs: number
   exit: UnitExit | undefined
+  /** About when it would end if nothing happened to it. */
+  readonly dueMs: number
   /** How much of its work was done when it began. */
   readonly doneMs: number
   /** Which others its programs know of, where that has changed. */
@@ -60,6 +64,8 @@ export class Machine {
   readonly cores: number
   readonly jobLogs = new Map<JobId, JobEvent[]>()
   readonly unitLogs = new Map<UnitId, UnitEvent[]>()
+  /** When each unit was first written down, in the time of the simulation. */
+  readonly confirmedMs = new Map<UnitId, number>()
   readonly governors = new Map<PeerId, Governor>()
   readonly ledger = new Map<UnitId, UsageRecord>()
   readonly processes = new Map<UnitId, Process>()
@@ -124,7 +130,10 @@ export class Machine {
     }
     return {
       jobs: this.#store(env, this.jobLogs, { isLying: this.#bugs.lyingDisk === true }),
-      units: this.#store(env, this.unitLogs, { drops: this.#bugs.amnesia ? ['starting', 'started'] : [] }),
+      units: this.#store(env, this.unitLogs, {
+        drops: this.#bugs.amnesia ? ['starting', 'started'] : [],
+        onBegun: (unitId) => this.confirmedMs.set(unitId, this.#sim.nowMs),
+      }),
       governors: this.#governorStore(env),
       launcher: this.#launcher(env, reach),
       saver: saverOf(env, {
@@ -148,7 +157,7 @@ export class Machine {
   #store<Id extends string, Event extends { number: number; type: string }>(
     env: MachineTime,
     logs: Map<Id, Event[]>,
-    { isLying = false, drops = [] }: { isLying?: boolean; drops?: string[] },
+    { isLying = false, drops = [], onBegun }: { isLying?: boolean; drops?: string[]; onBegun?: (id: Id) => void },
   ): {
     append: (id: Id, events: readonly Event[]) => Promise<void>
     read: (id: Id, from: number) => Promise<Event[]>
@@ -161,6 +170,7 @@ export class Machine {
       // What an append that seemed to have failed has left is replaced whole.
       log.length = Math.min(log.length, events[0]!.number - 1)
       for (const event of events) if (!drops.includes(event.type)) log[event.number - 1] = this.#kept(event)
+      if (!logs.has(id)) onBegun?.(id)
       logs.set(id, log)
       this.writeCount++
     }
@@ -298,7 +308,9 @@ export class Machine {
    */
   #begin(order: UnitOrder, doneMs: number): void {
     const [, code, how, ms, by = Infinity] = /^exit (\d+) (after|in) (\d+)(?: by (\d+))?$/.exec(String(order.run))!
-    const process: Process = { order, beganMs: this.#sim.nowMs, endedMs: Infinity, exit: undefined, doneMs }
+    const beganMs = this.#sim.nowMs
+    const dueMs = beganMs + Number(ms) - doneMs
+    const process: Process = { order, beganMs, dueMs, endedMs: Infinity, exit: undefined, doneMs }
     this.processes.set(order.unitId, process)
     if ((this.#leases.get(order.unitId) ?? Infinity) < this.uptimeMs)
       return this.#end(order.unitId, { kind: 'unleased' })
@@ -310,6 +322,7 @@ export class Machine {
     const endCode = isWhole ? Number(code) : CHECKPOINTED_CODE
     const exit: UnitExit =
       afterMs < timeMs ? { kind: 'exited', code: this.isBroken ? 127 : endCode } : { kind: 'timeout' }
+    if (this.#bugs.hastyExits) this.#sim.act(afterMs / 2, () => this.#onExit(order.unitId, exit))
     this.#sim.act(Math.min(afterMs, timeMs), () => {
       if (this.suspended.has(order.unitId)) this.suspended.set(order.unitId, exit)
       else this.#end(order.unitId, exit)

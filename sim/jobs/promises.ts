@@ -85,6 +85,13 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     const cores = promisedOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
     return cores > machine.cores ? `${id} has ${machine.cores} cores and promised ${cores}` : undefined
   }),
+  'no core is used twice': ofEachStart((grid) => ({ order, beganMs }) => {
+    const node = order.peers[order.index]!
+    const { started, cores } = grid.machines.get(node)!
+    const running = started.filter((other) => other.beganMs <= beganMs && beganMs < other.endedMs)
+    const used = running.reduce((sum, other) => sum + other.order.cores, 0)
+    return used > cores ? `${node} has ${cores} cores, and with ${order.unitId} ${used} are used` : undefined
+  }),
   'no core is promised twice for a time to come': ofEachWrite((id, machine) => {
     const promised = promisedOn(machine)
     const reserved = promised.flatMap((order) => order.reserved ?? [])
@@ -124,12 +131,13 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
             return `${id} took ${unitId} during its maintenance`
     return undefined
   },
-  'a gang starts only when all have confirmed': ofEachStart((grid) => ({ order }) => {
-    const missing = order.peers.findIndex(
-      (peer, index) => !grid.machines.get(peer)!.unitLogs.has(`${order.jobId}.${order.attempt}.${index}` as UnitId),
-    )
+  'a gang starts only when all have confirmed': ofEachStart((grid) => ({ order, beganMs }) => {
+    const missing = order.peers.findIndex((peer, index) => {
+      const confirmedMs = grid.machines.get(peer)!.confirmedMs.get(`${order.jobId}.${order.attempt}.${index}`)
+      return !(confirmedMs! <= beganMs)
+    })
     if (missing === -1 || missing >= gangSize(grid, order)) return undefined
-    return `${order.unitId} was started, unit ${missing} never confirmed`
+    return `${order.unitId} was started, unit ${missing} had not confirmed`
   }),
   'more units start only once their job has taken them': ofEachStart((grid) => ({ order }) => {
     if (order.array || order.index < gangSize(grid, order)) return undefined

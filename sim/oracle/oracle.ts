@@ -117,10 +117,13 @@ export class Oracle {
     const simulation = this.#simulation
     const { nowMs } = simulation
     simulation.act(LOOK_MS, () => this.#look())
+    /** With the side on which each was before. */
+    const parted = new Map<Subject, number>()
     const changed = this.#subjects.filter((subject) => {
       const side = simulation.sideAt(subject.index)
       const hasStarted = side !== AWAY && subject.startedMs > subject.seenMs
       const hasMoved = side !== subject.side && (side === 0 || nowMs - subject.seenMs >= DETECT_MS)
+      if (hasMoved && side !== AWAY && subject.side !== AWAY) parted.set(subject, subject.side)
       if (hasMoved) [subject.side, subject.sinceMs] = [side, nowMs]
       if (side === subject.side) subject.seenMs = nowMs
       return hasMoved || hasStarted
@@ -128,7 +131,10 @@ export class Oracle {
     if (changed.length === 0) return
     for (const other of this.#subjects) {
       if (simulation.sideAt(other.index) === AWAY) continue
-      for (const subject of changed) {
+      const sides = parted.has(other) ? [parted.get(other), other.side] : undefined
+      // Who is on another side now has lost those of the one, and met those of the other.
+      const met = sides && this.#cellOf(other).filter(({ side }) => sides.includes(side))
+      for (const subject of met ? new Set([...changed, ...met]) : changed) {
         const info = subject !== other && this.#isNeighbour(subject, other) && this.#infoOf(subject, other)
         if (info) for (const listener of other.listeners) listener(info)
       }

@@ -1,7 +1,8 @@
-import type { JobId } from '../../aem/protocol/index.ts'
+import { viewOf, type JobId } from '../../aem/protocol/index.ts'
+import { LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
 import type { NodeHost, Simulation } from '../engine/index.ts'
-import { ALWAYS, FINALLY, JobNodes } from '../jobs/index.ts'
+import { ALWAYS, FINALLY, JobNodes, type MachineBugs } from '../jobs/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
 import {
   fitWorkload,
@@ -18,7 +19,7 @@ import { DiscoveryGrid } from './grid.ts'
 import { grow } from './growth.ts'
 import { Misfortunes } from './misfortunes.ts'
 import { OracleGrid } from './oracle-grid.ts'
-import type { Scenario, Section, Stage } from './scenario.ts'
+import type { Scenario, Section, Sections, Stage } from './scenario.ts'
 import { Series } from './series.ts'
 
 /** So many cores' worth of jobs come for each core: there is a queue all the time. */
@@ -31,6 +32,8 @@ const WIDEST_SHARE = 0.1
 const CORES = 8
 /** Of the jobs of a user, those that are submitted at any node. */
 const ELSEWHERE_SHARE = 0.03
+/** Jobs that outlast a lease, for each node. */
+const LASTING_SHARE = 0.01
 /** When nothing goes wrong any more, all jobs must have ended within this, or as many times the time in which they came. */
 const CALM_MS = 600_000
 const CALM_FACTOR = 4
@@ -57,74 +60,82 @@ export const jobs: Scenario = {
     discovery: 'gossip',
     start: 'grown',
   },
-
-  async play(stage) {
-    const { simulation, nodesCount, settings } = stage
-    const cycles = settings.cycles!
-    const nodes = new JobNodes(simulation)
-    const grid = await gather(stage, nodes)
-    const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
-    const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
-    const workload = fitWorkload(settings.workload!, {
-      durationMs: cycles * CYCLE_MS,
-      cores,
-      coresMax: Math.max(UNIT_CORES_MAX, Math.min(gangCoresMax, Math.floor(WIDEST_SHARE * cores))),
-      load: LOAD,
-    }).map((job) => ({ ...job, cores: unitsOf(job).count * unitsOf(job).cores, after: [] }))
-    for (const [name, check] of Object.entries(ALWAYS))
-      simulation.invariant(name, () => check(nodes), { everyMs: 1_000 })
-
-    const beganMs = simulation.nowMs
-    const series = new Series()
-    const misfortunes = new Misfortunes(simulation, grid, nodes)
-    const homeOf = homesOfUsers(simulation, grid, misfortunes)
-    for (const job of workload) simulation.act(job.submitMs, () => submit(job, homeOf(job.user), nodes))
-    const comings = beginChurn(stage, misfortunes.churned, cycles)
-    await runCycles(stage, {
-      count: cycles,
-      what: `${workload.length} jobs on ${cores} cores of ${nodesCount} nodes`,
-      onStart: () => misfortunes.strike(settings.faults!),
-      onPiece: () => comings.onPiece(),
-      onEnd: (cycle) => {
-        const { begun, running, busyCores } = nodes.census()
-        const dueCount = workload.filter(({ submitMs }) => submitMs < simulation.nowMs - beganMs).length
-        series.add(cycle, { waiting: dueCount - begun, running, busyShare: busyCores / cores })
-      },
-    })
-    await misfortunes.end()
-    const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
-    const unendedCount = (): number => workload.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
-    await passUntilNone(stage, unendedCount, {
-      what: 'jobs have not ended',
-      boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
-    })
-    const openCount = workload.length - nodes.acknowledged.size
-    simulation.demand('who submits is answered', openCount === 0, `${openCount} jobs were never acknowledged`)
-    await simulation.run(TIDY_MS)
-    const homes = [...nodes.homes.values()]
-    const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
-    await passUntilNone(stage, unmendedCount, { what: 'boards lack a member', boundMs: CALM_MS })
-    simulation.demand('who is gone from a board is replaced', unmendedCount() === 0, `not on ${unmendedCount()} boards`)
-    for (const [name, check] of Object.entries({ ...ALWAYS, ...FINALLY })) {
-      const broken = check(nodes)
-      simulation.demand(name, broken === undefined, broken ?? '')
-    }
-    return {
-      jobs: {
-        ...figuresOf(ranAs(workload, nodes, beganMs), cores),
-        submitted: workload.length,
-        cores,
-        ...misfortunes.counts,
-        homes: homes.length,
-        takeovers: homes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
-        series: series.document,
-      },
-      fcfs: figuresOf(centrally(workload, cores, 'fcfs'), cores),
-      easy: figuresOf(centrally(workload, cores, 'easy'), cores),
-    }
-  },
+  play: (stage) => playJobs(stage),
 }
 
+/** `bugs` are for tests to plant. */
+export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Sections> {
+  const { simulation, nodesCount, settings } = stage
+  const cycles = settings.cycles!
+  const nodes = new JobNodes(simulation, bugs)
+  const grid = await gather(stage, nodes)
+  const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
+  const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
+  const workload = fitWorkload(settings.workload!, {
+    durationMs: cycles * CYCLE_MS,
+    cores,
+    coresMax: Math.max(UNIT_CORES_MAX, Math.min(gangCoresMax, Math.floor(WIDEST_SHARE * cores))),
+    load: LOAD,
+  }).map((job) => ({ ...job, cores: unitsOf(job).count * unitsOf(job).cores, after: [] }))
+  for (const [name, check] of Object.entries(ALWAYS)) simulation.invariant(name, () => check(nodes), { everyMs: 1_000 })
+
+  const beganMs = simulation.nowMs
+  const series = new Series()
+  const misfortunes = new Misfortunes(simulation, grid, nodes)
+  const homeOf = homesOfUsers(simulation, grid, misfortunes)
+  const all = [...workload, ...lastingJobs(nodesCount, cycles * CYCLE_MS)]
+  for (const job of all) simulation.act(job.submitMs, () => submit(job, homeOf(job.user), nodes))
+  const comings = beginChurn(stage, misfortunes.churned, cycles)
+  await runCycles(stage, {
+    count: cycles,
+    what: `${workload.length} jobs on ${cores} cores of ${nodesCount} nodes`,
+    onStart: () => misfortunes.strike(settings.faults!),
+    onPiece: () => comings.onPiece(),
+    onEnd: (cycle) => {
+      const { begun, running, busyCores } = nodes.census()
+      const dueCount = all.filter(({ submitMs }) => submitMs < simulation.nowMs - beganMs).length
+      series.add(cycle, { waiting: dueCount - begun, running, busyShare: busyCores / cores })
+    },
+  })
+  await misfortunes.end()
+  const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
+  const unendedCount = (): number => all.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
+  await passUntilNone(stage, unendedCount, {
+    what: 'jobs have not ended',
+    boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
+  })
+  const openCount = all.length - nodes.acknowledged.size
+  simulation.demand('who submits is answered', openCount === 0, `${openCount} jobs were never acknowledged`)
+  await simulation.run(TIDY_MS)
+  const unrun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
+  simulation.demand('every job runs to its end', unrun === undefined, `${unrun} has not`)
+  simulation.demand('nothing fails that nobody has foreseen', nodes.mistake === undefined, nodes.mistake ?? '')
+  const homes = [...nodes.homes.values()]
+  const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
+  await passUntilNone(stage, unmendedCount, { what: 'boards lack a member', boundMs: CALM_MS })
+  simulation.demand('who is gone from a board is replaced', unmendedCount() === 0, `not on ${unmendedCount()} boards`)
+  for (const [name, check] of Object.entries({ ...ALWAYS, ...FINALLY })) {
+    const broken = check(nodes)
+    simulation.demand(name, broken === undefined, broken ?? '')
+  }
+  return {
+    jobs: {
+      ...figuresOf(ranAs(workload, nodes, beganMs), cores),
+      submitted: workload.length,
+      cores,
+      ...misfortunes.counts,
+      homes: homes.length,
+      boards: homes.filter(({ isShared }) => isShared).length,
+      fenced: nodes.fencedCount,
+      takeovers: homes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
+      series: series.document,
+    },
+    fcfs: figuresOf(centrally(workload, cores, 'fcfs'), cores),
+    easy: figuresOf(centrally(workload, cores, 'easy'), cores),
+  }
+}
+
+type Submitted = Pick<WorkloadJob, 'id' | 'user' | 'cores' | 'submitMs' | 'runMs' | 'limitMs'>
 type Grid = DiscoveryGrid | OracleGrid
 
 /** Nodes that know of each other as much as they will, and have no jobs yet. */
@@ -146,6 +157,23 @@ async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
   return grid
 }
 
+/**
+ * Fitted jobs are over before a lease is, and would never show whether a unit is stopped before it begins elsewhere. These are of one core, few, and
+ * in no figure.
+ */
+function lastingJobs(nodesCount: number, durationMs: number): Submitted[] {
+  const runMs = durationMs + LEASE_MS + LEASE_STOP_MS
+  const count = 1 + Math.ceil(nodesCount * LASTING_SHARE)
+  return Array.from({ length: count }, (_, user) => ({ id: -1 - user, user, cores: 1, submitMs: 0, runMs }))
+}
+
+/** What ran at its home before there was a board has no lease, and is lost with that. */
+function hasRun(id: JobId, nodes: JobNodes): boolean {
+  const { state, units, controller } = viewOf(nodes.logOf(id) ?? [])!
+  if (state === 'lost') return units.some((unit) => unit.state === 'lost' && !unit.leaseMs && unit.node === controller)
+  return state === 'done' || units.some(({ exit }) => exit?.kind === 'timeout')
+}
+
 /** Where a user submits next: mostly at his usual node, for which he waits when it is down, until that has left the grid. */
 function homesOfUsers({ chance }: Simulation, grid: Grid, misfortunes: Misfortunes): (user: number) => PeerId {
   const usual = new Map<number, number>()
@@ -162,12 +190,12 @@ function coresOf(grid: Grid, index: number): number {
   return typeof cores === 'number' ? cores : CORES
 }
 
-function unitsOf(job: WorkloadJob): { readonly count: number; readonly cores: number } {
+function unitsOf(job: Submitted): { readonly count: number; readonly cores: number } {
   const count = Math.ceil(job.cores / UNIT_CORES_MAX)
   return { count, cores: Math.ceil(job.cores / count) }
 }
 
-function submit(job: WorkloadJob, at: PeerId, nodes: JobNodes): void {
+function submit(job: Submitted, at: PeerId, nodes: JobNodes): void {
   const { count, cores } = unitsOf(job)
   const description = {
     run: `exit 0 in ${job.runMs}`,

@@ -1,3 +1,5 @@
+import { LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
+import type { PeerId } from '../../overlay/env/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import type { JobNodes } from '../jobs/index.ts'
 import type { Churned } from './comings.ts'
@@ -12,11 +14,15 @@ const JUMP_MS_MAX = 3_600_000
 /** A split strikes all nodes, so a larger grid has no more of them than one of so many: one of a thousand would never be whole. */
 const SPLIT_NODES_COUNT = 50
 
-/** Among a thousand nodes chance alone would seldom strike who controls jobs. */
+/** Among a thousand nodes chance alone would seldom strike who controls jobs, or who runs a unit that outlasts a lease. */
 const CONTROLLERS_SHARE = 0.25
+const WORKERS_SHARE = 0.125
 
 /** What went wrong how often. */
-type Counts = Record<'crashes' | 'powerCuts' | 'pauses' | 'clockJumps' | 'partitions' | 'departures', number>
+type Counts = Record<
+  'crashes' | 'powerCuts' | 'pauses' | 'clockJumps' | 'isolations' | 'partitions' | 'departures',
+  number
+>
 
 /** What goes wrong with the nodes of a grid that runs jobs. Everyone comes back, but for those whom churn has taken. */
 export class Misfortunes {
@@ -25,6 +31,7 @@ export class Misfortunes {
     powerCuts: 0,
     pauses: 0,
     clockJumps: 0,
+    isolations: 0,
     partitions: 0,
     departures: 0,
   }
@@ -32,7 +39,8 @@ export class Misfortunes {
   readonly #grid: GridNodes
   readonly #nodes: JobNodes
   readonly #departed = new Set<number>()
-  #isSplit = false
+  /** The first is half of all nodes, the others are one each. A place that is over stays, empty: who is on a side keeps its number. */
+  readonly #sides: (readonly PeerId[])[] = [[]]
   #isOver = false
   /** When the last fault so far ends. */
   #overMs = 0
@@ -87,21 +95,26 @@ export class Misfortunes {
     if (this.#isOver) return
     const { chance } = this.#simulation
     const victim = this.#drawVictim()
-    const kind = chance.below(12)
+    const kind = chance.below(13)
     if (victim === undefined) return
     if (kind < 7) this.#crash(victim, { withPower: kind === 0 })
     else if (kind < 9) this.#pause(victim)
     else if (kind < 11) this.#jump(victim)
+    else if (kind < 12) this.#isolate(victim)
     else if (chance.below(this.#grid.nodesCount) < SPLIT_NODES_COUNT) this.#split()
   }
 
   #drawVictim(): number | undefined {
     const { chance } = this.#simulation
-    const homes = chance.real() < CONTROLLERS_SHARE ? [...this.#nodes.homes.values()] : []
-    const controllers = homes
-      .map(({ controller }) => this.#grid.indexOf(controller))
+    const aimedAt = this.#aimedAt(chance.real())
+      .map((id) => this.#grid.indexOf(id))
       .filter((index) => this.#grid.isUp(index))
-    return controllers.length > 0 ? controllers[chance.below(controllers.length)] : this.#grid.draw(1)[0]
+    return aimedAt.length > 0 ? aimedAt[chance.below(aimedAt.length)] : this.#grid.draw(1)[0]
+  }
+
+  #aimedAt(drawn: number): readonly PeerId[] {
+    if (drawn < CONTROLLERS_SHARE) return [...this.#nodes.homes.values()].map(({ controller }) => controller)
+    return drawn < CONTROLLERS_SHARE + WORKERS_SHARE ? this.#nodes.runningFor(LEASE_MS + LEASE_STOP_MS) : []
   }
 
   #drawDuration(): number {
@@ -136,16 +149,29 @@ export class Misfortunes {
     this.#simulation.jumpWall(this.#grid.idAt(victim), this.#simulation.chance.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX)
   }
 
+  /** It runs on, and hears nobody. */
+  #isolate(victim: number): void {
+    this.counts.isolations++
+    const free = this.#sides.findIndex((side, place) => place > 0 && side.length === 0)
+    this.#cutOff(free === -1 ? this.#sides.length : free, [this.#grid.idAt(victim)])
+  }
+
   /** Into two halves, unless it is in two already. */
   #split(): void {
-    if (this.#isSplit) return
-    const { chance, network, ids } = this.#simulation
+    if (this.#sides[0]!.length > 0) return
+    const { chance, ids } = this.#simulation
+    const half = ids.filter(() => chance.below(2) === 0)
+    if (half.length === 0) return
     this.counts.partitions++
-    this.#isSplit = true
-    network.partition([ids.filter(() => chance.below(2) === 0)])
-    this.#simulation.act(this.#drawDuration(), () => {
-      this.#isSplit = false
-      network.heal()
-    })
+    this.#cutOff(0, half)
+  }
+
+  #cutOff(place: number, nodes: readonly PeerId[]): void {
+    const set = (side: readonly PeerId[]): void => {
+      this.#sides[place] = side
+      this.#simulation.network.partition(this.#sides)
+    }
+    set(nodes)
+    this.#simulation.act(this.#drawDuration(), () => set([]))
   }
 }

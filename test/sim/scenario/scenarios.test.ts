@@ -4,7 +4,8 @@ import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import * as codec from '../../../node/codec/index.ts'
 import { play, type PlayOptions, type Report } from '../../../sim/play.ts'
-import { SCENARIOS } from '../../../sim/scenario/index.ts'
+import { playJobs } from '../../../sim/scenario/jobs.ts'
+import { SCENARIOS, type Stage } from '../../../sim/scenario/index.ts'
 import { settingsInForce, type GivenSettings } from '../../../sim/settings.ts'
 import { casePath } from '../cases.ts'
 
@@ -189,11 +190,24 @@ test('jobs: all run once and end, whatever goes wrong, about as soon as one mach
 test('jobs: with an oracle for discovery too, while controllers crash and nodes leave for good', async () => {
   const given = { cycles: '12', workload: '60', faults: '0.05', churn: '0.02', discovery: 'oracle' }
   const { sections, settings } = await run('jobs', 40, given)
-  const { ran, departures, takeovers } = sections['jobs']! as Record<string, number>
-  expect({ ran, departures }).toEqual({ ran: 60, departures: 9 })
-  expect(takeovers).toBeGreaterThan(0)
+  const figures = sections['jobs']! as Record<string, number>
+  expect(figures).toMatchObject({ ran: 60, departures: 9, boards: figures['homes'] })
+  for (const name of ['takeovers', 'clockJumps', 'isolations', 'partitions']) expect(figures[name]).toBeGreaterThan(0)
   expect(settings).not.toHaveProperty('start')
   await expect(run('jobs', 40, { ...given, start: 'grown' })).rejects.toMatchObject({ code: 'USAGE' })
+})
+
+test.each([
+  ['an attempt begins when nothing of the one before runs', { deafShims: true }],
+  ['no core is used twice', { hastyExits: true }],
+])('jobs: that %s is seen to fail on machines with %o', async (promise, bugs) => {
+  const planted = { ...SCENARIOS.get('jobs')!, play: (stage: Stage) => playJobs(stage, bugs) }
+  const given = { cycles: '12', workload: '20', faults: '0.2', discovery: 'oracle' }
+  const playAll = async (): Promise<void> => {
+    for (let seed = 1; seed <= 60; seed++)
+      await play(planted, { nodesCount: 20, seed, passage: 'plain', given, progress: () => {} })
+  }
+  await expect(playAll()).rejects.toThrow(promise)
 })
 
 test('what is set of queries that are made up is no setting of those of a file', () => {
