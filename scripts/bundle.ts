@@ -1,4 +1,5 @@
 // Makes what is published: our own modules joined into few files, without what none of them uses (decisions 32 and 34).
+import { hash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { build, type BuildOptions, type OutputBundle, type OutputChunk, type Plugin } from 'rolldown'
@@ -19,6 +20,8 @@ const COMMAND_DOORS = [
   'aem/commands/run.ts',
   'aem/commands/statement.ts',
 ]
+
+const EXPORTS = /^export \{ (.+?) \}.*$/m
 
 /** A door that is loaded late would import, for nothing, each file in which something behind it has landed: the whole daemon for a key. */
 const withoutBareImports = rewriting('without bare imports', (code) => code.replaceAll(/^import "\.\/.+\n/gm, ''))
@@ -85,25 +88,30 @@ const withoutEmptyDoors: Plugin = {
   },
 }
 
-/**
- * Node.js keeps what V8 has compiled of a file when it is loaded, which is its top level: each function is parsed again by each command that calls it. So
- * the command's file is compiled whole, and turns that off as the first thing it does. Not in a daemon, which is known by its flags and would keep it all.
- * Nothing else may be loaded meanwhile: under another flag Node.js compiles its own modules from their text.
- */
-const compiledWhole: Plugin = {
-  name: 'compiled whole',
-  generateBundle(_options, bundle) {
-    const [entry, command] = [chunkNamed(bundle, 'roost'), chunkNamed(bundle, 'command')]
-    const caching = 'module.enableCompileCache();'
-    if (!entry.code.includes(caching)) throw new Error(`roost.ts does not say \`${caching}\` any more`)
-    const loaded = 'globalThis[Symbol.for("roost.loaded")]'
-    const eagerly = `if (process.execArgv.length === 0) {
-\t\tconst { setFlagsFromString } = process.getBuiltinModule("node:v8");
-\t\tsetFlagsFromString("--no-lazy");
-\t\t${loaded} = () => setFlagsFromString("--lazy");
-\t}`
-    entry.code = entry.code.replace(caching, `${caching}\n\t${eagerly}`)
-    command.code = `${loaded}?.();\n${command.code}`
+/** The command's file becomes a script, which can be given what V8 has compiled of it; a small module of its name runs that, and exports the same. */
+const asCachedScript: Plugin = {
+  name: 'as a cached script',
+  async generateBundle(_options, bundle) {
+    const command = chunkNamed(bundle, 'command')
+    const names = namesIn(command.code)
+    const body = command.code
+      .replace(EXPORTS, '')
+      .replaceAll(/\bimport\((?="\.\/|pathToFileURL)/g, 'importModule(')
+      .replaceAll('import.meta.url', 'moduleUrl')
+    const unfit =
+      /^import |\bimport[(.]/m.exec(body)?.[0] ?? names.find(([name]) => body.includes(`\nlet ${name}`))?.[0]
+    if (unfit !== undefined) throw new Error(`a script cannot do with \`${unfit}\` what a module does`)
+    const values = names.map(([local]) => local)
+    const source = `(function (importModule, moduleUrl) { 'use strict'; ${body}\nreturn [${values.join(', ')}];\n})`
+    const fileName = `command-${hash('sha256', source).slice(0, 16)}.script`
+    this.emitFile({ type: 'asset', fileName, source })
+    const { output } = await build({ ...OPTIONS, input: 'scripts/cached-script.ts', write: false })
+    const variables = names.map(([, exported], index) => [`value${index}`, exported])
+    command.code = `${output[0].code.replace(EXPORTS, '')}
+const run = runCached(join(import.meta.dirname, "${fileName}"), process.argv[2] ?? "");
+const [${variables.map(([local]) => local).join(', ')}] = run((id) => import(id), import.meta.url);
+export { ${variables.map((both) => both.join(' as ')).join(', ')} };
+`
   },
 }
 
@@ -127,7 +135,7 @@ const ofCommands = modulesBehind(
 const group = { name: 'command', test: (id: string) => ofCommands.has(id), includeDependenciesRecursively: false }
 await build({
   ...OPTIONS,
-  plugins: [...OPTIONS.plugins, withoutEmptyDoors, promisedFilesWhenUsed, compiledWhole],
+  plugins: [...OPTIONS.plugins, withoutEmptyDoors, promisedFilesWhenUsed, asCachedScript],
   preserveEntrySignatures: 'allow-extension',
   output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
 })
@@ -143,7 +151,7 @@ function chunkNamed(bundle: OutputBundle, wanted: string): OutputChunk {
 
 /** What a file exports: each as it is called before and after. */
 function namesIn(code: string): [string, string][] {
-  const [, names] = /^export \{ (.+?) \}/m.exec(code)!
+  const [, names] = EXPORTS.exec(code)!
   return names!.split(', ').map((both) => {
     const [before, after = before] = both.split(' as ')
     return [before!, after!]
