@@ -200,6 +200,12 @@ export class JobNodes implements JobsGrid {
     return [...this.machines].filter(([, { started }]) => started.some(lasts)).map(([id]) => id)
   }
 
+  /** Units for which a node that is up keeps cores, and that it has not been told to start. */
+  get unstartedCount(): number {
+    const logs = [...this.services.keys()].flatMap((id) => [...this.machines.get(id)!.unitLogs.values()])
+    return logs.filter((log) => log.at(-1)?.type === 'confirmed').length
+  }
+
   /** Units that were stopped because their lease was over. */
   get fencedCount(): number {
     return [...this.machines.values()].flatMap(({ started }) => started).filter(({ exit }) => exit?.kind === 'unleased')

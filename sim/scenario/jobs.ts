@@ -1,5 +1,5 @@
 import { viewOf, type JobId } from '../../aem/protocol/index.ts'
-import { LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
+import { CONFIRMED_MS_MAX, LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
 import type { NodeHost, Simulation } from '../engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes, type MachineBugs } from '../jobs/index.ts'
@@ -114,6 +114,11 @@ export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Se
   const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
   await passUntilNone(stage, unmendedCount, { what: 'boards lack a member', boundMs: CALM_MS })
   simulation.demand('who is gone from a board is replaced', unmendedCount() === 0, `not on ${unmendedCount()} boards`)
+  // Who confirmed a unit before its home had a board knows nobody else to ask, and keeps its word for so long.
+  await passUntilNone(stage, () => nodes.unstartedCount, {
+    what: 'units are only confirmed',
+    boundMs: CONFIRMED_MS_MAX,
+  })
   for (const [name, check] of Object.entries({ ...ALWAYS, ...FINALLY })) {
     const broken = check(nodes)
     simulation.demand(name, broken === undefined, broken ?? '')
