@@ -29,7 +29,8 @@ export function answerRequest(
           reply(leadership.isOver ? notLeader(replica) : replica.core.machine.read(request.query, from)),
         )
       case 'change':
-        if (!mayManage) return refuse(reply)
+        // A leader that has removed itself asks the next one whether that was done.
+        if (!mayManage && !(request.action === 'remove' && request.peer === from)) return refuse(reply)
         return leadership.change(request, (end) => reply(replyToChange(replica, end)))
       case 'hand-over':
         if (!mayManage) return refuse(reply)

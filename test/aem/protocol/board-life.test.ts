@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { PLACING_COUNT_MAX } from '../../../aem/protocol/controller.ts'
 import type { JobEvent, JobId } from '../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
@@ -55,12 +56,12 @@ class Grid {
   }
 
   /** Acknowledged within five seconds. */
-  async submit(runMs: number): Promise<JobId> {
+  async submit(runMs: number, more: Readonly<Record<string, string>> = {}): Promise<JobId> {
     const { acknowledged } = this.nodes
     const count = acknowledged.size
     this.nodes.submit(
       this.home,
-      { run: `exit 0 in ${runMs}`, retry: { 'node-loss': 9 } },
+      { run: `exit 0 in ${runMs}`, retry: { 'node-loss': 9 }, ...more },
       { user: USER, key: `k${count}` },
     )
     expect(await this.sim.until(() => acknowledged.size > count, 5_000)).toBe(true)
@@ -109,6 +110,16 @@ test('a takeover stands in the logs of jobs that run or wait, and not of those t
   for (const jobId of unfinished)
     expect(takeoversIn(grid.nodes.logOf(jobId))).toMatchObject([{ from: grid.home, controller: grid.controller }])
   expect(takeoversIn(grid.nodes.logOf(ended!))).toEqual([])
+})
+
+test('an array goes on after a takeover without waiting for the queue before it', async () => {
+  const grid = await Grid.withBoard()
+  const queued: JobId[] = []
+  while (queued.length < 4 * PLACING_COUNT_MAX) queued.push(await grid.submit(60_000, { where: 'false' }))
+  const array = await grid.submit(60_000, { array: '1-2' })
+  await grid.takeOver()
+  const takenMs = (jobId: JobId): number => takeoversIn(grid.nodes.logOf(jobId))[0]!.atMs
+  expect(takenMs(array)).toBeLessThan(takenMs(queued[2 * PLACING_COUNT_MAX]!))
 })
 
 test('when both other members have been replaced, new units know of the new ones, and those keep what was used', async () => {

@@ -75,6 +75,17 @@ describe('the groups of a node', () => {
     expect(founder!.replicas.status('group')!.configuration.voters).toHaveLength(2)
   })
 
+  test('tell one that has left that it is out, and let it remove nobody else', async () => {
+    const grid = new Grid(2)
+    const [founder, former] = grid.nodes
+    founder!.create('group', [])
+    await grid.sim.run(1_000)
+    const remove = (peer: string) =>
+      grid.ask(former!.id, founder!, { type: 'change', group: 'group', action: 'remove', peer })
+    expect(await remove(former!.id)).toEqual({ type: 'done', result: null })
+    expect(await remove(founder!.id)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
+  })
+
   test('end where their disk fails, and tell the host', async () => {
     const grid = new Grid(1)
     const [node] = grid.nodes
