@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { renameSync, statSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -79,7 +80,7 @@ export class Images {
 
   /** Whether what a unit is to see is here, or comes with its job. */
   has(order: UnitOrder): boolean {
-    return ownFileOf(order) !== undefined || this.#shelf.paths.has(order.container!)
+    return isOwnFile(order) || this.#shelf.paths.has(order.container!)
   }
 
   /**
@@ -91,17 +92,23 @@ export class Images {
     { sandbox, seen }: { readonly sandbox: string; readonly seen: () => ReadonlySet<string> },
   ): Promise<Image> {
     const name = order.container!
-    const own = ownFileOf(order)
-    const path = own ? await resolveWithin(sandbox, name) : this.#shelf.paths.get(name)
+    const path = isOwnFile(order) ? await resolveWithin(sandbox, name) : this.#shelf.paths.get(name)
     if (path === undefined) throw unusable(name, 'it is not on this node')
     const isDirectory = (await stat(path)).isDirectory()
     const layers = isDirectory ? await readLayers(path, name) : undefined
     if (isDirectory && layers === undefined) return readTree(path, name)
-    const key = layers?.sha256 ?? own?.sha256 ?? (await this.#shelf.sha256Of(path))
+    const key = await (layers ? this.#keyOf(layers) : this.#shelf.sha256Of(path))
     const image = (await this.#recall(key)) ?? (await this.#unpackOnce(key, { name, path, layers }))
     this.#makingRoom ??= this.#makeRoom(new Set([...seen(), image.root])).finally(() => (this.#makingRoom = undefined))
     await this.#makingRoom
     return image
+  }
+
+  /** By the bytes that are there: a manifest may say anything of them, and so may a job whose sandbox was saved. */
+  async #keyOf({ files, env }: Layers): Promise<string> {
+    const hashes: string[] = []
+    for (const file of files) hashes.push(await this.#shelf.sha256Of(file))
+    return hash('sha256', JSON.stringify([hashes, env]))
   }
 
   /** Its record says by the time of its last change when the image was last asked for. */
@@ -132,13 +139,14 @@ export class Images {
     try {
       const unpacking = { place, isolator, bytesMax, image: name, signal: AbortSignal.timeout(unpackMs) }
       let unpacked = await unpack(layers?.files ?? [path], unpacking)
-      // An archive may hold a whole root, or the layers of one.
+      // An archive may hold a whole root, the layers of one, or a bundle.
       const within = layers ? undefined : await readLayers(unpacked.root, name)
       if (within) unpacked = await unpack(within.files, { ...unpacking, place: join(place, 'layers') })
-      const { env = {} } = layers ?? within ?? {}
+      const { root = unpacked.root, env }: Partial<Image> & Pick<Image, 'env'> =
+        layers ?? within ?? (await readTree(unpacked.root, name))
       const done = join(place, 'done')
       await mkdir(done)
-      await rename(unpacked.root, join(done, 'root'))
+      await rename(root, join(done, 'root'))
       await writeFile(join(done, RECORD), JSON.stringify({ bytes: unpacked.bytes, env } satisfies ImageRecord))
       await rename(done, join(home, key))
       return { root: join(home, key, 'root'), env }
@@ -170,8 +178,8 @@ export class Images {
   }
 }
 
-function ownFileOf({ container, inputs, remoteInputs = [] }: UnitOrder): { readonly sha256?: string } | undefined {
-  return [...inputs, ...remoteInputs].find(({ name }) => name === container)
+function isOwnFile({ container, inputs, remoteInputs = [] }: UnitOrder): boolean {
+  return [...inputs, ...remoteInputs].some(({ name }) => name === container)
 }
 
 interface ImageRecord {

@@ -1,14 +1,10 @@
-import { createHash } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
-import { join } from 'node:path'
 import { z } from 'zod'
 import { resolveWithin } from '../../disk/index.ts'
 import { unusable, type Image } from './image.ts'
 
 /** An image as archives that lie over each other, the lowest first. */
 export interface Layers {
-  /** Of the text that names all of them by their hashes: another one for another image. */
-  readonly sha256: string
   readonly files: readonly string[]
   readonly env: Image['env']
 }
@@ -29,7 +25,10 @@ const indexSchema = z.object({ manifests: z.array(descriptor) })
 const manifestSchema = z.object({ config: descriptor, layers: layers(descriptor) })
 const configSchema = z.object({ config: z.object({ Env: z.array(z.string()).nullish() }).nullish() })
 const dockerSchema = z.tuple([z.object({ Config: z.string(), Layers: layers(z.string()) })])
-const bundleSchema = z.object({ process: z.object({ env: z.array(z.string()).nullish() }).nullish() })
+const bundleSchema = z.object({
+  root: z.object({ path: z.string() }).nullish(),
+  process: z.object({ env: z.array(z.string()).nullish() }).nullish(),
+})
 
 /** This machine's, as images name it. */
 const ARCHITECTURE = { x64: 'amd64', ia32: '386' }[process.arch as string] ?? process.arch
@@ -43,19 +42,23 @@ export async function readLayers(directory: string, image: string): Promise<Laye
   if (await files.has('oci-layout')) {
     const manifest = await manifestIn(files, 'index.json')
     const { config, layers: parts } = await files.read(manifest, manifestSchema)
-    return files.layers(manifest, { config: pathOf(config), layers: parts.map(pathOf) })
+    return files.layers({ config: pathOf(config), layers: parts.map(pathOf) })
   }
   if (!(await files.has('manifest.json'))) return undefined
   const [{ Config: config, Layers: parts }] = await files.read('manifest.json', dockerSchema)
-  return files.layers('manifest.json', { config, layers: parts })
+  return files.layers({ config, layers: parts })
 }
 
 /** A directory that is seen as it is: a root itself, or an OCI bundle (runtime specification 1.1, bundle.md) that has one. */
 export async function readTree(directory: string, image: string): Promise<Image> {
   const files = new ImageFiles(directory, image)
-  if (!(await files.has('config.json')) || !(await files.has('rootfs'))) return { root: directory, env: {} }
-  const { process } = await files.read('config.json', bundleSchema)
-  return { root: join(directory, 'rootfs'), env: variablesOf(process?.env) }
+  const bundle = await files.read('config.json', bundleSchema).catch(async (thrown: unknown) => {
+    if ((await files.has('config.json')) && (await files.has('rootfs'))) throw thrown
+  })
+  // A root may have a file of that name, too.
+  const root = bundle?.root?.path ?? (bundle && (await files.has('rootfs')) ? 'rootfs' : undefined)
+  if (root === undefined) return { root: directory, env: {} }
+  return { root: await files.find(root), env: variablesOf(bundle!.process?.env) }
 }
 
 class ImageFiles {
@@ -87,12 +90,11 @@ class ImageFiles {
     }
   }
 
-  async layers(manifest: string, names: { config: string; layers: readonly string[] }): Promise<Layers> {
+  async layers(names: { config: string; layers: readonly string[] }): Promise<Layers> {
     const { config } = await this.read(names.config, configSchema)
-    const text = await readFile(await this.find(manifest))
     const files: string[] = []
     for (const name of names.layers) files.push(await this.find(name))
-    return { sha256: createHash('sha256').update(text).digest('hex'), files, env: variablesOf(config?.Env) }
+    return { files, env: variablesOf(config?.Env) }
   }
 
   unusable(why: string): Error {

@@ -7,7 +7,8 @@ import { isImageName } from '../../protocol/index.ts'
 
 /** What a node says of itself every other one keeps: so many names of images, the first by their letters. */
 export const IMAGES_OFFERED_MAX = 32
-const HASHES_COUNT_MAX = 2 * IMAGES_OFFERED_MAX
+/** Of archives, and of their layers. */
+const HASHES_COUNT_MAX = 4_096
 
 /**
  * The images that a node's operator offers: what lies in one directory, each by its name without what says how it is packed. It is looked at anew whenever it

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import {
   chmodSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -81,6 +82,28 @@ describe.runIf(isolator)('an image', () => {
       root: join(offered, 'bundle/rootfs'),
       env: { PATH: '/tools' },
     })
+  })
+
+  test('may be a bundle in an archive, with its root where it says', async () => {
+    const { place, offered, rootOf } = await open()
+    const config = JSON.stringify({ root: { path: 'tree' } })
+    const bundle = writeTree(join(place, 'bundle'), { 'tree/bin/run': 'x', 'config.json': config })
+    writeFileSync(join(offered, 'bundle.tar'), tarOf(bundle))
+    expect(readdirSync(await rootOf('bundle'))).toEqual(['bin'])
+  })
+
+  test('is not taken for another whose manifest it has, or whose hash its job names', async () => {
+    const { place, offered, images, rootOf } = await open()
+    const [real, planted] = ['real', 'planted'].map((text) => writeTree(join(place, text), { run: text }))
+    cpSync(makeLayout(join(offered, 'layered'), [real!]), join(place, 'own'), { recursive: true })
+    writeFileSync(join(place, 'own/blobs/sha256', sha256(gzipSync(tarOf(real!)))), tarOf(planted!))
+    writeFileSync(join(offered, 'whole.tar'), tarOf(real!))
+    writeFileSync(join(place, 'own.tar'), tarOf(planted!))
+    for (const name of ['own', 'own.tar']) {
+      const inputs = [{ name, bytes: 1, sha256: sha256(tarOf(real!)) }]
+      await images.of(orderFor('true', { container: name, inputs }), { sandbox: place, seen: () => new Set() })
+    }
+    for (const name of ['layered', 'whole']) expect(readFileSync(join(await rootOf(name), 'run'), 'utf8')).toBe('real')
   })
 
   test('may be an OCI layout, whose layers hide, replace and add', async () => {
