@@ -5,6 +5,9 @@ import { systemCall } from './system-calls.ts'
 /**
  * The shim once more (shim.ts), with the same files and the same meaning, for units that the nursery begins: it is one process where the shell
  * needs five beside the unit, and sees `true` to its end in half of the time.
+ *
+ * It also gives the unit pipes, and appends what comes to the files. A program that opens `/dev/stderr`, as `echo >/dev/stderr` does, would else cut
+ * the file, and all that was written before would be gone.
  */
 
 /** What `attend` is given. */
@@ -12,11 +15,20 @@ export function attendedWords(options: ShimOptions): string[] {
   const { dir, path, timeMs = 0, memoryBytes = 0, graceMs, cgroup } = options
   const { ignored, command } = commandOf(options)
   const numbers = [Math.ceil(timeMs) / 1_000, Math.floor(memoryBytes), graceMs / 1_000]
-  return [dir, path, ...numbers.map(String), cgroupLines(cgroup), ignored, ...command]
+  return [
+    dir,
+    path,
+    ...numbers.map(String),
+    cgroupLines(cgroup),
+    options.needsFiles ? '' : 'pipes',
+    ignored,
+    ...command,
+  ]
 }
 
 /** System calls without which there is no such shim; `undefined` in them where this machine is another one. */
 const CALLS = {
+  clock: systemCall('clock_gettime'),
   exit: systemCall('exit_group'),
   prctl: systemCall('prctl'),
   setsid: systemCall('setsid'),
@@ -28,6 +40,7 @@ export const CAN_ATTEND = Object.values(CALLS).every((call) => call !== undefine
 
 const PR_SET_CHILD_SUBREAPER = 36
 const RLIMIT_DATA = 2
+const CLOCK_MONOTONIC = 1
 /** As Linux has them on all of its 64-bit machines; to load Perl's POSIX for them would double its memory. */
 const O_WRONLY_CREAT = 0o101
 const O_EXCL = 0o200
@@ -39,9 +52,16 @@ export const WNOHANG = 1
 /** How often a unit that is suspended beyond its time limit is looked at. */
 const SUSPENDED_LOOK_S = 0.2
 
+/** Output that the disk does not take is tried again after so long, and its unit waits meanwhile; after so many tries its pipe is closed. */
+const FULL_LOOK_S = 1
+const FULL_TRIES_MAX = 600
+/** What a pipe holds. A program can make it hold sixteen times as much (pipe(7)), which is read when the unit has ended. */
+const PIPE_BYTES = 65_536
+const PIPE_READS_MAX = 17
+
 /**
  * `lead_session`, `become_subreaper`, `hear_children`, `leave`, and `attend`, which runs a unit's command and sees it to its end. It returns only where nothing is left of the
- * unit, and may then be called for another. Time is counted by what `select` has waited, as that neither jumps nor goes on while the machine sleeps.
+ * unit, and may then be called for another. Time is that of the monotonic clock, which neither jumps nor goes on while the machine sleeps.
  */
 export const PERL_SHIM = `
 sub become_subreaper { syscall(${CALLS.prctl}, ${PR_SET_CHILD_SUBREAPER}, 1, 0, 0, 0) == 0 }
@@ -76,10 +96,41 @@ sub mark {
 
 sub uptime { (split / /, line_of '/proc/uptime')[0] }
 
+sub clock {
+  syscall ${CALLS.clock}, ${CLOCK_MONOTONIC}, my $time = pack 'qq';
+  my ($seconds, $nanoseconds) = unpack 'qq', $time;
+  $seconds + $nanoseconds / 1e9;
+}
+
+# The pipe is for who may write to the file: he may open it again.
+sub open_stream {
+  pipe my $from, my $to and open my $file, '>>', $_[0] or return;
+  chown((stat $file)[4, 5], $to);
+  { from => $from, to => $to, file => $file, rest => '' };
+}
+
+# From the pipe, which has something or has ended, to the file. False where the disk does not take all.
+sub relay {
+  my ($stream) = @_;
+  length $stream->{rest} or sysread $stream->{from}, $stream->{rest}, ${PIPE_BYTES} or delete $stream->{from};
+  substr $stream->{rest}, 0, syswrite($stream->{file}, $stream->{rest}) || return, '' while length $stream->{rest};
+  1;
+}
+
+sub bits_of { my $bits = ''; vec($bits, fileno $_, 1) = 1 for @_; $bits }
+
+# Those that were begun beside a unit are no descendants of its shim.
+sub marked {
+  my $entry = "\\0ROOST_SANDBOX=$_[0]/work\\0";
+  opendir my $proc, '/proc';
+  local $/;
+  grep { /^\\d+$/ && index("\\0" . line_of("/proc/$_/environ"), $entry) >= 0 } readdir $proc;
+}
+
 my $account;
 
 sub attend {
-  my ($dir, $path, $limit, $memory, $grace, $cgroup, $ignored, @command) = @_;
+  my ($dir, $path, $limit, $memory, $grace, $cgroup, $has_pipes, $ignored, @command) = @_;
   my (%cgroup, @enter);
   for (split /\\n/, $cgroup) {
     my ($what, $file) = split / /, $_, 2;
@@ -99,13 +150,14 @@ sub attend {
   }
   $due{limit} = $limit if $limit;
 
-  my $from = uptime;
+  my %streams = map { $_ => open_stream("$dir/$_") || exit 1 } $has_pipes ? qw(stdout stderr) : ();
+  my ($from, $began) = (uptime, clock);
   my $unit = fork;
   if (defined $unit && !$unit) {
     $SIG{$_} = 'DEFAULT' for qw(HUP INT TERM);
     syscall ${CALLS.sigprocmask}, ${SIG_UNBLOCK}, $chld, 0, 8;
-    open STDOUT, '>>', "$dir/stdout";
-    open STDERR, '>>', "$dir/stderr";
+    $has_pipes ? open STDOUT, '>&', $streams{stdout}{to} : open STDOUT, '>>', "$dir/stdout";
+    $has_pipes ? open STDERR, '>&', $streams{stderr}{to} : open STDERR, '>>', "$dir/stderr";
     put $_, '0' or exit 126 for @enter;
     syscall ${CALLS.prlimit}, 0, ${RLIMIT_DATA}, pack('QQ', $memory, $memory), 0 if $memory;
     lead_session;
@@ -118,13 +170,15 @@ sub attend {
     exit($! == ${ENOENT} ? 127 : 126);
   }
 
+  delete $_->{to} for values %streams;
   # Before it leads a group it is told alone.
   my $tell = sub { kill $_[0], -$unit or kill $_[0], $unit };
   my ($now, $status) = (0, defined $unit ? undef : 126 << 8);
   my $end = sub {
     make "$dir/$_[0]";
     $tell->('TERM');
-    %due = (kill => $now + $grace);
+    delete @due{qw(lease limit)};
+    $due{kill} = $now + $grace;
   };
   my %look = (
     lease => sub { $is_leased->() ? $due{lease} = $now + ${LEASE_LOOK_S} : $end->('unleased') },
@@ -133,19 +187,29 @@ sub attend {
       my $ends = $limit + (line_of("$dir/paused") || 0) / 1000;
       $now < $ends ? $due{limit} = $ends : $end->('timeout');
     },
-    kill => sub { $tell->('KILL'); %due = () },
+    kill => sub { $tell->('KILL'); delete $due{kill} },
   );
+  for my $name (keys %streams) {
+    my ($stream, $tries) = $streams{$name};
+    $look{$name} = sub {
+      delete $due{$name};
+      if (relay $stream) { $tries = 0 }
+      elsif (++$tries < ${FULL_TRIES_MAX}) { $due{$name} = $now + ${FULL_LOOK_S} }
+      else { delete $stream->{from} }
+    };
+  }
   my $reap = sub { while ((my $pid = waitpid -1, ${WNOHANG}) > 0) { $status = $? if $pid == $unit } };
   for (;;) {
     $reap->();
     last if defined $status;
+    $now = clock() - $began;
     my ($next) = sort { $due{$a} <=> $due{$b} } keys %due;
     if (defined $next && $due{$next} <= $now) { $look{$next}->(); next }
     my $wait = defined $next ? $due{$next} - $now : undef;
-    vec(my $ready = '', fileno $woken, 1) = 1;
-    my ($found, $left) = select $ready, undef, undef, $wait;
-    $now += $wait - $left if defined $wait;
-    sysread $woken, my $signals, 4096 if $found > 0;
+    my @heard = grep { $streams{$_}{from} && !exists $due{$_} } keys %streams;
+    select(my $ready = bits_of($woken, map { $streams{$_}{from} } @heard), undef, undef, $wait) > 0 or next;
+    sysread $woken, my $signals, 4096 if vec $ready, fileno $woken, 1;
+    $look{$_}->() for grep { vec $ready, fileno $streams{$_}{from}, 1 } @heard;
   }
   my $to = uptime;
 
@@ -154,12 +218,20 @@ sub attend {
     $reap->();
     my $left = '';
     if (open my $members, '<', $cgroup{members} || "/proc/$$/task/$$/children") { $left = join ' ', <$members> }
-    my @left = split ' ', $left or last;
+    my @left = (split(' ', $left), -e "$dir/entered" ? marked $dir : ()) or last;
     put $cgroup{freezer}, 'FROZEN' if $cgroup{freezer};
     put $cgroup{kill}, '1' if $cgroup{kill} && -e $cgroup{kill};
     kill 'KILL', @left;
     put $cgroup{freezer}, 'THAWED' if $cgroup{freezer};
     select undef, undef, undef, 0.02;
+  }
+
+  for my $stream (values %streams) {
+    for (1 .. ${PIPE_READS_MAX}) {
+      $stream->{from} or last;
+      length $stream->{rest} or select(my $ready = bits_of($stream->{from}), undef, undef, 0) > 0 or last;
+      relay $stream or last;
+    }
   }
 
   $account = sprintf "0m%.2fs 0m%.2fs\\n0m%.2fs 0m%.2fs\\nuptime $from $to\\n", times;

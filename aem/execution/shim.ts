@@ -18,6 +18,7 @@ import type { ShimLine } from './cgroup/index.ts'
  *   milliseconds.
  * - `lease`: until when the unit may run, in seconds since the machine began; written by the daemon, over and over in place, so that a full
  *   disk ends no lease. `unleased`: its end ended the unit.
+ * - `entered`: a program was begun beside the unit.
  * - `usage`: what the unit has used (metering/account.ts), there before `exit` is, and likewise written in place.
  * - `exit`: the exit record. It was filled with blanks at the start and is written over in place, in one write: a disk
  *   that is full by now cannot lose an exit code.
@@ -237,6 +238,8 @@ export interface ShimOptions {
   readonly memoryBytes: number | undefined
   readonly graceMs: number
   readonly cgroup?: readonly ShimLine[]
+  /** Whether its output has to be files, as where its processes are saved with what they have open. */
+  readonly needsFiles?: boolean
   /** One text for `sh -c`, or a program with its arguments. */
   readonly run: string | readonly string[]
   /** A program and arguments that the command is given to; it ignores signals, and sees to it that the command does not. */

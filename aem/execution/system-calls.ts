@@ -3,6 +3,7 @@
  * neither a shell nor Node.js can.
  */
 const NUMBERS = {
+  clock_gettime: { x64: 228, arm64: 113, riscv64: 113 },
   exit_group: { x64: 231, arm64: 94, riscv64: 94 },
   prctl: { x64: 157, arm64: 167, riscv64: 167 },
   prlimit64: { x64: 302, arm64: 261, riscv64: 261 },

@@ -143,6 +143,11 @@ export class UnitDirectory {
     closeSync(openSync(this.#file('dead'), 'w', 0o600))
   }
 
+  /** Says that processes of it may be no descendants of its shim. */
+  markEntered(): void {
+    closeSync(openSync(this.#file('entered'), 'w', PRIVATE.mode))
+  }
+
   /** Lets the unit run until then, by the time since the machine began. The text is always as long, and takes no new room on the disk. */
   lease(untilMs: number): void {
     const path = this.#file('lease')

@@ -150,6 +150,7 @@ export class UnitSetup {
       memoryBytes: isMemoryHeld ? undefined : order.limits.memoryBytes,
       graceMs: this.#graceMs,
       run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
+      needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
       ...(isolator && { wrapper: [...isolator.wrap(viewOf(unit, cwd)), ...(confinement.image ? [] : unpack)] }),
     }

@@ -25,6 +25,7 @@ export class ExecSession {
     const { argv, env } = entering(inner, command, { hasTerminal: terminal !== undefined })
     const [program, ...words] = terminal ? onTerminal(argv, terminal) : argv
     this.#hasTerminal = terminal !== undefined
+    unit.directory.markEntered()
     this.#child = spawnApart(program!, words, {
       cwd: unit.directory.work,
       env: { ...env, SHELL: '/bin/sh' },

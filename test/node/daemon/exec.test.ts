@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { readProcessFile } from '../../../aem/execution/metering/index.ts'
 import { resizeTerminal } from '../../../aem/execution/exec/terminal.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 import { until, type Machine } from '../../support/machine.ts'
@@ -88,6 +89,20 @@ describe('exec', () => {
     await until('it runs', () => existsSync(marks[1]!))
     await job.end()
     expect((await cut).status).not.toBe(0)
+  })
+
+  test('leaves nothing behind when the unit has ended', async () => {
+    const job = await started()
+    const { stdout } = await grid[0].machine.run(
+      'exec',
+      job.id,
+      'setsid sleep 1000 >/dev/null 2>&1 </dev/null & echo $!',
+    )
+    const isThere = (): boolean => readProcessFile(Number(stdout), 'cmdline')?.startsWith('sleep') === true
+    await until('it runs', isThere)
+    await job.end()
+    await grid[0].machine.run('wait', job.id)
+    expect(isThere()).toBe(false)
   })
 
   test('has a terminal where there is one: a size, which changes, and ctrl-c', async () => {

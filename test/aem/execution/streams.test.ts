@@ -1,0 +1,49 @@
+import { execFileSync } from 'node:child_process'
+import { readdirSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { Nursery } from '../../../aem/execution/nursery.ts'
+import { canMount } from '../../support/mount.ts'
+import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
+
+const nursery = await Nursery.open()
+if (!nursery) console.warn('there is no Perl that is a subreaper: the pipes of units are not tested')
+afterAll(() => nursery?.close())
+
+describe.runIf(nursery)('what a unit writes', () => {
+  test('stays when it opens its streams again', async () => {
+    const started = startLauncher({ means: { nursery } })
+    const order = orderFor('echo one; echo two >/dev/stdout; echo three >&2; echo four >/dev/stderr')
+    await run(started, order)
+    const directory = started.launcher.directoryOf(order.unitId)
+    expect(readFileSync(directory.stream('stdout'), 'utf8')).toBe('one\ntwo\n')
+    expect(readFileSync(directory.stream('stderr'), 'utf8')).toBe('three\nfour\n')
+  })
+
+  test('is whole when it has ended, though something that it left behind has the pipe', async () => {
+    const started = startLauncher({ means: { nursery } })
+    const order = orderFor('setsid sleep 1000 & head -c 20000000 /dev/zero')
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(statSync(started.launcher.directoryOf(order.unitId).stream('stdout')).size).toBe(20_000_000)
+  })
+
+  test('does not put off its time limit', async () => {
+    const order = orderFor('while :; do echo; done', { limits: { timeMs: 300 } })
+    expect(await run(startLauncher({ means: { nursery } }), order)).toEqual({ kind: 'timeout' })
+  })
+
+  test.runIf(canMount())('waits while the disk is full', async () => {
+    const [disk, marks] = [temporaryDirectory(), temporaryDirectory()]
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', disk])
+    onTestFinished(() => void execFileSync('umount', ['-l', disk]))
+    writeFileSync(join(disk, 'ballast'), Buffer.alloc(800_000))
+    const started = startLauncher({ root: join(disk, 'units'), means: { nursery } })
+    const order = orderFor(`head -c 600000 /dev/zero && touch ${marks}/done`)
+    await started.launcher.start(order)
+    await expect.poll(() => statfsSync(disk).bavail, { timeout: 20_000 }).toBe(0)
+    expect(readdirSync(marks)).toEqual([])
+    rmSync(join(disk, 'ballast'))
+    expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
+    expect(statSync(started.launcher.directoryOf(order.unitId).stream('stdout')).size).toBe(600_000)
+  })
+})
