@@ -251,6 +251,7 @@ export class Controller {
 
   async release(jobId: JobId, statement: Plain): Promise<JobView> {
     const { owned: job, by } = this.#demandOwner(jobId, statement, RELEASE_ACTION)
+    if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is released with its array, not alone')
     await job.append((view) => (view.held && !isFinal(view.state) ? { type: 'released', by } : undefined))
     job.placing.poke()
     return job.view
@@ -288,7 +289,12 @@ export class Controller {
     const { signal, units: wanted } = readSignal(body)
     const wish = jobIdOf(statement, this.#world.surroundings.crypto)
     const silent: PeerId[] = []
-    for (const job of this.#demandRunning(owned, jobId)) {
+    const isMeant = ({ index, state }: UnitView): boolean =>
+      state === 'running' && (wanted === undefined || wanted.includes(index))
+    const jobs = this.#demandRunning(owned, jobId)
+    if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isMeant)))
+      throw new RoostError('CONFLICT', `job ${jobId} has no unit ${wanted.join(' or ')} that runs`)
+    for (const job of jobs) {
       const units: number[] = []
       const tell = async ({ index, unitId, node }: UnitView): Promise<void> => {
         try {
@@ -299,8 +305,6 @@ export class Controller {
           silent.push(node!)
         }
       }
-      const isMeant = ({ index, state }: UnitView): boolean =>
-        state === 'running' && (wanted === undefined || wanted.includes(index))
       await Promise.all(job.view.units.filter(isMeant).map(tell))
       const told = units.toSorted((one, other) => one - other)
       await job.append((view) =>

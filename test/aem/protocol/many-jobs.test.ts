@@ -15,6 +15,18 @@ describe.each([
   })
 })
 
+test('no element is released alone: that would release them all', async () => {
+  const grid = new JobGrid({ seed: 3, machineCount: 2, cores: 4 })
+  await grid.sim.run(100)
+  const home = grid.ids[0]!
+  const array = grid.submit(home, { run: 'exit 0 in 3000', array: '1-9%1' })
+  await grid.sim.run(1_000)
+  const element = elementIdOf(array, 1)
+  const statement = grid.statement('job.release', { jobId: element })
+  const released = grid.sim.converse(() => grid.services.get(home)!.release(element, statement), 20_000)
+  await expect(released).rejects.toMatchObject({ code: 'CONFLICT' })
+})
+
 test('a thousand elements are one log with few writes, and a byte each once they are over', async () => {
   const COUNT = 1_000
   const grid = new JobGrid({ seed: 3, machineCount: 10, cores: 100 })

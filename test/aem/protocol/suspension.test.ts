@@ -68,6 +68,9 @@ test('a signal reaches the units that are meant, each once, however often it is 
   const unknown = grid.statement('job.signal', { jobId: id, signal: 'NONE' })
   const sent = grid.sim.converse(() => grid.services.get(home)!.signal(id, unknown), 20_000)
   await expect(sent).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
+  const toNobody = grid.statement('job.signal', { jobId: id, signal: 'USR1', units: [99] })
+  const unheard = grid.sim.converse(() => grid.services.get(home)!.signal(id, toNobody), 20_000)
+  await expect(unheard).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
 test('of an array the elements that run stand still, and it says so', async () => {
