@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { readFileSync } from 'node:fs'
+import { lstatSync, mkdirSync, readFileSync } from 'node:fs'
 // The default export: an old Node.js knows none of the names, and must come as far as being told so.
 import module from 'node:module'
 import { fileURLToPath } from 'node:url'
@@ -31,10 +31,23 @@ function refuseOldNode(): void {
   process.exitCode = 1
 }
 
+/** Not in Node's own place, which belongs to whoever was first on the machine: what lies there is run. */
+function keepCompiledCode(): void {
+  const uid = process.getuid!()
+  const dir = `${process.env['TMPDIR'] || '/tmp'}/roost-code-${uid}`
+  try {
+    if (!lstatSync(dir, { throwIfNoEntry: false })) mkdirSync(dir, { mode: 0o700 })
+    const found = lstatSync(dir)
+    if (found.isDirectory() && found.uid === uid) module.enableCompileCache(dir)
+  } catch {
+    // It starts a little later without.
+  }
+}
+
 async function run(): Promise<void> {
   // A reader that has seen enough, as in `roost nodes | head -1`, is no failure.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
-  module.enableCompileCache()
+  keepCompiledCode()
   const [{ builtInPlugins }, { runCommandLine }] = await Promise.all([
     import('./node/main.ts'),
     import('./node/cli/index.ts'),

@@ -1,5 +1,5 @@
 // How the published command's file is run (decision 34); `bundle.ts` puts this into the module that stands for it.
-import { closeSync, fstatSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { getCompileCacheDir } from 'node:module'
 import { basename, join } from 'node:path'
 import { Script } from 'node:vm'
@@ -9,30 +9,23 @@ const RENEW_MS = 3_600_000
 
 /**
  * The value of a script, whose name has to change with its text, which is ASCII. What V8 has compiled of it by the end of a run that went well is kept for
- * the next run of the same `use`, where Node.js keeps its own: that is taken when a file is loaded, before any function of it was called.
+ * the next run of the same `use`, if it has one, where Node.js keeps its own: that is taken when a file is loaded, before any function of it was called.
  */
-export function runCached(filename: string, use: string): unknown {
+export function runCached(filename: string, use: string | undefined): unknown {
   const dir = getCompileCacheDir()
-  const path = dir === undefined ? undefined : join(dir, `${basename(filename)}.${/^[a-z]+$/.test(use) ? use : ''}`)
-  const cache = path === undefined ? undefined : readCache(path)
+  const path = dir && use !== undefined && join(dir, `${basename(filename)}.${/^[a-z]+$/.test(use) ? use : ''}`)
+  const cache = path ? readCache(path) : undefined
   const script = new Script(readFileSync(filename, 'latin1'), { filename, ...(cache && { cachedData: cache.bytes }) })
-  if (path !== undefined && (!cache?.isFresh || script.cachedDataRejected))
+  if (path && (!cache?.isFresh || script.cachedDataRejected))
     process.once('exit', (status) => status === 0 && writeCache(path, script.createCachedData()))
   return script.runInThisContext()
 }
 
-/** It is code, and lies where everybody may write: only the user's own is taken. */
 function readCache(path: string): { readonly bytes: Buffer; readonly isFresh: boolean } | undefined {
-  let file: number | undefined
   try {
-    file = openSync(path, 'r')
-    const { uid, mtimeMs } = fstatSync(file)
-    if (uid !== process.getuid!()) return undefined
-    return { bytes: readFileSync(file), isFresh: Date.now() - mtimeMs < RENEW_MS }
+    return { bytes: readFileSync(path), isFresh: Date.now() - statSync(path).mtimeMs < RENEW_MS }
   } catch {
     return undefined
-  } finally {
-    if (file !== undefined) closeSync(file)
   }
 }
 

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { chownSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { temporaryDirectory } from './aem/execution/fixture.ts'
@@ -45,8 +45,13 @@ test('a cache that is cut short is made anew, and one that is old is added to', 
   expect(statSync(cachePath()).mtimeMs).toBeGreaterThan(1_000)
 })
 
-test.skipIf(process.getuid!() !== 0)('what another user has put there is not run', () => {
-  run('one')
-  chownSync(cachePath(), 65_534, 65_534)
-  expect(run('two')).toBe('two')
+test("compiled code is kept in a directory of the user's own, and not where another has made that", () => {
+  const own = join(dir, `roost-code-${process.getuid!()}`)
+  const help = (): number | null =>
+    spawnSync(process.execPath, [join(import.meta.dirname, '../roost.ts'), '--help'], { env: { TMPDIR: dir } }).status
+  mkdirSync(join(dir, 'theirs'))
+  symlinkSync('theirs', own)
+  expect([help(), readdirSync(own)]).toEqual([0, []])
+  rmSync(own)
+  expect([help(), readdirSync(own).length, statSync(own).mode & 0o777]).toEqual([0, 1, 0o700])
 })
