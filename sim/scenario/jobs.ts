@@ -164,7 +164,7 @@ async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
 
 /**
  * Fitted jobs are over before a lease is, and would never show whether a unit is stopped before it begins elsewhere. These are of one core, few, and
- * in no figure.
+ * left out where waiting is compared.
  */
 function lastingJobs(nodesCount: number, durationMs: number): Submitted[] {
   const runMs = durationMs + LEASE_MS + LEASE_STOP_MS
@@ -174,7 +174,9 @@ function lastingJobs(nodesCount: number, durationMs: number): Submitted[] {
 
 /** What ran at its home before there was a board has no lease, and is lost with that. */
 function hasRun(id: JobId, nodes: JobNodes): boolean {
-  const { state, units, controller } = viewOf(nodes.logOf(id) ?? [])!
+  const view = viewOf(nodes.logOf(id) ?? [])
+  if (view === undefined) return false
+  const { state, units, controller } = view
   if (state === 'lost') return units.some((unit) => unit.state === 'lost' && !unit.leaseMs && unit.node === controller)
   return state === 'done' || units.some(({ exit }) => exit?.kind === 'timeout')
 }

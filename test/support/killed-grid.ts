@@ -121,6 +121,7 @@ class KilledGrid {
     // Only now that all daemons are back: one might have begun a unit of a job that had ended.
     for (const { id, token } of this.#jobs)
       if (this.#read(token, 'twice').length > 0) faults.push(`${id} (${token}) ran at two places at once`)
+    if (this.#unacknowledgedCount > this.#jobs.length) faults.push('most jobs were never acknowledged')
     const times = this.#acknowledgedMs.toSorted((one, other) => one - other)
     return {
       killsCount: absencesMs.length,
