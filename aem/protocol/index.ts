@@ -129,6 +129,7 @@ export {
 } from './shapes.ts'
 export { SIGNAL_NUMBERS } from './signals.ts'
 export { lineupOf, ownUnits } from './size.ts'
+export { pastKeyOf } from './past-jobs.ts'
 export type { GovernorStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 export {
   CANCEL_ACTION,

@@ -222,7 +222,7 @@ export class JobService implements Service<JobRequest, JobReply> {
   async submit(statement: NonNullable<Plain>): Promise<JobView> {
     this.#openHost()
     demandShort(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
-    const submitted = this.submitted(statement)
+    const submitted = this.#controlled(statement)
     if (submitted) return submitted
     const { crypto, self } = this.#world!.surroundings
     const jobId = jobIdOf(statement, crypto)
@@ -240,7 +240,14 @@ export class JobService implements Service<JobRequest, JobReply> {
   }
 
   /** The job here that this statement stands for: its own, or the one that was submitted under its key. Fails as `submit` does. */
-  submitted(statement: NonNullable<Plain>): JobView | Promise<JobView> | undefined {
+  async submitted(statement: NonNullable<Plain>): Promise<JobView | undefined> {
+    const { crypto } = this.#world!.surroundings
+    const signed = (): CheckedStatement => this.#ports.check(statement, SUBMIT_ACTION, { fresh: false })
+    return this.#controlled(statement) ?? this.#past.submitted(jobIdOf(statement, crypto), signed(), crypto)
+  }
+
+  /** The same among those that are controlled here. */
+  #controlled(statement: NonNullable<Plain>): JobView | Promise<JobView> | undefined {
     const jobId = jobIdOf(statement, this.#world!.surroundings.crypto)
     for (const controller of this.#controllers()) {
       const submitted = controller.submitted(jobId)

@@ -1,11 +1,19 @@
+import type { Crypto, PeerId } from '../../overlay/index.ts'
 import { positionOf } from './array/index.ts'
 import { jobNotFound } from './controller.ts'
 import type { JobEvent } from './events.ts'
 import { parseElementId, submittedIdOf, type JobId } from './ids.ts'
 import { viewOf, type JobView } from './job-view.ts'
-import { elementEvents } from './orchestration/index.ts'
+import { elementEvents, keyOf, Keys } from './orchestration/index.ts'
 import { EVENTS_COUNT_MAX } from './shapes.ts'
 import type { JobArchive } from './stores.ts'
+import { readSubmission, type CheckedStatement } from './submission.ts'
+
+/** A key holds at one home, and an archive has the jobs of several. */
+export function pastKeyOf(home: PeerId, job: CheckedStatement): string | undefined {
+  const key = keyOf(job)
+  return key && `${home} ${key}`
+}
 
 /** Jobs that have ended and that no controller holds any more. Nothing happens to them, so whoever has the log of one answers for it. */
 export class PastJobs {
@@ -16,13 +24,25 @@ export class PastJobs {
   }
 
   async has(jobId: JobId): Promise<boolean> {
-    return (await this.#archive?.ids(jobId, 1))?.[0] === jobId
+    return ((await this.#archive?.read(jobId)) ?? []).length > 0
   }
 
-  /** As `Controller.find`. */
+  /** The job with this id, or else the one under the key of this statement; fails as `Keys.find` does. */
+  async submitted(jobId: JobId, signed: CheckedStatement, crypto: Crypto): Promise<JobView | undefined> {
+    if (await this.has(jobId)) return this.find(jobId)
+    const key = keyOf(signed) && pastKeyOf(readSubmission(signed.body).controller, signed)
+    const keyedId = key && (await this.#archive?.keyed(key))
+    if (!keyedId) return undefined
+    const [first] = await this.#log(keyedId)
+    const keys = new Keys(crypto)
+    keys.keep(keyedId, first as JobEvent & { readonly type: 'submitted' })
+    return this.find(keys.find(signed)!)
+  }
+
+  /** As `Controller.find`. Its checkpoints have gone with its input files. */
   async find(jobId: JobId): Promise<JobView> {
     const log = await this.#log(submittedIdOf(jobId))
-    const view = viewOf(log)!
+    const { checkpoints: _checkpoints, ...view } = viewOf(log)!
     const element = parseElementId(jobId)?.element
     if (element === undefined) return view
     if (!view.array || positionOf(view.array, element) === undefined) throw jobNotFound(jobId)

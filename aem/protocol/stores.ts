@@ -31,6 +31,8 @@ export interface JobStore {
 export interface JobArchive {
   /** All of it; nothing where the job is unknown. */
   read(jobId: JobId): Promise<readonly JobEvent[]>
+  /** The job under this key (`pastKeyOf`). */
+  keyed(key: string): Promise<JobId | undefined>
   /** Up to so many ids that begin so. */
   ids(prefix: string, countMax: number): Promise<readonly JobId[]>
 }

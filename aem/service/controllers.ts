@@ -54,33 +54,43 @@ export class Controllers {
   }
 
   /**
-   * The job whose id begins so, and its controller; a prefix is asked of the living nodes, as far as they can all be asked. `JOB_NOT_FOUND`, `ID_AMBIGUOUS`;
-   * `GROUP_UNREACHABLE` where it is there, and nobody takes it over in time; `PEER_UNREACHABLE` where none is found, and not all were searched.
+   * The job whose id begins so, and its controller; a prefix is asked of the living nodes, as far as they can all be asked. Jobs that are controlled come before
+   * those that are only kept, there or here (`keptHere`). `JOB_NOT_FOUND`, `ID_AMBIGUOUS`; `GROUP_UNREACHABLE` where it is there, and nobody takes it over in
+   * time; `PEER_UNREACHABLE` where none is found, and not all were searched.
    */
-  async resolve(prefix: string): Promise<{ id: JobId; controller: PeerId }> {
-    if (isJobId(prefix)) {
-      const known = this.#found.get(prefix)
-      if (known !== undefined) return { id: prefix, controller: known }
-      const controller = await this.#find(prefix, {
-        living: () => this.#living(),
-        pointers: (id) => this.#pointers(id),
-      })
-      this.#remember(prefix, controller)
-      return { id: prefix, controller }
-    }
+  async resolve(prefix: string, keptHere: readonly JobId[] = []): Promise<{ id: JobId; controller: PeerId }> {
+    if (isJobId(prefix)) return { id: prefix, controller: await this.#controllerOf(prefix) }
     const { answers, unreached } = await this.list({ prefix, all: true }, await this.#likeliestFirst())
-    const found = new Map<JobId, PeerId | undefined>()
     // A node of an older version knows no prefix, and lists its newest jobs.
-    for (const { node, list } of answers)
-      for (const job of list.jobs) if (job.id.startsWith(prefix)) found.set(job.id, node)
-    for (const id of answers.flatMap(({ list }) => list.kept ?? []))
-      if (isJobId(id) && id.startsWith(prefix) && !found.has(id)) found.set(id, undefined)
-    const [first, second] = found
-    if (first === undefined)
-      throw notFound(prefix, unreached.length + answers.filter(({ list }) => !list.isWhole).length)
-    if (second !== undefined) throw ambiguous(prefix, [...found.keys()])
-    const [id, controller] = first
-    return controller === undefined ? this.resolve(id) : { id, controller }
+    const isMeant = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
+    const controlled = new Map(
+      answers.flatMap(({ node, list }) => list.jobs.flatMap(({ id }) => (isMeant(id) ? [[id, node] as const] : []))),
+    )
+    const kept = new Set([...keptHere, ...answers.flatMap(({ list }) => list.kept ?? []).filter(isMeant)])
+    const ids = [...(controlled.size > 0 ? controlled : kept).keys()]
+    const [id] = ids
+    if (id === undefined) throw notFound(prefix, unreached.length + answers.filter(({ list }) => !list.isWhole).length)
+    if (ids.length > 1)
+      throw new RoostError('ID_AMBIGUOUS', `several jobs have an id that begins with ${prefix}`, {
+        data: { ids: ids.slice(0, 10) },
+      })
+    return { id, controller: controlled.get(id) ?? (await this.#controllerOf(id)) }
+  }
+
+  async #controllerOf(jobId: JobId): Promise<PeerId> {
+    const known = this.#found.get(jobId)
+    if (known !== undefined) return known
+    const pointers = (id: JobId): Promise<readonly PeerId[]> => this.#pointers(id)
+    const controller = await this.#find(jobId, { living: () => this.#living(), pointers }).catch(
+      async (thrown: unknown) => {
+        if (this.isSmallGrid || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
+        // The directory does not point to what has ended long ago.
+        const likeliest = await this.#likeliestFirst()
+        return this.#find(jobId, { living: () => likeliest, pointers: async () => [] })
+      },
+    )
+    this.#remember(jobId, controller)
+    return controller
   }
 
   /** In a large grid those first who control jobs of this node's user. */
@@ -181,12 +191,6 @@ export class Controllers {
       .filter((node) => node.state === 'alive' && node.id !== this.#host.self)
       .map((node) => node.id)
   }
-}
-
-export function ambiguous(prefix: string, ids: readonly JobId[]): RoostError {
-  return new RoostError('ID_AMBIGUOUS', `several jobs have an id that begins with ${prefix}`, {
-    data: { ids: ids.slice(0, 10) },
-  })
 }
 
 /** That there is no such job is said only where every node has looked through all of its own. */

@@ -27,6 +27,11 @@ export function filterJobs(filter: JobFilter): (view: JobView) => boolean {
     labels.every(([name, value]) => view.description.labels[name] === value)
 }
 
+/** Whether jobs that have ended may be in such a list. Reservations are few, and left out of this. */
+export function hasEndedOnes({ state, all, reserved }: JobFilter): boolean {
+  return !reserved && (state === undefined ? all : state.split(',').filter(isState).some(isFinal))
+}
+
 export function isState(text: string): text is JobState {
   return (JOB_STATES as readonly string[]).includes(text)
 }

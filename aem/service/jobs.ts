@@ -5,6 +5,7 @@ import type { Caller, JobCaller } from '../../overlay/contract/index.ts'
 import { demandKept, listOutputs, openOutput, readOutput, type BackEnd } from '../execution/index.ts'
 import {
   elementReader,
+  isJobId,
   ownUnits,
   parseElementId,
   publicEvent,
@@ -13,7 +14,6 @@ import {
   unitIdOf,
   type Boards,
   type CheckStatement,
-  type JobArchive,
   type JobEvent,
   type JobId,
   type JobService,
@@ -22,14 +22,14 @@ import {
   type UnitId,
   type UnitWait,
 } from '../protocol/index.ts'
-import type { InputFiles } from '../store/index.ts'
+import type { DiskArchive, InputFiles } from '../store/index.ts'
 import { boundedJson } from './bounded-body.ts'
-import { ambiguous, type Controllers } from './controllers.ts'
+import type { Controllers } from './controllers.ts'
 import type { ExecInput, ExecSessions } from './exec-sessions.ts'
 import type { JobsElsewhere } from './elsewhere.ts'
 import { ownJob, passedOn, publicJob, type Readers, type Reading } from './readers.ts'
 import { eventStream, jsonLines, type Growth } from './event-stream.ts'
-import { filterJobs } from './job-filter.ts'
+import { filterJobs, hasEndedOnes } from './job-filter.ts'
 import {
   JOB_BYTES_MAX,
   jobSchema,
@@ -78,7 +78,7 @@ export interface JobsDependencies {
   readonly inputs: InputFiles
   readonly controllers: Controllers
   readonly boards: Boards
-  readonly archive: JobArchive
+  readonly archive: DiskArchive
   readonly growth: Growth
   readonly check: CheckStatement
   readonly readers: Readers
@@ -103,6 +103,9 @@ export type Wish =
   | 'checkpoint'
   | 'migrate'
   | 'restart'
+
+/** Those that leave a job as it is that has ended. */
+const HARMLESS_WISHES: ReadonlySet<Wish> = new Set(['cancel', 'release', 'resume'])
 
 /** One unit of a job: of its last attempt where none is given. */
 export interface UnitAt {
@@ -178,7 +181,7 @@ export class Jobs {
   }
 
   async list(query: JobListQuery, { caller }: Asking): Promise<JobList> {
-    const { service, controllers } = this.#dependencies
+    const { service, controllers, archive } = this.#dependencies
     const own = service.views().filter(filterJobs(query)).map(summaryOf)
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.of(query.user)
@@ -186,10 +189,11 @@ export class Jobs {
     const jobs = [...own, ...answers.flatMap(({ list }) => list.jobs)].toSorted(
       (one, other) => other.submittedAtMs - one.submittedAtMs,
     )
+    const mayBeArchived = !query.prefix && hasEndedOnes(query) && archive.lastEndMs >= (query.sinceMs ?? 0)
     return {
       jobs: jobs.slice(0, JOBS_LISTED_MAX),
       unreached,
-      isWhole: jobs.length <= JOBS_LISTED_MAX && answers.every(({ list }) => list.isWhole),
+      isWhole: jobs.length <= JOBS_LISTED_MAX && !mayBeArchived && answers.every(({ list }) => list.isWhole),
       ...(isAsked && query.prefix && { kept: await this.#kept(query.prefix) }),
     }
   }
@@ -197,7 +201,6 @@ export class Jobs {
   /** Jobs whose logs lie here, whoever controls them, if anybody does. */
   async #kept(prefix: string): Promise<JobId[]> {
     const { boards, archive } = this.#dependencies
-    if (prefix === '') return []
     return [...new Set([...boards.ids(prefix), ...(await archive.ids(prefix, KEPT_COUNT_MAX))])].slice(
       0,
       KEPT_COUNT_MAX,
@@ -276,7 +279,11 @@ export class Jobs {
   async wish(what: Wish, prefix: string, statement: Uint8Array, asking: Asking): Promise<Job> {
     const { service } = this.#dependencies
     const place = await this.#place(prefix, asking)
-    if (place.isPast) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
+    if (place.controller === undefined && !service.view(submittedIdOf(place.id))) {
+      const past = await service.find(place.id)
+      if (!HARMLESS_WISHES.has(what)) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
+      return publicJob(past)
+    }
     if (place.controller === undefined) return ownJob(await service[what](place.id, decodeStatement(statement)))
     const response = await this.#dependencies.elsewhere.ask(place.id, `/jobs/${place.id}/${what}`, {
       method: 'POST',
@@ -436,12 +443,12 @@ export class Jobs {
       return { id: service.resolve(prefix) }
     } catch (thrown) {
       if (!(thrown instanceof RoostError) || thrown.code !== 'JOB_NOT_FOUND') throw thrown
-      const kept = await this.#kept(prefix.toLowerCase())
-      if (kept.length > 1) throw ambiguous(prefix, kept)
-      const [id] = kept
-      if (id !== undefined && (await service.answersFor(id))) return { id, ...(!service.view(id) && { isPast: true }) }
-      if (caller.via === 'peer') throw thrown
-      return controllers.resolve(id ?? prefix)
+      const text = prefix.toLowerCase()
+      if (isJobId(text) && (await service.answersFor(text))) return { id: text }
+      if (caller.via === 'peer' || text === '') throw thrown
+      const [id, other] = boards.ids(text)
+      if (id !== undefined && other === undefined) return controllers.resolve(id)
+      return controllers.resolve(text, isJobId(text) ? [] : await this.#kept(text))
     }
   }
 
@@ -519,8 +526,6 @@ function jobOf({ job }: Caller): JobCaller {
 interface Place {
   readonly id: JobId
   readonly controller?: PeerId
-  /** It is in this node's archive. */
-  readonly isPast?: true
 }
 
 function summaryOf(view: JobView): JobSummary {

@@ -49,7 +49,7 @@ import { PublishedOutputs } from './published-outputs.ts'
 import { Readers } from './readers.ts'
 import { asRoutes, jobRoutes } from './routes.ts'
 import { spreadInputs } from './spread-inputs.ts'
-import { checkWith } from './statement.ts'
+import { checkWith, homeOf } from './statement.ts'
 import { keptForm } from './submitted-form.ts'
 import { SandboxCopies } from './sandbox-copies.ts'
 import { SandboxFiles } from './sandbox-files.ts'
@@ -71,7 +71,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     wallMs: () => host.surroundings.wallMs,
     onTrouble: (error) => log.warn({ error }, 'old jobs stay in the archive'),
   })
-  const loneJobs = new LoneJobs(withArchive(withInputs(jobLogs, inputs), archive), await openBoardMark(database))
+  const loneJobs = new LoneJobs(withInputs(withArchive(jobLogs, archive), inputs), await openBoardMark(database))
   const ledger = await UsageLedger.open(database)
   const toldStore = await ToldStore.open(database, host.surroundings)
   const mailCommand = mailCommandOf(host)
@@ -164,6 +164,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       spread: async (job, others) => spreadInputs(await keptForm(job, inputs), others, controllers),
       remove: (jobId) => inputs.remove(jobId),
     },
+    homeOf,
     archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.surroundings.wallMs),
   })

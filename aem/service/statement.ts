@@ -37,6 +37,11 @@ export function encodeStatement(statement: Plain & {}): Uint8Array<ArrayBuffer> 
   return encode(statement) as Uint8Array<ArrayBuffer>
 }
 
+/** The home that a submission names, whatever it is and whoever has signed it. */
+export function homeOf(value: Plain & {}): unknown {
+  return (value as { statement?: { body?: { controller?: unknown } } }).statement?.body?.controller
+}
+
 /** Checks statements for the deciding side by the daemon's trust. */
 export function checkWith(trust: Trust): CheckStatement {
   return (value, action, options) => {

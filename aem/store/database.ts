@@ -65,6 +65,12 @@ export class Database {
     return this.#level.iterator(range).all()
   }
 
+  /** Without another thread, which would cost ten times as much: what is asked for is mostly not there. */
+  async get(key: string): Promise<Uint8Array | undefined> {
+    await this.#reopening?.catch(() => undefined)
+    return this.#level.getSync(key)
+  }
+
   async keys(range: Range): Promise<string[]> {
     await this.#reopening?.catch(() => undefined)
     return this.#level.keys(range).all()

@@ -1,6 +1,13 @@
 import { decode, encode } from 'cborg'
 import { RoostError } from '../../overlay/index.ts'
-import { parseJobEvent, type JobArchive, type JobEvent, type JobId, type JobStore } from '../protocol/index.ts'
+import {
+  parseJobEvent,
+  pastKeyOf,
+  type JobArchive,
+  type JobEvent,
+  type JobId,
+  type JobStore,
+} from '../protocol/index.ts'
 import { storeError, type Database, type Write } from './database.ts'
 
 /** What the logs may take together; beyond it those go that ended first. That of a short job has some 2 KiB. */
@@ -14,8 +21,9 @@ const TRIM_SHARE = 1 / 16
 const TRIM_MS = 3_600_000
 
 const LOGS = 'archived!'
-/** `<time until the end of all time>!<id>`, so that the newest is first; with the bytes of that log. */
+/** `<time until the end of all time>!<id>`, so that the newest is first; with the bytes of that log, and the key of its job. */
 const ENDS = 'archived-end!'
+const KEYS = 'archived-key!'
 const TIME_DIGITS = 16
 
 export interface ArchiveOptions {
@@ -37,6 +45,7 @@ export class DiskArchive implements JobArchive {
   #next: Promise<void> | undefined
   #last: Promise<void> = Promise.resolve()
   #bytesSinceTrim = 0
+  #lastEndMs = -Infinity
   /** Who wants the output of one element mostly wants that of the others too. */
   #lastRead: { readonly jobId: JobId; readonly log: WeakRef<readonly JobEvent[]> } | undefined
 
@@ -46,26 +55,40 @@ export class DiskArchive implements JobArchive {
     this.#timer = setInterval(() => void this.trim(), TRIM_MS).unref()
   }
 
-  /** Takes a log that has its end, and no other. It can be read at once, and is on the disk when this resolves. `BUSY`, or as the disk fails. */
+  /** When the job ended that did so last, in Unix time; known once the archive was trimmed. */
+  get lastEndMs(): number {
+    return this.#lastEndMs
+  }
+
+  /**
+   * Takes a log that has its end, and no other. It can be read at once, and is on the disk when this resolves. `BUSY`; or as the disk fails, and then it
+   * goes with a later write.
+   */
   async put(jobId: JobId, log: readonly JobEvent[]): Promise<void> {
     if (log.at(-1)?.type !== 'ended') return
     if (this.#waiting.size >= WAITING_COUNT_MAX) throw new RoostError('BUSY', 'too many jobs wait for the archive')
     this.#waiting.set(jobId, log)
-    await (this.#next ??= this.#inTurn(() => this.#writeWaiting()))
+    await this.#write()
   }
 
   async read(jobId: JobId): Promise<readonly JobEvent[]> {
     const known = this.#waiting.get(jobId) ?? (this.#lastRead?.jobId === jobId && this.#lastRead.log.deref())
     if (known) return known
     try {
-      const [row] = await this.#database.entries({ gte: LOGS + jobId, lt: `${LOGS}${jobId}!` })
-      if (row === undefined) return []
-      const log = (decode(row[1]) as readonly unknown[]).map((event) => parseJobEvent(event))
+      const value = await this.#database.get(LOGS + jobId)
+      if (value === undefined) return []
+      const log = (decode(value) as readonly unknown[]).map((event) => parseJobEvent(event))
       this.#lastRead = { jobId, log: new WeakRef(log) }
       return log
     } catch (thrown) {
       throw storeError(thrown, `the log of ${jobId} could not be read from the archive`)
     }
+  }
+
+  async keyed(key: string): Promise<JobId | undefined> {
+    for (const [jobId, log] of this.#waiting) if (keyIn(log) === key) return jobId
+    const value = await this.#database.get(KEYS + key)
+    return value && (decode(value) as JobId)
   }
 
   async ids(prefix: string, countMax: number): Promise<readonly JobId[]> {
@@ -77,13 +100,19 @@ export class DiskArchive implements JobArchive {
   /** Removes what is too old, or beyond the bound. Never rejects. */
   trim(): Promise<void> {
     this.#bytesSinceTrim = 0
-    return this.#inTurn(() => this.#removeOld()).catch(this.#options.onTrouble)
+    return this.#inTurn(() => this.#removeOld())
+      .then(() => this.#write())
+      .catch(this.#options.onTrouble)
   }
 
   /** What was put is written when it resolves. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
     for (let last; last !== this.#last;) await (last = this.#last)
+  }
+
+  #write(): Promise<void> {
+    return (this.#next ??= this.#inTurn(() => this.#writeWaiting()))
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {
@@ -95,13 +124,12 @@ export class DiskArchive implements JobArchive {
   async #writeWaiting(): Promise<void> {
     this.#next = undefined
     const logs = [...this.#waiting]
-    try {
-      for (let at = 0; at < logs.length; at += PAGE_COUNT)
-        await this.#database.write(logs.slice(at, at + PAGE_COUNT).flatMap(([id, log]) => this.#writesOf(id, log)))
-    } catch (thrown) {
-      throw storeError(thrown, `${logs.length} jobs could not be put into the archive`)
-    } finally {
-      for (const [id] of logs) this.#waiting.delete(id)
+    for (let at = 0; at < logs.length; at += PAGE_COUNT) {
+      const page = logs.slice(at, at + PAGE_COUNT)
+      await this.#database.write(page.flatMap(([id, log]) => this.#writesOf(id, log))).catch((thrown: unknown) => {
+        throw storeError(thrown, 'jobs could not be put into the archive')
+      })
+      for (const [id] of page) this.#waiting.delete(id)
     }
     if (this.#bytesSinceTrim > TRIM_SHARE * this.#options.bytesMax) void this.trim()
   }
@@ -109,10 +137,15 @@ export class DiskArchive implements JobArchive {
   #writesOf(jobId: JobId, log: readonly JobEvent[]): Write[] {
     const value = encode(log)
     this.#bytesSinceTrim += value.length
-    return [
+    // Another's clock has said when it ended.
+    const endMs = Math.min(log.at(-1)!.atMs, this.#options.wallMs())
+    this.#lastEndMs = Math.max(this.#lastEndMs, endMs)
+    const key = keyIn(log)
+    const writes: Write[] = [
       { type: 'put', key: LOGS + jobId, value },
-      { type: 'put', key: `${endKey(log.at(-1)!.atMs)}!${jobId}`, value: encode(value.length) },
+      { type: 'put', key: `${endKey(endMs)}!${jobId}`, value: encode([value.length, key ?? null] satisfies End) },
     ]
+    return key === undefined ? writes : [...writes, { type: 'put', key: KEYS + key, value: encode(jobId) }]
   }
 
   async #removeOld(): Promise<void> {
@@ -125,9 +158,15 @@ export class DiskArchive implements JobArchive {
       if (ends.length === 0) return
       const writes: Write[] = []
       for (const [key, value] of ends) {
-        bytes += decode(value) as number
-        if (bytes <= bytesMax && key < tooOld) continue
-        writes.push({ type: 'del', key }, { type: 'del', key: LOGS + key.slice(key.lastIndexOf('!') + 1) })
+        const [logBytes, jobKey] = decode(value) as End
+        const [, untilEnd, jobId] = key.split('!')
+        bytes += logBytes
+        if (bytes <= bytesMax && key < tooOld) {
+          this.#lastEndMs = Math.max(this.#lastEndMs, Number.MAX_SAFE_INTEGER - Number(untilEnd))
+          continue
+        }
+        writes.push({ type: 'del', key }, { type: 'del', key: LOGS + jobId })
+        if (jobKey !== null) writes.push({ type: 'del', key: KEYS + jobKey })
         this.#lastRead = undefined
       }
       await this.#database.write(writes)
@@ -145,6 +184,12 @@ export function withArchive(logs: JobStore, archive: DiskArchive): JobStore {
       await logs.remove(jobId)
     },
   }
+}
+
+type End = [logBytes: number, key: string | null]
+
+function keyIn([first]: readonly JobEvent[]): string | undefined {
+  return first?.type === 'submitted' ? pastKeyOf(first.controller, first) : undefined
 }
 
 function endKey(atMs: number): string {

@@ -256,7 +256,7 @@ export const ERROR_CODES = {
   },
   // things
   NODE_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no node has this id', hint: '`roost nodes` lists them' },
-  JOB_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no job has this id', hint: '`roost ps --all` lists them' },
+  JOB_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no job has this id', hint: '`roost ps --all` lists the latest' },
   OUTPUT_ROTATED: {
     exit: EXIT.notFound,
     meaning: 'a unit has written so much that the beginning is no longer kept',

@@ -105,6 +105,7 @@ export class JobNodes implements JobsGrid {
       loneJobs,
       jobLogs,
       inputs: { spread: async (_job, others) => others.length, remove: async () => {} },
+      homeOf: () => undefined,
       archive: async () => {},
       expired: () => [],
     })

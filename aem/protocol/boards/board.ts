@@ -134,7 +134,7 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
       const log = this.log(id, 1)
       for (const { number } of log) this.#rows.delete(keyOf(id, number))
       lengths.delete(id)
-      this.#hears.onRemoved?.(id, log)
+      this.#hears.onRemoved?.(id, log, this.head!.mandate.home)
     }
     return this.read()
   }
@@ -199,8 +199,8 @@ const HEAD = 'head'
 export interface BoardHears {
   /** Whose board this is, once that is known. */
   readonly onHome?: (home: PeerId, board: JobBoard) => void
-  /** A job was taken off it, with this log: what is kept with it can go. */
-  readonly onRemoved?: (jobId: JobId, log: readonly JobEvent[]) => void
+  /** A job was taken off the board of this home, with this log. */
+  readonly onRemoved?: (jobId: JobId, log: readonly JobEvent[], home: PeerId) => void
 }
 
 export interface BoardHead {

@@ -7,7 +7,7 @@ import {
   type Plain,
 } from '../../../overlay/index.ts'
 import { isFinal, type JobEvent } from '../events.ts'
-import { parseElementId, submittedIdOf, type JobId } from '../ids.ts'
+import { jobIdOf, parseElementId, submittedIdOf, type JobId } from '../ids.ts'
 import type { JobService } from '../job-service.ts'
 import { viewOf, type JobView } from '../job-view.ts'
 import type { Mandate } from '../mandate.ts'
@@ -45,6 +45,8 @@ export interface BoardsDependencies {
   /** The same logs, for what the board has taken over to be removed from. */
   readonly jobLogs: JobStore
   readonly inputs: BoardInputs
+  /** For which home a statement says to be signed; whether it is, is not looked into. */
+  readonly homeOf: (statement: Plain & {}) => unknown
   /** Takes the log of a job that leaves a board. */
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
   /** Those of a board's jobs that have ended which are to leave it. */
@@ -119,7 +121,8 @@ export class Boards {
     this.#env = env
     const hears: BoardHears = {
       onHome: (home, board) => this.#boards.set(this.#nameOf(home), board),
-      onRemoved: (jobId, log) => {
+      onRemoved: (jobId, log, home) => {
+        if (!this.#isSubmittedAt(home, jobId, log)) return
         archive(jobId, log).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'a job is not archived'))
         inputs.remove(jobId).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'input files stay'))
       },
@@ -138,6 +141,14 @@ export class Boards {
       keeper.look()
       await env.sleep(POLL_MS)
     }
+  }
+
+  /** Any member can make a board, have others keep it, and write onto it what it likes: that says nothing of the jobs of other homes. */
+  #isSubmittedAt(home: PeerId, jobId: JobId, [first]: readonly JobEvent[]): boolean {
+    const { host, homeOf } = this.#dependencies
+    if (first?.type !== 'submitted' || first.statement === undefined) return false
+    const isOfHome = first.controller === home && homeOf(first.statement) === home
+    return isOfHome && first.jobId === jobId && jobIdOf(first.statement, host.surroundings.crypto) === jobId
   }
 
   /** Most nodes keep no board and are submitted no job: they have nothing to wake up for. */

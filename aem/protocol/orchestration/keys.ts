@@ -4,7 +4,7 @@ import type { CheckedStatement } from '../submission.ts'
 
 /**
  * Jobs by the keys that their owners gave them, so that a program that does not know whether it has submitted a job may do so again. A key
- * stands in what was signed, and so in the job's log: it lives as long as the job is kept.
+ * stands in what was signed, and so in the job's log: it lives as long as the job is kept, here and then in archives.
  */
 export class Keys {
   readonly #crypto: Pick<Crypto, 'hash'>

@@ -99,7 +99,7 @@ test('a board that was restored from a snapshot goes on as the one that it was t
   for (const one of [board, copy]) one.apply(append(epoch, 13, event(13)), { peer: HOME, index: 20, atMs: 0 })
   expect(copy.log(JOB, 12)).toEqual(board.log(JOB, 12))
   copy.apply({ type: 'remove', epoch, jobId: JOB }, { peer: HOME, index: 21, atMs: 0 })
-  expect([copy.jobs(), copy.log(JOB, 1), removed]).toEqual([[], [], [[JOB, board.log(JOB, 1)]]])
+  expect([copy.jobs(), copy.log(JOB, 1), removed]).toEqual([[], [], [[JOB, board.log(JOB, 1), HOME]]])
 })
 
 test('a whole log goes onto a board in few pieces, each small enough for one command', () => {

@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Boards } from '../../../aem/protocol/index.ts'
+import { Boards, jobIdOf, type JobBoard, type JobEvent } from '../../../aem/protocol/index.ts'
+import { homeOf } from '../../../aem/service/statement.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../../overlay/descriptor/hand-env.ts'
 
@@ -32,4 +33,39 @@ test('who submits while the jobs of a node go onto its board waits until they ar
   service.tenures = [{ home: self, mandate: {} }]
   expect(await asked).toBe(self)
   isOver = true
+})
+
+test('what leaves the board of one home takes nothing from a job of another', async () => {
+  const [self, home, stranger] = peerIds(3) as [string, string, string]
+  const surroundings = new HandEnv(self)
+  let makeBoard!: () => JobBoard
+  const groups = { list: () => [], register: async (_kind: string, make: () => JobBoard) => void (makeBoard = make) }
+  const touched: string[] = []
+  const touch = async (jobId: string): Promise<void> => void touched.push(jobId)
+  const host = { self, groups, surroundings }
+  const dependencies = {
+    host,
+    service: { views: () => [] },
+    loneJobs: {},
+    inputs: { remove: touch },
+    archive: touch,
+    homeOf,
+  }
+  await new Boards(dependencies as never).start({ sleep: () => new Promise(() => {}) })
+  const statement = { statement: { body: { controller: home } } }
+  const jobId = jobIdOf(statement, surroundings.crypto)
+  const passOver = (peer: string, signed: object): void => {
+    const board = makeBoard()
+    const apply = (command: object) => board.apply(command as never, { peer, index: 1, atMs: 0 })
+    const first = { type: 'submitted', jobId, controller: peer, statement: signed, number: 1 } as JobEvent
+    apply({ type: 'found', mandate: { home: peer, holders: [peer] } })
+    apply({ type: 'lead' })
+    apply({ type: 'append', epoch: 1, serial: 1, jobId, events: [first] })
+    apply({ type: 'remove', epoch: 1, jobId })
+  }
+  passOver(stranger, statement)
+  passOver(stranger, { statement: { body: { controller: stranger } } })
+  expect(touched).toEqual([])
+  passOver(home, statement)
+  expect(touched).toEqual([jobId, jobId])
 })

@@ -61,8 +61,19 @@ test('a prefix finds a job that is being taken over', async () => {
   expect(await among({}, keeper, keeper).resolve('a')).toEqual({ id: idOf('ab'), controller: HEIR })
 })
 
+test('a prefix means a job that is controlled before one that is only kept', async () => {
+  const found = await among({ jobs: [], kept: ['ac'] }, { jobs: ['ab'] }).resolve('a', [idOf('ad')])
+  expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
+})
+
 test.each([
-  ['a job that is controlled and one that is kept', [{ jobs: ['ab'] }, { jobs: [], kept: ['ac'] }]],
+  [
+    'two jobs that are kept',
+    [
+      { jobs: [], kept: ['ab'] },
+      { jobs: [], kept: ['ac'] },
+    ],
+  ],
   ['two jobs of one node', [{ jobs: ['ab', ...CROWD, 'ac'] }]],
   ['jobs of two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
 ])('a prefix of %s is ambiguous', async (_name, others) => {

@@ -11,7 +11,7 @@ const logOf = (atMs: number): JobEvent[] => [
   { type: 'ended', state: 'done', exitCode: 0, reason: 'it is done', number: 2, atMs },
 ]
 
-async function open({ path = join(temporaryDirectory(), 'database'), bytesMax = Infinity, wallMs = 0 } = {}) {
+async function open({ path = join(temporaryDirectory(), 'database'), bytesMax = Infinity, wallMs = 500 } = {}) {
   const database = await openDatabase(path)
   const troubles: unknown[] = []
   const options = {
@@ -47,6 +47,7 @@ test('those go that have ended too long ago, in whichever order they came', asyn
   const times = Array.from({ length: 300 }, (_, index) => (index * 7) % 300)
   await Promise.all(times.map((atMs) => archive.put(idOf(atMs), logOf(atMs))))
   await archive.trim()
+  expect(archive.lastEndMs).toBe(299)
   expect(await archive.ids('0', 300)).toEqual(Array.from({ length: 49 }, (_, index) => idOf(251 + index)))
 })
 

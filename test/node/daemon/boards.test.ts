@@ -28,9 +28,8 @@ const kill = ({ machine, daemon }: Member): Promise<void> => machine.kill(daemon
 /** A job file of the first machine, submitted there. */
 async function submit(text: string, files: Readonly<Record<string, string>> = {}): Promise<string> {
   const { machine } = members[0]!
-  for (const [name, content] of Object.entries({ ...files, 'job.yaml': text }))
-    writeFileSync(join(machine.home, name), content)
-  return (await machine.json('submit', join(machine.home, 'job.yaml'))).id
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(machine.home, name), content)
+  return (await machine.json('submit', fileOf(text))).id
 }
 
 test('a job runs on to its end, and is watched all the way, also at who takes it over, when the node that it was submitted at is killed', async () => {
@@ -107,7 +106,9 @@ test('a job of a small grid is kept by three when there are three, with its file
 test('a job after which a thousand have ended is read and waited for as before, also without the node it was submitted at', async () => {
   const [first, second, , fourth] = members as [Member, Member, Member, Member]
   const array = await submit('run: echo element $ROOST_ARRAY_INDEX\narray: 3-4\nwhere: worker == "n2"\n')
-  const id = await submit('run: echo said; exit 3\nwhere: worker == "n2"\n')
+  const keyed = (script: string) =>
+    first.machine.run('submit', '--key', 'k', fileOf(`run: ${script}\nwhere: worker == "n2"\n`))
+  const id = (await keyed('echo said; exit 3')).stdout.trim()
   expect((await first.machine.run('wait', array, id)).status).toBe(3)
   const client = await connect({ dataDir: first.machine.dataDir, userDir: first.machine.userDir })
   let leftCount = JOB_RETENTION.countMax
@@ -119,6 +120,10 @@ test('a job after which a thousand have ended is read and waited for as before, 
     (await first.machine.ask(`/aem/jobs?all=true&prefix=${id}`)).jobs.length > 0
   await until('it is not listed any more', async () => !(await isListed()), 60_000)
   expect(await first.machine.run('logs', id.slice(0, 8))).toMatchObject({ status: 0, stdout: 'said\n' })
+  expect(await keyed('echo said; exit 3')).toMatchObject({ status: 0, stdout: `${id}\n` })
+  expect((await keyed('echo other')).stderr).toContain('CONFLICT')
+  expect((await first.machine.run('cancel', id)).status).toBe(0)
+  expect((await first.machine.ask('/aem/jobs?state=failed')).isWhole).toBe(false)
 
   await kill(first)
   const asOwner = ({ machine }: Member, ...words: string[]) => first.machine.run('--data', machine.dataDir, ...words)
@@ -132,6 +137,12 @@ test('a job after which a thousand have ended is read and waited for as before, 
   const after = await next.submit({ run: 'true', after: [{ job: id, on: 'failed' }] })
   expect((await second.machine.run('wait', after.id)).status).toBe(0)
 })
+
+function fileOf(text: string): string {
+  const file = join(members[0]!.machine.home, 'job.yaml')
+  writeFileSync(file, text)
+  return file
+}
 
 /** Undefined while nobody who controls it answers. */
 async function stateOf({ machine }: Member, id: string): Promise<string | undefined> {
