@@ -60,10 +60,12 @@ import {
   PLACE_BACKOFF,
   QUEUED_EVENT_GAP_MS,
   RETRY_BACKOFF,
+  SEEK_GAP_MS,
   STAND_MS,
 } from './timing.ts'
 import { WAITED_IN_VAIN } from './unit-log.ts'
 import { Places } from './waiting.ts'
+import { kindOf, WaitingJobs } from './waiting-jobs.ts'
 
 export interface JobOptions {
   /** How long a node may be away before its units count as lost; `GRACE_MS` where it is not given. */
@@ -113,8 +115,7 @@ export class Controller {
   /** Submissions whose first event is being written. */
   readonly #accepting = new Map<JobId, Promise<JobView>>()
   readonly #places = new Places(PLACING_COUNT_MAX)
-  /** Jobs that found no room, in the order in which they came, and when each is to look again. */
-  readonly #waiting = new Map<JobRecord, number>()
+  readonly #waiting = new WaitingJobs()
   /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
   readonly #unplaced = new Set<JobId>()
   /** Those that have nodes and no end. */
@@ -245,7 +246,7 @@ export class Controller {
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is held with its array, not alone')
     await job.append((view) => (isHoldable(view) ? { type: 'held', by, reason } : undefined))
     if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} does not wait: it is ${job.view.state}`)
-    job.placing.poke()
+    for (const one of [job, ...this.#under(job, jobId)]) one.placing.poke()
     return job.view
   }
 
@@ -253,7 +254,7 @@ export class Controller {
     const { owned: job, by } = this.#demandOwner(jobId, statement, RELEASE_ACTION)
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is released with its array, not alone')
     await job.append((view) => (view.held && !isFinal(view.state) ? { type: 'released', by } : undefined))
-    job.placing.poke()
+    for (const one of [job, ...this.#under(job, jobId)]) one.placing.poke()
     return job.view
   }
 
@@ -470,9 +471,10 @@ export class Controller {
     await this.#ports.jobs.remove(jobId)
   }
 
-  /** Where a job, or an element of an array, waits for room; nowhere where it does not. */
+  /** Where a job waits for room, of an array its next element; nowhere where it does not. */
   async places(jobId: JobId): Promise<ReadonlyMap<PeerId, QueuePlace>> {
-    const job = this.#record(jobId)
+    const elements = [...(this.#arrays.get(jobId)?.active ?? [])]
+    const job = elements.find(({ view }) => isUnplaced(view)) ?? this.#record(jobId)
     return job ? this.#placer.places(job) : new Map()
   }
 
@@ -523,11 +525,11 @@ export class Controller {
   nodeChanged(node: PeerId): void {
     for (const id of this.#placed) this.#jobs.get(id)!.wakeFollowersAt(node)
     for (const array of this.#arrays.values()) for (const element of array.active) element.wakeFollowersAt(node)
-    if (this.#waiting.size === 0) return
+    if (this.#waiting.count === 0) return
     if (!this.#renewing.has(node)) {
       this.#renewing.add(node)
       const renewing = this.#placer
-        .nodeChanged(node, [...this.#waiting.keys()])
+        .nodeChanged(node, [...this.#waiting.jobs()])
         .finally(() => this.#renewing.delete(node))
       inBackground(this.#world, node, renewing)
     }
@@ -539,7 +541,7 @@ export class Controller {
       this.#world.sleep(NODES_CHANGED_MS).then(() => {
         this.#isNodesChangeNoted = false
         this.#tryWaiting()
-        this.#tryQueued()
+        this.#tryFirsts()
       }),
     )
   }
@@ -701,6 +703,7 @@ export class Controller {
     while (isUnplaced(job.view)) {
       if (!isLooking(job.view)) this.#placer.leaveQueues(job)
       await this.#gate.pass(job)
+      timeoutMs += await this.#whileArrayIsHeld(job)
       if (job.view.cancelling) {
         await surely(this.#world, job.id, () => job.append(endedUnplaced))
         continue
@@ -728,6 +731,17 @@ export class Controller {
     }
     this.#placer.leaveQueues(job)
     return undefined
+  }
+
+  /** An element looks for no nodes while its array is held. Says for how long that was. */
+  async #whileArrayIsHeld(job: JobRecord): Promise<number> {
+    const array = this.#jobs.get(submittedIdOf(job.id))
+    const sinceMs = this.#world.surroundings.nowMs
+    while (array?.view.array && array.view.held && !job.view.cancelling) {
+      this.#placer.leaveQueues(job)
+      await job.placing.wait(FOLLOW_MS)
+    }
+    return this.#world.surroundings.nowMs - sinceMs
   }
 
   /** Nothing waits for it until it is woken: suspended functions would be a quarter of the memory of a long queue. */
@@ -789,21 +803,22 @@ export class Controller {
   /** Looks for nodes once; or why there are none. */
   async #seek(job: JobRecord): Promise<string | undefined> {
     const isOffered = this.#placer.hasOffers(job)
-    const wasQueued = this.#placer.isQueued(job)
+    const kind = job.view.state === 'submitted' || isOffered ? undefined : kindOf(job)
     const reason = isOffered ? await this.#attempt(job) : await this.#places.with(() => this.#attempt(job))
     // Where it has found room that nobody offered, there may be more.
-    if (!isLooking(job.view) && wasQueued && !isOffered) this.#tryQueued()
+    if (kind !== undefined && !isLooking(job.view)) this.#waiting.firstOf(kind)?.placing.poke()
     return reason
   }
 
   /** Has it wait, in the queues of nodes where it can. Says for how long; nothing where that is long, and the lookout wakes it in time. */
   async #lineUp(job: JobRecord, backoff: Backoff, untilMs: number): Promise<number | undefined> {
-    const standMs = Math.max(isGang(job.view) ? GANG_STAND_MS : STAND_MS, this.#waiting.size * LOOK_GAP_MS)
+    const standMs = Math.max(isGang(job.view) ? GANG_STAND_MS : STAND_MS, this.#waiting.count * LOOK_GAP_MS)
     const isQueued = await this.#places.with(() => this.#placer.queue(job, standMs))
     if (isQueued) backoff.reset()
-    const restMs = isQueued ? standMs : (this.#placer.restMs(job) ?? backoff.next())
+    const seekMs = (): number => Math.max(backoff.next(), this.#waiting.countOf(kindOf(job)) * SEEK_GAP_MS)
+    const restMs = isQueued ? standMs : (this.#placer.restMs(job) ?? seekMs())
     const { nowMs } = this.#world.surroundings
-    this.#waiting.set(job, nowMs + restMs)
+    this.#waiting.add(job, nowMs + restMs)
     this.#lookOut()
     const isPatient = isQueued && restMs >= STAND_MS && untilMs === Infinity
     return isPatient ? undefined : Math.min(restMs, untilMs - nowMs)
@@ -901,7 +916,7 @@ export class Controller {
   #tryWaiting(): void {
     this.#looks.reset()
     let left = PLACING_COUNT_MAX
-    for (const job of this.#waiting.keys()) {
+    for (const job of this.#waiting.jobs()) {
       if (this.#placer.isQueued(job)) continue
       if (left-- === 0) return
       job.placing.poke()
@@ -912,23 +927,19 @@ export class Controller {
     if (this.#isLooking) return
     this.#isLooking = true
     const looking = async (): Promise<void> => {
-      while (this.#waiting.size > 0) {
+      while (this.#waiting.count > 0) {
         await this.#world.sleep(this.#looks.next())
-        const { nowMs } = this.#world.surroundings
-        for (const [job, dueMs] of this.#waiting) if (dueMs <= nowMs) job.placing.poke()
-        this.#tryQueued()
+        for (const job of this.#waiting.due(this.#world.surroundings.nowMs)) job.placing.poke()
+        this.#tryFirsts()
       }
       this.#isLooking = false
     }
     inBackground(this.#world, this.#tenure.home, looking())
   }
 
-  /** There may be room at nodes where nobody waits: who comes first looks, and where that finds some, the next. */
-  #tryQueued(): void {
-    let first: JobRecord | undefined
-    for (const job of this.#waiting.keys())
-      if (this.#placer.isQueued(job) && (!first || comesBefore(job, first))) first = job
-    first?.placing.poke()
+  /** There may be room at nodes where nobody waits: who comes first of each kind looks, and where that finds some, the next. */
+  #tryFirsts(): void {
+    for (const job of this.#waiting.firsts(PLACING_COUNT_MAX)) job.placing.poke()
   }
 }
 
@@ -944,11 +955,6 @@ const RESERVATION_ACTIONS: ReadonlySet<string> = new Set([CANCEL_ACTION, RESIZE_
 
 export function jobNotFound(id: string): RoostError {
   return new RoostError('JOB_NOT_FOUND', `no job ${id.slice(0, REASON_CHARS_MAX)} is controlled here`)
-}
-
-function comesBefore({ view: one }: JobRecord, { view: other }: JobRecord): boolean {
-  const difference = (one.description.priority ?? 0) - (other.description.priority ?? 0)
-  return difference === 0 ? lackOf(one).sinceMs < lackOf(other).sinceMs : difference > 0
 }
 
 function isGang(view: JobView): boolean {

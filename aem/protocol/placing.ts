@@ -1,4 +1,4 @@
-import { asRoostError, shuffle, type PeerId } from '../../overlay/index.ts'
+import { asRoostError, attributeOf, shuffle, type PeerId } from '../../overlay/index.ts'
 import { arranged, unarrangedText } from './arrangement.ts'
 import { inBackground, isStopping, reasonOf, surely } from './background.ts'
 import type { BadNodes } from './bad-nodes.ts'
@@ -36,8 +36,8 @@ const DRAWN_COUNT = 16
 /** Nodes among which it is chosen where those of a job are to lie in some way to each other. */
 const ARRANGED_COUNT = 200
 
-/** The same for those that begin with files of volumes, of which they had better be near. */
-const NEAR_COUNT = 50
+/** The same for those that begin with files of volumes, of which they had better be near; and for those with a rank, whose best nodes may refuse each time. */
+const CHOSEN_COUNT = 50
 
 /** Requests of one placing under way at once. */
 const ASKED_AT_ONCE = 32
@@ -320,21 +320,30 @@ export class Placer {
     const { rank, arrangement } = description
     const { countMin: count, taken } = lackOf(job.view)
     const { rng } = this.#world.surroundings
-    const where = `(${requirementOf(description)}\n) && Production =!= false`
-    const left = checkpoints?.move?.from ?? []
-    const except = new Set([...taken, ...this.#avoidedBy(job), ...this.#ports.badNodes.avoided.keys(), ...left])
+    const where = takersOf(description)
+    const sized = largeEnough(where, description)
+    const unfit = new Set([...taken, ...this.#avoidedBy(job), ...(checkpoints?.move?.from ?? [])])
+    const except = new Set([...unfit, ...this.#ports.badNodes.avoided.keys()])
     const isLikeOthers = takesAnyNode(job.view) && !this.#alone.has(job)
-    const known = isLikeOthers ? this.#vacancies.nodes(where).filter((node) => !except.has(node)) : []
+    const known = isLikeOthers ? this.#vacancies.nodes(sized).filter((node) => !except.has(node)) : []
     if (known.length > 0) return shuffle(known, rng)
     const query = {
-      where,
       count: count + (arrangement ? ARRANGED_COUNT : DRAWN_COUNT),
       ...(rank !== undefined && { rank }),
     }
-    const { candidates } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
+    const find = async (text: string, but: ReadonlySet<PeerId>): Promise<FindAnswer['candidates']> =>
+      (await this.#ports.nodes.find({ ...query, where: text }, { timeoutMs: FIND_MS, except: but })).candidates
+    let candidates = await find(sized, except)
+    if (candidates.length < count && except.size > unfit.size) candidates = await find(sized, unfit)
+    // A node may give its jobs more than it has.
+    if (candidates.length < count && sized !== where) candidates = await find(where, unfit)
+    if (candidates.length < count || asksSensors(description, candidates)) return []
     const inOrder = preemptingFirst(rank === undefined ? shuffle([...candidates], rng) : candidates, description)
-    const nodes = candidates.length < count ? [] : this.#arranged(job, inOrder, count).map(({ id }) => id)
-    if (isLikeOthers) this.#vacancies.note(where, nodes)
+    // What was kept for it where it stands would be lost.
+    const places = this.#queues.get(job)
+    const standingFirst = inOrder.toSorted((one, other) => Number(places.has(other.id)) - Number(places.has(one.id)))
+    const nodes = this.#arranged(job, standingFirst, count).map(({ id }) => id)
+    if (isLikeOthers) this.#vacancies.note(sized, nodes)
     return nodes
   }
 
@@ -375,14 +384,15 @@ export class Placer {
     const { from: left = [], to } = job.view.checkpoints?.move ?? {}
     const bad = new Set([...badNodes.avoided.keys(), ...left])
     const isChosen = arrangement !== undefined || ranksByInput(rank)
-    const mayBeNear = volumeInputsOf(description).length > 0
-    const spareCount = isChosen ? ARRANGED_COUNT : mayBeNear ? NEAR_COUNT : SPARE_COUNT
+    const isParticular = rank !== undefined || volumeInputsOf(description).length > 0
+    const spareCount = isChosen ? ARRANGED_COUNT : isParticular ? CHOSEN_COUNT : SPARE_COUNT
     const input = this.#inputs.of(job)
     const query = { where: whereOf(description), count: count + spareCount, ...(rank !== undefined && { rank }) }
     try {
-      let answer = await nodes.find(query, { timeoutMs: FIND_MS, except: new Set([...unfit, ...bad]) })
+      const except = new Set([...unfit, ...bad])
+      let answer = await nodes.find(query, { timeoutMs: FIND_MS, except })
       // Better a node where others have failed, or that it was to leave, than none; but not while a better one is only busy.
-      if (bad.size > 0 && matchingCountOf(answer) < countMin)
+      if (bad.size > 0 && answer.candidates.length < countMin && !(await this.#areThere(description, countMin, except)))
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
       const counts = { takenCount: taken.size, unwillingCount: unwilling.size, badCount: bad.size }
       const shortage = answer.candidates.length < countMin ? shortageOf(count, answer, counts) : undefined
@@ -407,11 +417,20 @@ export class Placer {
     }
   }
 
+  /** Whether so many nodes could run its units, now or when they have room. */
+  async #areThere(description: JobDescription, count: number, except: ReadonlySet<PeerId>): Promise<boolean> {
+    const query = { where: largeEnough(takersOf(description), description), count }
+    return (await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })).candidates.length >= count
+  }
+
   /** Nodes for a job in the order in which it had better take them; too few where they cannot lie as it asks. */
   #arranged(job: JobRecord, candidates: FindAnswer['candidates'], count: number): FindAnswer['candidates'] {
     const { arrangement } = job.view.description
     if (!arrangement) return candidates
-    return arranged(candidates, count, arrangement, placedAmong(this.#ports.nodes, lackOf(job.view).taken))
+    const beside = placedAmong(this.#ports.nodes, lackOf(job.view).taken)
+    // It may have given back so many units that its bound is beyond it.
+    const placesMin = Math.min(arrangement.placesMin ?? 0, beside.length + count)
+    return arranged(candidates, count, { ...arrangement, ...(placesMin > 0 && { placesMin }) }, beside)
   }
 
   /** Whether one node in particular is among those that a query finds. */
@@ -606,13 +625,30 @@ function asksForLive(description: JobDescription): boolean {
   return conditionsOf(wantedOf(description)).some(({ isLive }) => isLive)
 }
 
+/** The same of names that only nodes know to be measured. */
+function asksSensors(description: JobDescription, nodes: FindAnswer['candidates']): boolean {
+  const conditions = conditionsOf({ ...wantedOf(description), needs: [] })
+  const names = new Set(conditions.flatMap((condition) => condition.names.map((name) => name.toLowerCase())))
+  return nodes.some(({ attributes }) => {
+    const measured = attributeOf(attributes, 'Dynamic')
+    return Array.isArray(measured) && measured.some((name: string) => names.has(name.toLowerCase()))
+  })
+}
+
 function isHere(state: string | undefined): boolean {
   return state === 'alive' || state === 'suspect'
 }
 
-/** Nodes that could do it, now or when they have room. */
-function matchingCountOf({ candidates, rejections }: FindAnswer): number {
-  return candidates.length + rejections.filter(({ reason }) => reason === 'dynamic').length
+/** Nodes that match and take units, with room or without. */
+function takersOf(description: JobDescription): string {
+  return `(${requirementOf(description)}\n) && Production =!= false`
+}
+
+/** Those of them that are not known to be too small for a unit. */
+function largeEnough(where: string, description: JobDescription): string {
+  const [{ cores }, memoryBytes] = [description, promisedBytes(description)]
+  const sizes = [cores > 1 && `Cores >= ${cores}`, memoryBytes > 0 && `Memory >= ${memoryBytes}`]
+  return [where, ...sizes.filter(Boolean).map((size) => `(${size}) =!= false`)].join(' && ')
 }
 
 export interface PlacerPorts extends ReservedNodesPorts {

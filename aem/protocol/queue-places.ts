@@ -106,8 +106,14 @@ export class QueuePlaces {
     this.#places.set(job, places)
     this.#standing.set(job, { joinedMs: this.#world.surroundings.nowMs, restMs })
     const count = lackOf(job.view).countMin + SPARE_PLACES_COUNT
-    for (const node of nodes) if (places.size < count && !places.has(node)) places.set(node, { isOffered: false })
-    await this.#each([...places.keys()], async (node) => void (await this.#wait(job, node)))
+    const others = nodes.filter((node) => !places.has(node))
+    // For each that refuses the next is asked.
+    for (let standing = [...places.keys()]; this.#places.get(job) === places; standing = []) {
+      const fresh = others.splice(0, Math.max(0, count - places.size))
+      if (standing.length + fresh.length === 0) break
+      for (const node of fresh) places.set(node, { isOffered: false })
+      await this.#each([...standing, ...fresh], async (node) => void (await this.#wait(job, node)))
+    }
     await this.#agree(job)
   }
 

@@ -30,9 +30,12 @@ export const STAND_MS = 600_000
 export const GANG_STAND_MS = 30_000
 export const LOOK_GAP_MS = 1_000
 
+/** The same between two looks of jobs of one kind that can wait in no queue. */
+export const SEEK_GAP_MS = 200
+
 /**
  * Between looks for room at nodes in whose queues nobody of a controller stands: they have come or restarted, or all who waited there found room elsewhere.
- * One job looks for all; longer where nothing changes.
+ * One job looks for all of its kind; longer where nothing changes.
  */
 export const LOOK_BACKOFF = { firstMs: 15_000, lastMs: 300_000 } as const
 

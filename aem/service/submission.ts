@@ -1,6 +1,7 @@
 import { asRoostError, RoostError, type Crypto, type PeerId } from '../../overlay/index.ts'
 import {
   jobIdOf,
+  malformedJob,
   readSubmission,
   SUBMIT_ACTION,
   volumesOf,
@@ -42,6 +43,9 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
         hint: 'submit it at a node that has: `roost fs ls` lists volumes there',
       },
     )
+  // Not where descriptions are read: the logs of jobs that were taken so are read by that, too.
+  if ((description.arrangement?.placesMin ?? 0) > description.nodes)
+    throw malformedJob(['spread', 'min'], `${description.nodes} nodes cannot be in more places than that`)
   const submitted = await service.submitted(form.statement)
   if (submitted) return submitted
   await inputs.write(jobId, files, bytesByName(files, form))

@@ -105,7 +105,7 @@ export class WhyNot {
       const wait = longestOf(await this.#waits(view, asking))
       return { job, ...settled(wait ? `${standing}; ${waitText(wait)}` : standing, view.description) }
     }
-    return { job, ...whyOf(await this.#explain(view.description, asking, { jobId: id })) }
+    return { job, ...whyOf(await this.#explain(view.description, asking, { jobId: id, lack: lackOf(view) })) }
   }
 
   /** Of a description that was not submitted. Only for who is at this node: another one asks its own. */

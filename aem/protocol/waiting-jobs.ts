@@ -1,0 +1,75 @@
+import type { JobRecord } from './job-record.ts'
+import { lackOf } from './lack.ts'
+import { whereOf } from './placing.ts'
+
+/**
+ * The jobs of a controller that found no room, in the order in which they looked last. Those of one *kind* ask the same of as many nodes: where the
+ * first of them finds nothing the others would not either, which says nothing of any other kind.
+ */
+export class WaitingJobs {
+  readonly #waiting = new Map<JobRecord, { readonly dueMs: number; readonly kind: Kind }>()
+  readonly #kinds = new Map<string, Kind>()
+
+  get count(): number {
+    return this.#waiting.size
+  }
+
+  jobs(): Iterable<JobRecord> {
+    return this.#waiting.keys()
+  }
+
+  /** Until it is to look again, at `dueMs`. */
+  add(job: JobRecord, dueMs: number): void {
+    this.delete(job)
+    const name = kindOf(job)
+    const kind = this.#kinds.get(name) ?? { name, jobs: new Set() }
+    this.#kinds.set(name, kind)
+    kind.jobs.add(job)
+    this.#waiting.set(job, { dueMs, kind })
+  }
+
+  delete(job: JobRecord): void {
+    const { kind } = this.#waiting.get(job) ?? {}
+    this.#waiting.delete(job)
+    if (kind?.jobs.delete(job) && kind.jobs.size === 0) this.#kinds.delete(kind.name)
+  }
+
+  due(nowMs: number): JobRecord[] {
+    return [...this.#waiting].filter(([, { dueMs }]) => dueMs <= nowMs).map(([job]) => job)
+  }
+
+  countOf(kind: string): number {
+    return this.#kinds.get(kind)?.jobs.size ?? 0
+  }
+
+  firstOf(kind: string): JobRecord | undefined {
+    let first: JobRecord | undefined
+    for (const job of this.#kinds.get(kind)?.jobs ?? []) if (!first || inTurn(job, first) < 0) first = job
+    return first
+  }
+
+  /** The first of each kind, in their turn; of more than `countMax` those that have not looked for longest. */
+  firsts(countMax: number): JobRecord[] {
+    const firsts = new Set([...this.#kinds.keys()].map((kind) => this.firstOf(kind)))
+    return [...this.jobs()]
+      .filter((job) => firsts.has(job))
+      .slice(0, countMax)
+      .sort(inTurn)
+  }
+}
+
+interface Kind {
+  readonly name: string
+  readonly jobs: Set<JobRecord>
+}
+
+export function kindOf({ view }: JobRecord): string {
+  const { arrangement, reservation = '' } = view.description
+  return `${lackOf(view).countMin} ${reservation} ${JSON.stringify(arrangement)} ${whereOf(view.description)}`
+}
+
+/** By priority, then by how long they have waited. */
+function inTurn({ view: one }: JobRecord, { view: other }: JobRecord): number {
+  const difference = (other.description.priority ?? 0) - (one.description.priority ?? 0)
+  return difference || lackOf(one).sinceMs - lackOf(other).sinceMs
+}
