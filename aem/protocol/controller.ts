@@ -494,8 +494,14 @@ export class Controller {
     return this.#placer.couldPreempt(job, from) ? { type: 'noted' } : { type: 'refused', reason: 'not there, for now' }
   }
 
-  /** A node tells what became of a unit. */
-  async unitReport(from: PeerId, { unitId, events }: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
+  /** A node tells what became of a unit. Who was taken over and has not noticed knows nothing of what was placed since, and may end none of it. */
+  async unitReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
+    const reply = await this.#takeReport(from, report)
+    if (reply.type === 'given-up') await this.#ports.jobs.demandHeld?.()
+    return reply
+  }
+
+  async #takeReport(from: PeerId, { unitId, events }: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
     const { jobId, index } = parseUnitId(unitId)!
     const job = this.#record(jobId)
     if (!job) return { type: 'given-up', reason: `${this.#world.surroundings.self} has no job ${jobId}` }

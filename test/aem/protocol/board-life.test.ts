@@ -122,6 +122,18 @@ test('an array goes on after a takeover without waiting for the queue before it'
   expect(takenMs(array)).toBeLessThan(takenMs(queued[2 * PLACING_COUNT_MAX]!))
 })
 
+test('a controller that stood still while it was taken over does not end a unit that it has never heard of', async () => {
+  const grid = await Grid.withBoard()
+  const former = grid.nodes.services.get(grid.home)!
+  const report = { type: 'unit-report', unitId: `${'z'.repeat(26)}.1.0`, home: grid.home, events: [] } as const
+  const answer = () => grid.sim.converse(() => former.answer(grid.worker, report), 20_000)
+  expect(await answer()).toMatchObject({ type: 'given-up' })
+  grid.nodes.pause(grid.home, TAKEOVER_MS)
+  await grid.sim.run(TAKEOVER_MS - 1)
+  expect(former.tenures).toHaveLength(1)
+  await expect(answer()).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
+})
+
 test('when both other members have been replaced, new units know of the new ones, and those keep what was used', async () => {
   const grid = await Grid.withBoard()
   await grid.replaceBoth()

@@ -82,9 +82,10 @@ const alike = (count: number, attributes: Attributes): Attributes[] => Array.fro
 
 test('nodes that come are used at once, though the first job that waits is of no use to them', async () => {
   const grid = await Grid.of({ Cores: 1, Gpus: 1 })
-  await grid.submit({ run: LONG, where: 'Gpus > 0' }, 2)
-  await grid.submit({ run: LONG }, 30)
-  await grid.add(...alike(3, { Cores: 10 }))
+  await grid.submit({ run: LONG, where: 'Gpus > 0' }, 10)
+  expect(await grid.placesOf(await grid.submit({ run: LONG }, 30))).toEqual([1])
+  await grid.sim.run(100_000)
+  await grid.add(...alike(3, { Cores: 16 }))
   await grid.sim.run(10_000)
   expect(grid.nodes.census().running).toBe(31)
 })
