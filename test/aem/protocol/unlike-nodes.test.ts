@@ -81,7 +81,7 @@ class Grid {
 const alike = (count: number, attributes: Attributes): Attributes[] => Array.from({ length: count }, () => attributes)
 
 test('nodes that come are used at once, though the first job that waits is of no use to them', async () => {
-  const grid = await Grid.of({ Cores: 1, Gpus: 1 })
+  const grid = await Grid.of({ Cores: 1, Gpus: 1 }, { Cores: 0 })
   await grid.submit({ run: LONG, where: 'Gpus > 0' }, 10)
   expect(await grid.placesOf(await grid.submit({ run: LONG }, 30))).toEqual([1])
   await grid.sim.run(100_000)
