@@ -48,7 +48,7 @@ const WRITTEN_BYTES_PER_MS = 2_000_000
 const LOOK_GAP_MS_MAX = 60_000
 /** The share of the time in which one sandbox is gone through: that takes seconds where it has a million files. */
 const LOOK_SHARE_MAX = 0.05
-/** After that the others have their turn, and what was counted counts. */
+/** After that the others have their turn, and the sandbox is not counted this time. */
 const LOOK_MS_MAX = 60_000
 
 /** Blocks, each once: holes take none, links are not followed, and what cannot be read, or goes meanwhile, is left out. */

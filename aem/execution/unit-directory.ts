@@ -292,9 +292,14 @@ export class UnitDirectory {
 
   /** Makes what a unit may touch another user's. Links are not followed. */
   async give({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
-    const within = await readdir(this.work, { recursive: true })
-    for (const path of [this.work, this.tmp, ...within.map((name) => join(this.work, name))])
+    // By hand: a `readdir` that is recursive follows links to directories, and a sandbox that was saved may have one to /etc.
+    const paths = [this.work, this.tmp]
+    for (const path of paths) {
       await lchown(path, uid, gid)
+      for (const entry of await readdir(path, { withFileTypes: true }))
+        if (entry.isDirectory()) paths.push(join(path, entry.name))
+        else await lchown(join(path, entry.name), uid, gid)
+    }
     // A program may open its output again, by /dev/stdout.
     for (const name of OUTPUT_STREAMS) await chown(this.stream(name), uid, gid)
   }

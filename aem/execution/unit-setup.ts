@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
-import { diskError, isSafeName } from '../disk/index.ts'
+import { diskError, isSafeName, resolveWithin } from '../disk/index.ts'
 import type { Lineup, UnitId, UnitOrder } from '../protocol/index.ts'
 import { Confinements, type Occupants } from './confinement.ts'
 import { savedNumberOf, unitEnvironment } from './environment.ts'
@@ -83,10 +83,7 @@ export class UnitSetup {
     await this.#contain(unit)
     demandWanted(unit)
     if (order.workdir === undefined) return directory.work
-    if (!isSafeName(order.workdir)) throw new RoostError('UNIT_FAILED', 'its workdir leads out of the sandbox')
-    const cwd = join(directory.work, order.workdir)
-    await mkdir(cwd, { recursive: true, mode: 0o700 })
-    return cwd
+    return makeWorkdir(directory.work, order.workdir)
   }
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {
@@ -238,6 +235,20 @@ export class UnitSetup {
       log.warn({ unit: unitId, cause }, 'the unit has no control group')
     }
   }
+}
+
+/** Part by part: a sandbox that was saved may have links, through which nothing is made elsewhere. */
+async function makeWorkdir(sandbox: string, workdir: string): Promise<string> {
+  const leadsOut = new RoostError('UNIT_FAILED', 'its workdir leads out of the sandbox')
+  if (!isSafeName(workdir)) throw leadsOut
+  const parts = workdir.split('/')
+  for (const name of parts.map((_, index) => parts.slice(0, index + 1).join('/'))) {
+    await mkdir(join(sandbox, name), { mode: 0o700 }).catch((thrown: NodeJS.ErrnoException) => {
+      if (thrown.code !== 'EEXIST') throw thrown
+    })
+    if ((await resolveWithin(sandbox, name)) === undefined) throw leadsOut
+  }
+  return join(sandbox, workdir)
 }
 
 /**

@@ -94,7 +94,9 @@ export class Images {
     const name = order.container!
     const path = isOwnFile(order) ? await resolveWithin(sandbox, name) : this.#shelf.paths.get(name)
     if (path === undefined) throw unusable(name, 'it is not on this node')
-    const isDirectory = (await stat(path)).isDirectory()
+    const found = await stat(path)
+    const isDirectory = found.isDirectory()
+    if (!isDirectory && !found.isFile()) throw unusable(name, 'it is neither a file nor a directory')
     const layers = isDirectory ? await readLayers(path, name) : undefined
     if (isDirectory && layers === undefined) return readTree(path, name)
     const key = await (layers ? this.#keyOf(layers) : this.#shelf.sha256Of(path))

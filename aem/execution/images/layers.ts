@@ -80,8 +80,15 @@ class ImageFiles {
     return file
   }
 
-  async read<Schema extends z.ZodType>(name: string, schema: Schema): Promise<z.infer<Schema>> {
+  /** To open a pipe would wait for ever. */
+  async file(name: string): Promise<string> {
     const file = await this.find(name)
+    if (!(await stat(file)).isFile()) throw unusable(this.#image, `${name} in it is no file`)
+    return file
+  }
+
+  async read<Schema extends z.ZodType>(name: string, schema: Schema): Promise<z.infer<Schema>> {
+    const file = await this.file(name)
     try {
       if ((await stat(file)).size > DOCUMENT_BYTES_MAX) throw new Error(`more than ${DOCUMENT_BYTES_MAX} bytes`)
       return schema.parse(JSON.parse(await readFile(file, 'utf8')))
@@ -93,7 +100,7 @@ class ImageFiles {
   async layers(names: { config: string; layers: readonly string[] }): Promise<Layers> {
     const { config } = await this.read(names.config, configSchema)
     const files: string[] = []
-    for (const name of names.layers) files.push(await this.find(name))
+    for (const name of names.layers) files.push(await this.file(name))
     return { files, env: variablesOf(config?.Env) }
   }
 

@@ -106,6 +106,15 @@ describe.runIf(isolator)('an image', () => {
     for (const name of ['layered', 'whole']) expect(readFileSync(join(await rootOf(name), 'run'), 'utf8')).toBe('real')
   })
 
+  test('is refused where it is a pipe, or has one for a layer', async () => {
+    const { place, offered, rootOf } = await open()
+    const tree = writeTree(join(place, 'tree'), { run: 'x' })
+    const layer = join(makeLayout(join(offered, 'layered'), [tree]), 'blobs/sha256', sha256(gzipSync(tarOf(tree))))
+    rmSync(layer)
+    execFileSync('mkfifo', [layer, join(offered, 'pipe.tar')])
+    for (const name of ['layered', 'pipe']) await expect(rootOf(name)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
+  })
+
   test('may be an OCI layout, whose layers hide, replace and add', async () => {
     const { place, offered, images } = await open()
     const lower = { 'a/hidden': '', 'a/kept': 'low', 'b/gone': '', 'c/deep/gone': '', 'was-tree/x': '', 'was-file': '' }
