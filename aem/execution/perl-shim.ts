@@ -44,15 +44,17 @@ const CLOCK_MONOTONIC = 1
 /** As Linux has them on all of its 64-bit machines; to load Perl's POSIX for them would double its memory. */
 const O_WRONLY_CREAT = 0o101
 const O_EXCL = 0o200
+const O_NONBLOCK = 0o4000
+const F_SETFL = 4
 const ENOENT = 2
-const SIGCHLD = 17
+const [SIGPIPE, SIGCHLD] = [13, 17]
 const [SIG_BLOCK, SIG_UNBLOCK] = [0, 1]
 export const WNOHANG = 1
 
 /** How often a unit that is suspended beyond its time limit is looked at. */
 const SUSPENDED_LOOK_S = 0.2
 
-/** Output that the disk does not take is tried again after so long, and its unit waits meanwhile; after so many tries its pipe is closed. */
+/** Output that the disk does not take is tried again after so long, and its unit waits meanwhile; after so many tries it is given up. */
 const FULL_LOOK_S = 1
 const FULL_TRIES_MAX = 600
 /** What a pipe holds. A program can make it hold sixteen times as much (pipe(7)), which is read when the unit has ended. */
@@ -106,13 +108,15 @@ sub clock {
 sub open_stream {
   pipe my $from, my $to and open my $file, '>>', $_[0] or return;
   chown((stat $file)[4, 5], $to);
+  # He may read it, too, and take what was there a moment ago.
+  fcntl $from, ${F_SETFL}, ${O_NONBLOCK};
   { from => $from, to => $to, file => $file, rest => '' };
 }
 
-# From the pipe, which has something or has ended, to the file. False where the disk does not take all.
+# From the pipe to the file. False where the disk does not take all.
 sub relay {
   my ($stream) = @_;
-  length $stream->{rest} or sysread $stream->{from}, $stream->{rest}, ${PIPE_BYTES} or delete $stream->{from};
+  length $stream->{rest} or sysread($stream->{from}, $stream->{rest}, ${PIPE_BYTES}) // 1 or delete $stream->{from};
   substr $stream->{rest}, 0, syswrite($stream->{file}, $stream->{rest}) || return, '' while length $stream->{rest};
   1;
 }
@@ -190,11 +194,11 @@ sub attend {
     kill => sub { $tell->('KILL'); delete $due{kill} },
   );
   for my $name (keys %streams) {
-    my ($stream, $tries) = $streams{$name};
+    my $stream = $streams{$name};
     $look{$name} = sub {
       delete $due{$name};
-      if (relay $stream) { $tries = 0 }
-      elsif (++$tries < ${FULL_TRIES_MAX}) { $due{$name} = $now + ${FULL_LOOK_S} }
+      if (relay $stream) { $stream->{tries} = 0 }
+      elsif (++$stream->{tries} < ${FULL_TRIES_MAX}) { $due{$name} = $now + ${FULL_LOOK_S} }
       else { delete $stream->{from} }
     };
   }
@@ -229,14 +233,14 @@ sub attend {
   for my $stream (values %streams) {
     for (1 .. ${PIPE_READS_MAX}) {
       $stream->{from} or last;
-      length $stream->{rest} or select(my $ready = bits_of($stream->{from}), undef, undef, 0) > 0 or last;
-      relay $stream or last;
+      select undef, undef, undef, ${FULL_LOOK_S} until relay $stream or ++$stream->{tries} >= ${FULL_TRIES_MAX};
     }
   }
 
   $account = sprintf "0m%.2fs 0m%.2fs\\n0m%.2fs 0m%.2fs\\nuptime $from $to\\n", times;
   if (open my $io, '<', "/proc/$$/io") { $account .= join '', <$io> }
   put "$dir/usage", $account;
+  $status ||= ${SIGPIPE} if grep { length $_->{rest} } values %streams;
   my $code = $status & 127 ? 128 + ($status & 127) : $status >> 8;
   my $how = 'exited';
   if ($code && $cgroup{oom} && open my $events, '<', $cgroup{oom}) { /^oom_kill [1-9]/ and $how = 'oom' while <$events> }

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { Nursery } from '../../../aem/execution/nursery.ts'
@@ -32,18 +32,27 @@ describe.runIf(nursery)('what a unit writes', () => {
     expect(await run(startLauncher({ means: { nursery } }), order)).toEqual({ kind: 'timeout' })
   })
 
-  test.runIf(canMount())('waits while the disk is full', async () => {
-    const [disk, marks] = [temporaryDirectory(), temporaryDirectory()]
+  test('does not put it off where it reads its own pipe', async () => {
+    const order = orderFor('cat </dev/stdout >/dev/null & for i in $(seq 3000); do echo; done; sleep 30', {
+      limits: { timeMs: 500 },
+    })
+    expect(await run(startLauncher({ means: { nursery } }), order)).toEqual({ kind: 'timeout' })
+  })
+
+  test.runIf(canMount()).each([
+    ['and its unit with it', 600_000],
+    ['and the end of its unit with it', 250_000],
+  ])('waits while the disk is full, %s', async (_what, bytes) => {
+    const disk = temporaryDirectory()
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', disk])
     onTestFinished(() => void execFileSync('umount', ['-l', disk]))
     writeFileSync(join(disk, 'ballast'), Buffer.alloc(800_000))
     const started = startLauncher({ root: join(disk, 'units'), means: { nursery } })
-    const order = orderFor(`head -c 600000 /dev/zero && touch ${marks}/done`)
+    const order = orderFor(`head -c ${bytes} /dev/zero`)
     await started.launcher.start(order)
     await expect.poll(() => statfsSync(disk).bavail, { timeout: 20_000 }).toBe(0)
-    expect(readdirSync(marks)).toEqual([])
     rmSync(join(disk, 'ballast'))
     expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
-    expect(statSync(started.launcher.directoryOf(order.unitId).stream('stdout')).size).toBe(600_000)
+    expect(statSync(started.launcher.directoryOf(order.unitId).stream('stdout')).size).toBe(bytes)
   })
 })
