@@ -1,8 +1,8 @@
 import { constants } from 'node:fs'
-import { glob, open, readlink, stat, type FileHandle } from 'node:fs/promises'
-import { matchesGlob } from 'node:path'
+import { open, readlink, stat, type FileHandle } from 'node:fs/promises'
 import { RoostError } from '../../overlay/index.ts'
-import { diskError, isSafeName, resolveWithin } from '../disk/index.ts'
+import { diskError, resolveWithin } from '../disk/index.ts'
+import { Patterns } from './patterns.ts'
 
 /** Waits for nobody, where it is a pipe. */
 const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
@@ -21,9 +21,8 @@ export async function listOutputs(
   patterns: readonly string[],
 ): Promise<{ files: OutputFile[]; isWhole: boolean }> {
   const files = new Map<string, OutputFile>()
-  const safePatterns = patterns.filter(isSafeName)
-  if (safePatterns.length === 0) return { files: [], isWhole: true }
-  for await (const name of glob(safePatterns, { cwd: sandbox })) {
+  if (patterns.length === 0) return { files: [], isWhole: true }
+  for await (const name of Patterns.of(patterns).within(sandbox)) {
     const file = await resolveWithin(sandbox, name)
     if (file === undefined) continue
     const { size, isFile } = await stat(file).then((found) => ({ size: found.size, isFile: found.isFile() }))
@@ -36,8 +35,7 @@ export async function listOutputs(
 
 /** Opens one of them; `RECORD_NOT_FOUND` where there is none of this name, or the job does not give it out. */
 export async function openOutput(sandbox: string, patterns: readonly string[], name: string): Promise<FileHandle> {
-  const isNamed = patterns.some((pattern) => isSafeName(pattern) && matchesGlob(name, pattern))
-  const handle = isNamed ? await openFile(sandbox, name) : undefined
+  const handle = Patterns.of(patterns).matches(name) ? await openFile(sandbox, name) : undefined
   if (handle) return handle
   throw new RoostError('RECORD_NOT_FOUND', `the unit has no output file ${JSON.stringify(name)}`, {
     hint: 'only files that `stage: { out: [...] }` of the job names can be fetched; `roost get JOB` takes all of them',

@@ -1,4 +1,5 @@
 export type { Attributes, AttributeValue } from './attributes.ts'
+export { isGlob, matchesGlob } from './glob.ts'
 export { attributeOf, equalAttributes } from './lookup.ts'
 export {
   ATTRIBUTE_COUNT_MAX,

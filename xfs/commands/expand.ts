@@ -1,6 +1,5 @@
-import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { isGlob, matchesGlob, asRoostError, RoostError } from '../../overlay/index.ts'
 import type { FileEntry } from '../service/index.ts'
-import { isGlob, matchesGlob } from './glob.ts'
 import type { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, within, type GridPath } from './grid-path.ts'
 
