@@ -698,7 +698,7 @@ export class Controller {
 
   /** Until the job has nodes, or has ended without. */
   async #place(job: JobRecord, saidMs: number): Promise<'parked' | undefined> {
-    let { waitingSinceMs } = job.view
+    let waitingSinceMs = this.#waitingSinceMs(job.view)
     let timeoutMs = this.#queueTimeoutMs(job.view)
     const backoff = new Backoff(this.#world.surroundings.rng, PLACE_BACKOFF)
     // An attempt of an earlier life: some node may have confirmed, none was told to start. It ends here, and its nodes hear so when they ask.
@@ -709,14 +709,14 @@ export class Controller {
     while (isUnplaced(job.view)) {
       if (!isLooking(job.view)) this.#placer.leaveQueues(job)
       await this.#gate.pass(job)
-      timeoutMs += await this.#whileArrayIsHeld(job)
+      await this.#whileArrayIsHeld(job)
       if (job.view.cancelling) {
         await surely(this.#world, job.id, () => job.append(endedUnplaced))
         continue
       }
-      if (job.view.waitingSinceMs !== waitingSinceMs) {
+      if (this.#waitingSinceMs(job.view) !== waitingSinceMs) {
         // What kept it from looking for nodes does not count.
-        ;({ waitingSinceMs } = job.view)
+        waitingSinceMs = this.#waitingSinceMs(job.view)
         timeoutMs = this.#queueTimeoutMs(job.view)
       }
       const reason = await this.#seek(job)
@@ -739,15 +739,13 @@ export class Controller {
     return undefined
   }
 
-  /** An element looks for no nodes while its array is held. Says for how long that was. */
-  async #whileArrayIsHeld(job: JobRecord): Promise<number> {
+  /** An element looks for no nodes while its array is held. */
+  async #whileArrayIsHeld(job: JobRecord): Promise<void> {
     const array = this.#jobs.get(submittedIdOf(job.id))
-    const sinceMs = this.#world.surroundings.nowMs
     while (array?.view.array && array.view.held && !job.view.cancelling) {
       this.#placer.leaveQueues(job)
       await job.placing.wait(FOLLOW_MS)
     }
-    return this.#world.surroundings.nowMs - sinceMs
   }
 
   /** Nothing waits for it until it is woken: suspended functions would be a quarter of the memory of a long queue. */
@@ -812,7 +810,7 @@ export class Controller {
     const kind = job.view.state === 'submitted' || isOffered ? undefined : kindOf(job)
     const reason = isOffered ? await this.#attempt(job) : await this.#places.with(() => this.#attempt(job))
     // Where it has found room that nobody offered, there may be more.
-    if (kind !== undefined && !isLooking(job.view)) this.#waiting.firstOf(kind)?.placing.poke()
+    if (kind !== undefined && !isLooking(job.view)) for (const next of this.#waiting.after(kind)) next.placing.poke()
     return reason
   }
 
@@ -837,9 +835,14 @@ export class Controller {
   }
 
   /** When a job has waited for nodes long enough. What it waited in an earlier life, or elsewhere, is known by clocks that may be wrong. */
-  #queueTimeoutMs({ description, waitingSinceMs }: JobView): number {
+  #queueTimeoutMs(view: JobView): number {
     const { nowMs, wallMs } = this.#world.surroundings
-    return nowMs + (description.queueTimeoutMs ?? Infinity) - Math.max(0, wallMs - waitingSinceMs)
+    return nowMs + (view.description.queueTimeoutMs ?? Infinity) - Math.max(0, wallMs - this.#waitingSinceMs(view))
+  }
+
+  /** An element waits anew when its array is released. */
+  #waitingSinceMs({ id, waitingSinceMs }: JobView): number {
+    return Math.max(waitingSinceMs, this.#jobs.get(submittedIdOf(id))?.view.waitingSinceMs ?? 0)
   }
 
   async #attempt(job: JobRecord): Promise<string | undefined> {

@@ -4,7 +4,7 @@ import { whereOf } from './placing.ts'
 
 /**
  * The jobs of a controller that found no room, in the order in which they looked last. Those of one *kind* ask the same of as many nodes: where the
- * first of them finds nothing the others would not either, which says nothing of any other kind.
+ * first of them finds nothing the others seldom would, which says nothing of any other kind.
  */
 export class WaitingJobs {
   readonly #waiting = new Map<JobRecord, { readonly dueMs: number; readonly kind: Kind }>()
@@ -42,19 +42,18 @@ export class WaitingJobs {
     return this.#kinds.get(kind)?.jobs.size ?? 0
   }
 
-  firstOf(kind: string): JobRecord | undefined {
-    let first: JobRecord | undefined
-    for (const job of this.#kinds.get(kind)?.jobs ?? []) if (!first || inTurn(job, first) < 0) first = job
-    return first
+  /** Who is to look when one of this kind has found room. Of other kinds two, so that one that finds none does not end it. */
+  after(kind: string): JobRecord[] {
+    const jobs = this.#kinds.get(kind)?.jobs
+    return jobs ? [firstIn(jobs)] : this.firsts(2)
   }
 
-  /** The first of each kind, in their turn; of more than `countMax` those that have not looked for longest. */
+  /** The first of each kind, in their turn. Of more than `countMax` half are the very first, the others those that have not looked for longest. */
   firsts(countMax: number): JobRecord[] {
-    const firsts = new Set([...this.#kinds.keys()].map((kind) => this.firstOf(kind)))
-    return [...this.jobs()]
-      .filter((job) => firsts.has(job))
-      .slice(0, countMax)
-      .sort(inTurn)
+    const all = new Set([...this.#kinds.values()].map(({ jobs }) => firstIn(jobs)))
+    const chosen = new Set([...all].sort(inTurn).slice(0, countMax / 2))
+    for (const job of this.jobs()) if (chosen.size < countMax && all.has(job)) chosen.add(job)
+    return [...chosen].sort(inTurn)
   }
 }
 
@@ -66,6 +65,10 @@ interface Kind {
 export function kindOf({ view }: JobRecord): string {
   const { arrangement, reservation = '' } = view.description
   return `${lackOf(view).countMin} ${reservation} ${JSON.stringify(arrangement)} ${whereOf(view.description)}`
+}
+
+function firstIn(jobs: ReadonlySet<JobRecord>): JobRecord {
+  return [...jobs].reduce((first, job) => (inTurn(job, first) < 0 ? job : first))
 }
 
 /** By priority, then by how long they have waited. */

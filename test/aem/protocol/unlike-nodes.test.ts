@@ -90,6 +90,15 @@ test('nodes that come are used at once, though the first job that waits is of no
   expect(grid.nodes.census().running).toBe(31)
 })
 
+test('they are so also where no two jobs ask the same', async () => {
+  const grid = await Grid.of({ Cores: 1, Gpus: 1 }, { Cores: 0 })
+  await grid.submit({ run: LONG, where: 'Gpus > 0' }, 2)
+  for (let hours = 100; hours < 160; hours++) await grid.submit({ run: LONG, limits: { time: `${hours}h` } })
+  await grid.add({ Cores: 100 })
+  await grid.sim.run(5_000)
+  expect(grid.nodes.census().running).toBe(61)
+})
+
 test('a job with a rank takes a lesser node where the best keep their room for others', async () => {
   const grid = await Grid.of(...alike(6, { Cores: 4, Fast: true }), { Cores: 1 })
   await grid.submit({ run: LONG, where: 'Fast', nodes: 6, limits: { time: '10m' } })
@@ -154,7 +163,8 @@ test('of an array that is held no element starts, also none that was waiting alr
   await grid.wish('hold', array)
   await grid.sim.run(120_000)
   expect(grid.begunCount(array)).toBe(0)
+  await grid.submit({ run: 'exit 0 in 20000' })
   await grid.wish('release', array)
-  await grid.sim.run(20_000)
+  await grid.sim.run(40_000)
   expect(grid.controller.view(array)?.state).toBe('done')
 })
