@@ -7,8 +7,11 @@ import { isSafeName, resolveWithin } from '../disk/index.ts'
  * a job's `*a*a*a*a*a*a*a*a*b` and one file stop the daemon for good.
  */
 
-/** What the braces of one pattern stand for; beyond it they mean themselves. */
-const ALTERNATIVES_COUNT_MAX = 64
+/** Of all patterns of a job, with their braces written out; plain names aside. Each file takes up to so much times its name. */
+const PATTERNS_CHARS_MAX = 4_096
+/** What other matchers know: braces in braces, `{1..3}`, `[[:digit:]]`, `@(a|b)`. */
+const UNKNOWN = /\{[^{}]*\{|\{-?\w+\.\.-?\w+\}|\[\[:|[?*+@!]\(/
+const BRACES = /\{([^{},]*,[^{}]*)\}/g
 /** Parts of one name. */
 const DEPTH_MAX = 64
 
@@ -21,7 +24,9 @@ export class Patterns {
     this.#rests = [...new Map(all.map((rest) => [rest.join('/'), rest])).values()]
   }
 
+  /** Those that `patternsFault` has something against name nothing. */
   static of(patterns: readonly string[]): Patterns {
+    if (patternsFault(patterns) !== undefined) return new Patterns([])
     const parted = patterns
       .flatMap(alternativesOf)
       .filter(isSafeName)
@@ -59,16 +64,25 @@ export class Patterns {
   }
 }
 
+/** Why these cannot be the patterns of a job, in words. */
+export function patternsFault(patterns: readonly string[]): string | undefined {
+  let chars = 0
+  for (const pattern of patterns) {
+    if (UNKNOWN.test(pattern)) return `${pattern}: patterns know \`*\`, \`?\`, \`[a-z]\`, \`{a,b}\` and \`**\``
+    const count = [...pattern.matchAll(BRACES)].reduce((product, [, inside]) => product * inside!.split(',').length, 1)
+    if (count > 1 || isGlob(pattern)) chars += count * pattern.length
+  }
+  return chars > PATTERNS_CHARS_MAX
+    ? `patterns have at most ${PATTERNS_CHARS_MAX} characters, with their braces written out`
+    : undefined
+}
+
 /** `**` may stand for nothing. */
 function withSkipped(rest: readonly string[]): (readonly string[])[] {
   return rest[0] === '**' ? [rest, ...withSkipped(rest.slice(1))] : [rest]
 }
 
 function alternativesOf(pattern: string): string[] {
-  let all = ['']
-  for (const [index, piece] of pattern.split(/\{([^{},]*,[^{}]*)\}/).entries()) {
-    all = all.flatMap((before) => (index % 2 === 0 ? [piece] : piece.split(',')).map((one) => before + one))
-    if (all.length > ALTERNATIVES_COUNT_MAX) return [pattern]
-  }
-  return all
+  const choices = pattern.split(BRACES).map((piece, index) => (index % 2 === 0 ? [piece] : piece.split(',')))
+  return choices.reduce((all, some) => all.flatMap((before) => some.map((one) => before + one)))
 }

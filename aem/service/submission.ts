@@ -1,4 +1,5 @@
 import { asRoostError, RoostError, type Crypto, type PeerId } from '../../overlay/index.ts'
+import { patternsFault } from '../execution/index.ts'
 import {
   jobIdOf,
   malformedJob,
@@ -7,6 +8,7 @@ import {
   volumesOf,
   type Boards,
   type CheckStatement,
+  type JobDescription,
   type JobService,
   type JobView,
 } from '../protocol/index.ts'
@@ -43,9 +45,7 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
         hint: 'submit it at a node that has: `roost fs ls` lists volumes there',
       },
     )
-  // Not where descriptions are read: the logs of jobs that were taken so are read by that, too.
-  if ((description.arrangement?.placesMin ?? 0) > description.nodes)
-    throw malformedJob(['spread', 'min'], `${description.nodes} nodes cannot be in more places than that`)
+  demandFeasible(description)
   const submitted = await service.submitted(form.statement)
   if (submitted) return submitted
   await inputs.write(jobId, files, bytesByName(files, form))
@@ -58,6 +58,14 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
     if (error.certain && service.view(jobId) === undefined) await inputs.remove(jobId)
     throw error
   }
+}
+
+/** Not where descriptions are read: so are the logs of jobs that were taken without this. */
+function demandFeasible({ arrangement, nodes, stage }: JobDescription): void {
+  if ((arrangement?.placesMin ?? 0) > nodes)
+    throw malformedJob(['spread', 'min'], `${nodes} nodes cannot be in more places than that`)
+  const fault = patternsFault(stage.out)
+  if (fault !== undefined) throw malformedJob(['stage', 'out'], fault)
 }
 
 /** Gives the input files to those who keep the job: to most of them, or the submission fails. */

@@ -27,15 +27,16 @@ export function isGlob(text: string): boolean {
 
 function partsOf(pattern: string): readonly ('*' | Accepts)[] {
   return Array.from(pattern.matchAll(/\\(.)|\[([!^]?)(\]?[^\]]*)\]|(.)/gsu), ([, escaped, negated, set, plain]) => {
-    if (set !== undefined) return (character) => isOneOf(set, character) === (negated === '')
+    if (set !== undefined) {
+      const ranges = rangesOf(set)
+      return (character) => ranges.some(([first, last]) => first <= character && character <= last) === (negated === '')
+    }
     if (plain === '*') return '*'
     if (plain === '?') return () => true
     return (character) => character === (escaped ?? plain)
   })
 }
 
-function isOneOf(set: string, character: string): boolean {
-  return Array.from(set.matchAll(/(.)-(.)|(.)/gsu)).some(([, first, last, one]) =>
-    first === undefined ? character === one : character >= first && character <= last!,
-  )
+function rangesOf(set: string): (readonly [first: string, last: string])[] {
+  return Array.from(set.matchAll(/(.)-(.)|(.)/gsu), ([, first, last, one]) => [first ?? one!, last ?? one!])
 }

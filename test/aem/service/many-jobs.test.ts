@@ -63,6 +63,9 @@ test('where one job of a file cannot be submitted, none is', async () => {
   for (const [text, code] of [
     [`run: "true"\n---\nrun: "true"\nafter: ${none}`, 'JOB_MALFORMED'],
     ['run: "true"\n---\nrun: "true"\nstage: { in: [nothing] }', 'FILE_UNREADABLE'],
+    ['run: "true"\nnodes: 2\nspread: { by: Site, min: 3 }', 'JOB_MALFORMED'],
+    ['run: "true"\nstage: { out: ["f{1..3}.png"] }', 'JOB_MALFORMED'],
+    [`run: "true"\nstage: { out: ["*${'{a,b}'.repeat(8)}"] }`, 'JOB_MALFORMED'],
   ] as const)
     await expect(submit(terminal.context, jobFile(text))).rejects.toMatchObject({ code })
   expect(terminal.context.last.get('job')).toBe(undefined)
