@@ -134,7 +134,7 @@ export class LocalLauncher implements BackEnd {
       unit.state = 'ended'
       await this.#setup.endSocket(unit)
       await this.#setup.removeCgroup(unit)
-      unit.directory?.remove()
+      await unit.directory?.clearAway(this.#remover).catch(() => {})
       unit.ended.resolve()
       throw diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED')
     }

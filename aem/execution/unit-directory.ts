@@ -293,18 +293,21 @@ export class UnitDirectory {
   /** Makes what a unit may touch another user's. Links are not followed. */
   async give({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
     // By hand: a `readdir` that is recursive follows links to directories, and a sandbox that was saved may have one to /etc.
-    const paths = [this.work, this.tmp]
+    // As bytes: a name that is no UTF-8 would, as text, be that of another entry, which may be such a link.
+    const paths: Buffer[] = [Buffer.from(this.work), Buffer.from(this.tmp)]
     for (const path of paths) {
       await lchown(path, uid, gid)
-      for (const entry of await readdir(path, { withFileTypes: true }))
-        if (entry.isDirectory()) paths.push(join(path, entry.name))
-        else await lchown(join(path, entry.name), uid, gid)
+      for (const entry of await readdir(path, { withFileTypes: true, encoding: 'buffer' })) {
+        const below = Buffer.concat([path, Buffer.from('/'), entry.name])
+        if (entry.isDirectory()) paths.push(below)
+        else await lchown(below, uid, gid)
+      }
     }
     // A program may open its output again, by /dev/stdout.
     for (const name of OUTPUT_STREAMS) await chown(this.stream(name), uid, gid)
   }
 
-  /** At once, while the daemon stands still: for what is left of a start that failed. */
+  /** At once, while the daemon stands still: for what is left of a start that never came to its process. */
   remove(): void {
     this.removeSocket()
     rmSync(this.path, { recursive: true, force: true })

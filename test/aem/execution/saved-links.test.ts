@@ -1,4 +1,4 @@
-import { copyFileSync, lstatSync, readdirSync, statSync, symlinkSync } from 'node:fs'
+import { copyFileSync, lstatSync, mkdirSync, readdirSync, statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { packSandbox } from '../../../aem/execution/sandbox-archive.ts'
@@ -12,6 +12,9 @@ test.runIf(process.getuid!() === 0)('what a link leads to is not given to the us
   const outside = writeTree(temporaryDirectory(), { shadow: '' })
   const directory = UnitDirectory.create(temporaryDirectory(), orderFor('true'))
   symlinkSync(outside, join(writeTree(directory.work, { 'deep/own': '' }), 'way'))
+  // As text, the two have one name.
+  mkdirSync(Buffer.from(`${directory.work}/\xff`, 'latin1'))
+  symlinkSync(outside, join(directory.work, '\ufffd'))
   await directory.give({ uid: 4_321, gid: 4_321 })
   expect(['deep/own', 'way'].map((name) => lstatSync(join(directory.work, name)).uid)).toEqual([4_321, 4_321])
   expect([outside, join(outside, 'shadow')].map((path) => statSync(path).uid)).toEqual([0, 0])
