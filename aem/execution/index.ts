@@ -10,7 +10,7 @@ export {
   type BatchOptions,
   type BatchSystem,
 } from './batch/index.ts'
-export { downloadFrom, type FileAnswer, type FileSource } from './download.ts'
+export { DOWNLOAD_OPTIONS, downloadFrom, type FileAnswer, type FileSource } from './download.ts'
 export { ExecSession, type ExecOutput } from './exec/index.ts'
 export { INPUTS_TIMEOUT_MS, type FetchInput, type FetchSaved, type SandboxSource } from './inputs.ts'
 export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type LauncherOptions } from './local-launcher.ts'
@@ -19,7 +19,7 @@ export { readOutput, type ReadOutputOptions } from './output.ts'
 export { outsideOnly } from './outside.ts'
 export { hostIn } from './peers.ts'
 export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX, type OutputFile } from './outputs.ts'
-export { patternsFault } from './patterns.ts'
+export { Patterns, patternsFault } from './patterns.ts'
 export { packSandbox } from './sandbox-archive.ts'
 export { UnitDirectory } from './unit-directory.ts'
 export { borrowFor } from './volume-inputs.ts'

@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises'
 import { asRoostError, RoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
-import { downloadFrom, type FetchSaved } from '../execution/index.ts'
+import { DOWNLOAD_OPTIONS, downloadFrom, type FetchSaved } from '../execution/index.ts'
 import {
   readSubmission,
   SUBMIT_ACTION,
@@ -61,7 +61,8 @@ export class Checkpoints {
     const path = `/units/${unit.unitId}/checkpoints/${unit.checkpoint}`
     const told = `checkpoint ${unit.checkpoint} of unit ${unit.unitId}`
     const source = peerFile({ told, name: told, sha256: unit.sha256 }, (init) => controllers.ask(peer, path, init))
-    await this.keep(jobId, unit, (file) => downloadFrom(source, file, AbortSignal.timeout(TAKE_MS_MAX)))
+    const options = { ...DOWNLOAD_OPTIONS, bytesMax: unit.bytes }
+    await this.keep(jobId, unit, (file) => downloadFrom(source, file, AbortSignal.timeout(TAKE_MS_MAX), options))
   }
 
   /** What is kept of a job here, for the nodes that run it now. */

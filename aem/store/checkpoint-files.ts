@@ -28,6 +28,8 @@ export interface KeptFile {
 export class CheckpointFiles {
   readonly #root: string
   readonly #bytesMax: number
+  /** What those will take that are being written. */
+  #comingBytes = 0
 
   constructor(root: string, bytesMax = CHECKPOINTS_BYTES_MAX) {
     this.#root = root
@@ -43,13 +45,14 @@ export class CheckpointFiles {
     const directory = this.#directory(unit.jobId)
     const file = join(directory, `${nameOf(unit)}${sha256}`)
     if (await stat(file).catch(() => undefined)) return
-    const keptBytes = await this.#bytes()
+    const keptBytes = (await this.#bytes()) + this.#comingBytes
     if (keptBytes + bytes > this.#bytesMax)
       throw new RoostError(
         'DISK_FULL',
         `this node keeps ${keptBytes} of at most ${this.#bytesMax} bytes of checkpoints`,
       )
     const unfinished = join(directory, `${UNFINISHED}${randomBytes(8).toString('hex')}`)
+    this.#comingBytes += bytes
     try {
       await mkdir(directory, { recursive: true, mode: 0o700 })
       await write(unfinished)
@@ -59,6 +62,8 @@ export class CheckpointFiles {
     } catch (thrown) {
       await rm(unfinished, { force: true })
       throw diskError(thrown, 'a checkpoint could not be kept', 'STORE_FAILED')
+    } finally {
+      this.#comingBytes -= bytes
     }
   }
 
@@ -105,7 +110,7 @@ export class CheckpointFiles {
     let bytes = 0
     for (const jobId of await this.jobs()) {
       const directory = this.#directory(jobId)
-      for (const name of await namesIn(directory))
+      for (const name of (await namesIn(directory)).filter((one) => !one.startsWith(UNFINISHED)))
         bytes += await stat(join(directory, name)).then(
           ({ size }) => size,
           () => 0,

@@ -47,3 +47,13 @@ test('keeps no more than it may, and nothing by halves', async () => {
   await files.sweep()
   expect(await readdir(directory)).toHaveLength(1)
 })
+
+test('what is on its way counts', async () => {
+  const files = new CheckpointFiles(temporaryDirectory(), 10)
+  const keep = (place: number, meanwhile?: () => Promise<void>): Promise<void> =>
+    files.keep({ jobId: JOB, checkpoint: 1, place }, content('123456'), async (path) => {
+      await meanwhile?.()
+      await writeFile(path, '123456')
+    })
+  await keep(0, () => expect(keep(1)).rejects.toMatchObject({ code: 'DISK_FULL' }))
+})
