@@ -1,6 +1,7 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
+import { RoostError } from '../../../overlay/index.ts'
 import type { TerminalSize } from '../../protocol/index.ts'
 import { spawnApart } from '../spawn-apart.ts'
 import { entering, type RunningUnit } from './inside.ts'
@@ -66,8 +67,9 @@ export class ExecSession {
     })
   }
 
-  /** Resolves when there is room for more. */
+  /** Resolves when there is room for more; `BUSY` for who does not wait for that. */
   async write(input: Uint8Array): Promise<void> {
+    if (this.#child.stdin.writableNeedDrain) throw new RoostError('BUSY', 'the program has not read what it was given')
     if (this.#child.stdin.writable && !this.#child.stdin.write(input))
       await Promise.race([once(this.#child.stdin, 'drain'), once(this.#child, 'close')])
   }
