@@ -32,7 +32,8 @@ export async function exec(
   const hasTerminal = mayHaveTerminal && process.stdin.isTTY && process.stdout.isTTY
   const command = words.length === 0 ? SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
   const terminal = hasTerminal ? { ...terminalSize(), type: process.env['TERM'] ?? 'dumb' } : undefined
-  const statement = await context.sign(EXEC_ACTION, { jobId: id, unit, command, ...(terminal && { terminal }) })
+  const wish = { jobId: id, unit, via: await context.node(), command, ...(terminal && { terminal }) }
+  const statement = await context.sign(EXEC_ACTION, wish)
   const path = `/jobs/${id}/units/${unit}/sessions`
   const response = await context.fetch(`http://roost/aem${path}`, { method: 'POST', body: encodeStatement(statement) })
   const input = new Input((told) =>

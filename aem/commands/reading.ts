@@ -35,7 +35,7 @@ async function sign(context: CommandContext, id: string): Promise<Readonly<Recor
   try {
     const [{ encodeStatement }, statement] = await Promise.all([
       import('./statement.ts'),
-      context.sign(READ_ACTION, { jobId: id }),
+      context.node().then((via) => context.sign(READ_ACTION, { jobId: id, via })),
     ])
     return { 'roost-statement': Buffer.from(encodeStatement(statement)).toString('base64') }
   } catch (thrown) {

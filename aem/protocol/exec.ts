@@ -1,4 +1,4 @@
-import { shape } from '../../overlay/index.ts'
+import { shape, type PeerId } from '../../overlay/index.ts'
 import { ARGUMENTS_COUNT_MAX, RUN_CHARS_MAX } from './description.ts'
 import type { JobId } from './ids.ts'
 import { placedJobId, unitIndex } from './shapes.ts'
@@ -16,6 +16,8 @@ export interface TerminalSize {
 export interface Exec {
   readonly jobId: JobId
   readonly unit: number
+  /** The node that its owner asks. */
+  readonly via?: PeerId
   /** A program with its arguments. */
   readonly command: readonly string[]
   /** Where it is to have a terminal; it has pipes without one. */
@@ -33,6 +35,7 @@ export const readTerminalSize: shape.Shape<TerminalSize> = shape.record({ rows: 
 export const readExec: shape.Shape<Exec> = shape.record({
   jobId: placedJobId,
   unit: unitIndex,
+  via: shape.optional(shape.peerId),
   command: shape.list(shape.text(RUN_CHARS_MAX), ARGUMENTS_COUNT_MAX),
   terminal: shape.optional(shape.record({ rows: side, columns: side, type: terminalType })),
 })

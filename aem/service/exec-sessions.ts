@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto'
-import { RoostError } from '../../overlay/index.ts'
+import { RoostError, type PeerId } from '../../overlay/index.ts'
+import type { Caller } from '../../overlay/contract/index.ts'
 import { ExecSession, type ExecOutput, type BackEnd } from '../execution/index.ts'
 import { EXEC_ACTION, readExec, type CheckStatement, type TerminalSize, type UnitId } from '../protocol/index.ts'
+import { comesBy } from './readers.ts'
 
 /** Programs that run beside units at once. */
 export const SESSIONS_COUNT_MAX = 64
@@ -18,21 +20,23 @@ export interface ExecInput {
 export class ExecSessions {
   readonly #launcher: BackEnd
   readonly #check: CheckStatement
+  readonly #self: PeerId
   /** By a name that only who began it knows. */
   readonly #sessions = new Map<string, ExecSession>()
 
-  constructor(launcher: BackEnd, check: CheckStatement) {
+  constructor(launcher: BackEnd, check: CheckStatement, self: PeerId) {
     this.#launcher = launcher
     this.#check = check
+    this.#self = self
   }
 
   /** Begins one, for the owner of the job alone. Gives a line of JSON with its name, and one for each piece of what comes of it. */
-  open(unitId: UnitId, statement: Parameters<CheckStatement>[0]): ReadableStream<Uint8Array> {
+  open(unitId: UnitId, statement: Parameters<CheckStatement>[0], caller: Caller): ReadableStream<Uint8Array> {
     const unit = this.#launcher.runningUnit(unitId)
     const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })
-    const { jobId, unit: index, command, terminal } = readExec(body, 'exec')
+    const { jobId, unit: index, via, command, terminal } = readExec(body, 'exec')
     const { order } = unit
-    if (owner !== order.owner || jobId !== order.jobId || index !== order.index)
+    if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !comesBy(via, caller, this.#self))
       throw new RoostError('DENIED', `only its owner may run something in job ${order.jobId}`)
     if (this.#sessions.size >= SESSIONS_COUNT_MAX)
       throw new RoostError('BUSY', `${SESSIONS_COUNT_MAX} programs run beside units here already`)

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { asRoostError, RoostError, type Attributes, type Crypto, type PeerId } from '../../overlay/index.ts'
 import type { Caller, JobCaller } from '../../overlay/contract/index.ts'
-import { demandKept, listOutputs, openOutput, readOutput, type BackEnd } from '../execution/index.ts'
+import { demandKept, listOutputs, openOutput, Patterns, readOutput, type BackEnd } from '../execution/index.ts'
 import {
   elementReader,
   isJobId,
@@ -31,6 +31,8 @@ import { ownJob, passedOn, publicJob, type Readers, type Reading } from './reade
 import { eventStream, jsonLines, type Growth } from './event-stream.ts'
 import { filterJobs, hasEndedOnes } from './job-filter.ts'
 import {
+  FILES_BYTES_MAX,
+  filesSchema,
   JOB_BYTES_MAX,
   jobSchema,
   type Attachable,
@@ -115,7 +117,6 @@ export interface UnitAt {
 
 /** A request that may have to be asked elsewhere. */
 export interface Asking extends Reading {
-  readonly caller: Caller
   readonly signal: AbortSignal
 }
 
@@ -216,7 +217,11 @@ export class Jobs {
       return { ...job, copies: boards.copiesOf(view.controller) }
     }
     const response = await this.#dependencies.elsewhere.ask(place.id, `/jobs/${place.id}`, passedOn(asking))
-    return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
+    const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
+    // What its owner signs next is about the job that is named here.
+    if (job.id !== place.id)
+      throw new RoostError('MESSAGE_MALFORMED', `asked about ${place.id}, a node told of another job`)
+    return job
   }
 
   /** What its owner signed to have run. */
@@ -340,10 +345,14 @@ export class Jobs {
   }
 
   async files(prefix: string, index: number, { attempt }: AttemptQuery, asking: Asking): Promise<OutputFiles> {
-    const stream = await this.#atUnit(prefix, { index, attempt }, asking, { path: '/files' }, async (unitId) =>
+    const job = await this.show(prefix, asking)
+    const stream = await this.#atUnitOf(job, { index, attempt }, asking, { path: '/files' }, async (unitId) =>
       bodyOf(Response.json(await this.unitFiles(unitId, asking))),
     )
-    return (await new Response(stream).json()) as OutputFiles
+    const { files, isWhole } = filesSchema.parse(await boundedJson(new Response(stream), FILES_BYTES_MAX))
+    // They are written into a directory of the owner's: the unit's node does not choose under which names.
+    const patterns = Patterns.of(job.description?.stage.out ?? [])
+    return { files: files.filter(({ name }) => patterns.matches(name)), isWhole }
   }
 
   async file(prefix: string, at: UnitAt, name: string, asking: Asking): Promise<ReadableStream<Uint8Array>> {
@@ -360,7 +369,7 @@ export class Jobs {
   ): Promise<ReadableStream<Uint8Array>> {
     const body = statement as Uint8Array<ArrayBuffer>
     const init = { method: 'POST', headers: { 'content-type': 'application/cbor' }, body }
-    const here = async (unitId: UnitId): Promise<ReadableStream<Uint8Array>> => this.unitExec(unitId, statement)
+    const here = async (unitId: UnitId): Promise<ReadableStream<Uint8Array>> => this.unitExec(unitId, statement, asking)
     return this.#atUnit(prefix, { index }, asking, { path: '/sessions', init }, here)
   }
 
@@ -376,8 +385,8 @@ export class Jobs {
   }
 
   /** These are of units that this very node ran. */
-  unitExec(unitId: UnitId, statement: Uint8Array): ReadableStream<Uint8Array> {
-    return this.#dependencies.sessions.open(unitId, decodeStatement(statement))
+  unitExec(unitId: UnitId, statement: Uint8Array, { caller }: Asking): ReadableStream<Uint8Array> {
+    return this.#dependencies.sessions.open(unitId, decodeStatement(statement), caller)
   }
 
   async unitTellExec(session: string, input: ExecInput): Promise<void> {
@@ -391,7 +400,7 @@ export class Jobs {
   }
 
   async unitWait(unitId: UnitId, asking: Asking): Promise<UnitWait | undefined> {
-    this.#demandReader(unitId, asking)
+    this.#demandReader(unitId, { ...asking, isPassedOn: true })
     return this.#dependencies.launcher.waitOf(unitId)
   }
 
@@ -454,12 +463,21 @@ export class Jobs {
 
   async #atUnit(
     prefix: string,
+    at: UnitAt,
+    asking: Asking,
+    there: Elsewhere,
+    here: Here,
+  ): Promise<ReadableStream<Uint8Array>> {
+    return this.#atUnitOf(await this.show(prefix, asking), at, asking, there, here)
+  }
+
+  async #atUnitOf(
+    job: Job,
     { index, attempt }: UnitAt,
     asking: Asking,
     there: Elsewhere,
-    here: (unitId: UnitId) => Promise<ReadableStream<Uint8Array>>,
+    here: Here,
   ): Promise<ReadableStream<Uint8Array>> {
-    const job = await this.show(prefix, asking)
     const unit = job.units[index]
     if (unit === undefined)
       throw new RoostError(
@@ -482,10 +500,12 @@ export class Jobs {
     unitId: UnitId,
     asking: Asking,
     there: Elsewhere,
-    here: (unitId: UnitId) => Promise<ReadableStream<Uint8Array>>,
+    here: Here,
   ): Promise<ReadableStream<Uint8Array>> {
     const { self, controllers } = this.#dependencies
     if (node === self) return here(unitId)
+    // It would come there as if its owner had asked here.
+    if (asking.caller.via === 'peer') throw new RoostError('DENIED', `a node asks about unit ${unitId} where it is`)
     const { path, init } = there
     return bodyOf(await controllers.ask(node, `/units/${unitId}${path}`, { ...passedOn(asking), ...init }))
   }
@@ -513,6 +533,9 @@ interface Elsewhere {
   readonly path: string
   readonly init?: RequestInit
 }
+
+/** The same where that is this node. */
+type Here = (unitId: UnitId) => Promise<ReadableStream<Uint8Array>>
 
 /** The unit that asks by its socket. */
 function jobOf({ job }: Caller): JobCaller {

@@ -5,7 +5,7 @@ import {
   type PeerId,
   type Surroundings,
 } from '../../overlay/index.ts'
-import type { SignedStatement } from '../../overlay/contract/index.ts'
+import type { Caller, SignedStatement } from '../../overlay/contract/index.ts'
 import {
   groupsOf,
   READ_ACTION,
@@ -21,7 +21,18 @@ import { decodeStatement } from './statement.ts'
 
 /** The signed wish to read that came with a request. */
 export interface Reading {
+  readonly caller: Caller
   readonly statement?: string | undefined
+  /** It is for something that a job's controller asks further, whichever node was asked first. */
+  readonly isPassedOn?: boolean
+}
+
+/**
+ * Whether a statement comes by the node that it was signed for, if it names one. Nodes that are asked about a job see what its owner
+ * has signed, and could show it to others.
+ */
+export function comesBy(via: PeerId | undefined, caller: Caller, self: PeerId): boolean {
+  return via === undefined || via === (caller.peer ?? self)
 }
 
 /**
@@ -30,22 +41,24 @@ export interface Reading {
  */
 export class Readers {
   readonly #check: CheckStatement
-  readonly #surroundings: Pick<Surroundings, 'wallMs'>
+  readonly #surroundings: Pick<Surroundings, 'wallMs' | 'self'>
 
-  constructor(check: CheckStatement, surroundings: Pick<Surroundings, 'wallMs'>) {
+  constructor(check: CheckStatement, surroundings: Pick<Surroundings, 'wallMs' | 'self'>) {
     this.#check = check
     this.#surroundings = surroundings
   }
 
   /** Whether a request comes from who may read all of a job; who may read an array may read its elements. A statement that is not in order is refused as such. */
-  mayRead(job: { readonly id: JobId; readonly owner: PeerId }, { statement }: Reading): boolean {
+  mayRead(job: { readonly id: JobId; readonly owner: PeerId }, { statement, caller, isPassedOn }: Reading): boolean {
     if (statement === undefined) return false
     const value = decodeStatement(Buffer.from(statement, 'base64'))
     const { owner, body } = this.#check(value, READ_ACTION, { fresh: false })
     const ageMs = this.#surroundings.wallMs - (value as unknown as SignedStatement).statement.atMs
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
       throw new RoostError('STATEMENT_STALE', 'this signed request is not taken: it is not of now')
-    return readReading(body).jobId === submittedIdOf(job.id) && owner === job.owner
+    const { jobId, via } = readReading(body)
+    if (!isPassedOn && !comesBy(via, caller, this.#surroundings.self)) return false
+    return jobId === submittedIdOf(job.id) && owner === job.owner
   }
 
   demand(job: { readonly id: JobId; readonly owner: PeerId }, reading: Reading): void {

@@ -340,7 +340,7 @@ const routes = {
     path: '/jobs/{id}/units/{index}/sessions',
     summary: 'Runs a program beside those of a running unit, for its owner',
     description:
-      'A SignedStatement `job.exec` with the body `{ jobId, unit, command: [...], terminal?: { rows, columns, type } }`, as CBOR. Whoever stops reading ends the program.',
+      'A SignedStatement `job.exec` with the body `{ jobId, unit, via?, command: [...], terminal?: { rows, columns, type } }`, as CBOR. Whoever stops reading ends the program.',
     request: { params: unitParamsSchema },
     responses: bytes(
       'application/x-ndjson',
@@ -599,7 +599,8 @@ export function jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxC
     })
     .openapi(routes.unitExec, async (context) => {
       const unitId = wholeUnitId(context.req.valid('param').unitId)
-      return stream(context, NDJSON, jobs.unitExec(unitId, new Uint8Array(await context.req.arrayBuffer())))
+      const statement = new Uint8Array(await context.req.arrayBuffer())
+      return stream(context, NDJSON, jobs.unitExec(unitId, statement, asking(context)))
     })
     .openapi(routes.unitTellExec, async (context) => {
       await jobs.unitTellExec(context.req.valid('param').session, context.req.valid('json'))

@@ -326,6 +326,9 @@ export const jobListQuerySchema = z.object({
     .openapi({ description: `Also jobs that are ${FINAL_STATES.join(', ')}.` }),
 })
 
+/** As many files as are listed, with the longest names. */
+export const FILES_BYTES_MAX = 8 * 1024 ** 2
+
 export const filesSchema = z
   .object({
     files: z.array(z.object({ name: z.string(), bytes: z.number() })),
@@ -581,7 +584,10 @@ export const readingHeadersSchema = z.object({
     .string()
     .max(STATEMENT_HEADER_CHARS_MAX)
     .optional()
-    .openapi({ description: 'A SignedStatement `job.read` with the body `{ jobId }`, as CBOR in base64.' }),
+    .openapi({
+      description:
+        'A SignedStatement `job.read` with the body `{ jobId, via? }`, as CBOR in base64; `via` is the node that is asked.',
+    }),
 })
 
 export const jobParamsSchema = z.object({

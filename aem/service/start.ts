@@ -198,7 +198,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     crypto: host.surroundings.crypto,
     hasVolumes: files !== undefined,
     elsewhere,
-    sessions: new ExecSessions(launcher, check),
+    sessions: new ExecSessions(launcher, check, host.surroundings.self),
   })
   const { nodes, surroundings } = host
   const watch = new Watch({ self, nodes, service, launcher, controllers })

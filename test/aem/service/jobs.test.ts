@@ -332,7 +332,7 @@ describe('a route', () => {
     )
     await wait(terminal.context, [id]).catch(() => {})
     const path = `http://node/jobs/${id}/units/0/files`
-    const headers = await readingHeaders(terminal.context, id)
+    const headers = await readingHeaders(terminalAt(nodes[1]!).context, id)
     expect(await (await nodes[1]!.fetch(path, { headers })).json()).toEqual({
       files: [{ name: 'good.out', bytes: 5 }],
       isWhole: true,
@@ -347,7 +347,7 @@ describe('a route', () => {
     const id = await submitText(terminal, 'run: printf 0123456789')
     await wait(terminal.context, [id]).catch(() => {})
     const path = `http://node/jobs/${id}/units/0/output`
-    const headers = await readingHeaders(terminal.context, id)
+    const headers = await readingHeaders(terminalAt(nodes[2]!).context, id)
     expect(await (await nodes[2]!.fetch(`${path}?from=7`, { headers })).text()).toBe('789')
     expect(await (await nodes[2]!.fetch(`${path}?from=99&follow=true`, { headers })).text()).toBe('')
   })

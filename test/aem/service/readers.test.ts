@@ -133,6 +133,26 @@ test('the owner sees all of it, from whichever node', async () => {
   }
 })
 
+test('a node that has seen what the owner signed reads nothing by it, wherever it asks', async () => {
+  for (const asked of nodes) {
+    const headers = await readingHeaders(terminalAt(asked).context, id)
+    for (const node of nodes) {
+      expect(tells(await everythingAt(node, 'peer', headers))).toBe(false)
+      expect(tells(await everythingAt(node, 'socket', headers))).toBe(node === asked)
+    }
+  }
+})
+
+test("the node of a unit does not choose the names of the owner's files", async () => {
+  const surface = nodes[1]!.surface.bind(nodes[1])
+  nodes[1]!.surface = async (request, caller) => {
+    if (request.url.endsWith('/files')) return Response.json({ files: [{ name: '.bashrc', bytes: 1 }], isWhole: true })
+    return request.url.endsWith('/.bashrc') ? new Response('!') : surface(request, caller)
+  }
+  await get(owner.context, id, [], { to: temporaryDirectory() })
+  expect(owner.documents.at(-1)).toMatchObject({ files: [{ name: `${SECRET}.out` }] })
+})
+
 test('a signature to read is good for a while, and then refused', async () => {
   const statement = await owner.context.sign('job.read', { jobId: id })
   const headersAt = (atMs: number): Record<string, string> => {
