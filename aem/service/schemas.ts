@@ -580,14 +580,10 @@ export const sentQuerySchema = z.object({
 
 /** Who wants to read what is the owner's alone says so under signature. */
 export const readingHeadersSchema = z.object({
-  [STATEMENT_HEADER]: z
-    .string()
-    .max(STATEMENT_HEADER_CHARS_MAX)
-    .optional()
-    .openapi({
-      description:
-        'A SignedStatement `job.read` with the body `{ jobId, via? }`, as CBOR in base64; `via` is the node that is asked.',
-    }),
+  [STATEMENT_HEADER]: z.string().max(STATEMENT_HEADER_CHARS_MAX).optional().openapi({
+    description:
+      'A SignedStatement `job.read` with the body `{ jobId, via? }`, as CBOR in base64; `via` is the node that is asked.',
+  }),
 })
 
 export const jobParamsSchema = z.object({
