@@ -11,13 +11,14 @@ import { descriptionFrom } from '../../../aem/commands/run.ts'
 import { readDescription } from '../../../aem/protocol/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
-import { terminalAt, type Terminal } from '../service/grid.ts'
+import { peerIdOf, terminalAt, type Terminal } from '../service/grid.ts'
 
 /** A daemon that answers so, once for each request; and what it was asked. */
 function scripted(...answers: (() => Response)[]): { asked: string[]; terminal: Terminal } {
   const asked: string[] = []
   const terminal = terminalAt({
     fetch: async (input) => {
+      if (String(input).endsWith('/status')) return Response.json({ id: peerIdOf(0) })
       asked.push(String(input).replace('http://roost/aem', ''))
       const answer = answers.shift()
       if (!answer) throw new RoostError('DAEMON_UNREACHABLE', 'no more answers')
@@ -245,6 +246,22 @@ describe('a stream that breaks', () => {
       text += new TextDecoder().decode(chunk)
     expect(text).toBe('0123456')
     expect(asked[1]).toContain('from=4')
+  })
+
+  test('of output that is no longer kept goes on with what is, and says so', async () => {
+    const { asked, terminal } = scripted(
+      () => body(['0123'], { breaks: true }),
+      () => {
+        throw new RoostError('OUTPUT_ROTATED', 'gone', { data: { from: 7 } })
+      },
+      () => body(['789']),
+    )
+    let text = ''
+    for await (const chunk of unitOutput(terminal.context, { id: 'job', index: 0 }, { stream: 'stdout', follow: true }))
+      text += new TextDecoder().decode(chunk)
+    expect(text).toBe('0123789')
+    expect(asked[2]).toContain('from=7')
+    expect(terminal.progress).toEqual(['unit 0: 3 bytes of stdout are no longer kept'])
   })
 
   test('is a failure for who does not follow', async () => {
