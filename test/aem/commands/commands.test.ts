@@ -210,6 +210,12 @@ describe('a stream that breaks', () => {
   const line = (number: number, type = 'placed'): string => `${JSON.stringify({ number, atMs: 0, type, attempt: 1 })}\n`
   const ended = (number: number): string =>
     `${JSON.stringify({ number, atMs: 0, type: 'ended', state: 'done', exitCode: 0, reason: '' })}\n`
+  const followed = async (terminal: Terminal): Promise<string> => {
+    let text = ''
+    for await (const chunk of unitOutput(terminal.context, { id: 'job', index: 0 }, { stream: 'stdout', follow: true }))
+      text += new TextDecoder().decode(chunk)
+    return text
+  }
 
   test('of events goes on from the next one, also when it broke in the middle of a line', async () => {
     const { asked, terminal } = scripted(
@@ -241,10 +247,7 @@ describe('a stream that breaks', () => {
       () => body(['0123'], { breaks: true }),
       () => body(['456']),
     )
-    let text = ''
-    for await (const chunk of unitOutput(terminal.context, { id: 'job', index: 0 }, { stream: 'stdout', follow: true }))
-      text += new TextDecoder().decode(chunk)
-    expect(text).toBe('0123456')
+    expect(await followed(terminal)).toBe('0123456')
     expect(asked[1]).toContain('from=4')
   })
 
@@ -256,10 +259,7 @@ describe('a stream that breaks', () => {
       },
       () => body(['789']),
     )
-    let text = ''
-    for await (const chunk of unitOutput(terminal.context, { id: 'job', index: 0 }, { stream: 'stdout', follow: true }))
-      text += new TextDecoder().decode(chunk)
-    expect(text).toBe('0123789')
+    expect(await followed(terminal)).toBe('0123789')
     expect(asked[2]).toContain('from=7')
     expect(terminal.progress).toEqual(['unit 0: 3 bytes of stdout are no longer kept'])
   })
