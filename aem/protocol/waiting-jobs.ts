@@ -62,6 +62,7 @@ interface Kind {
   readonly jobs: Set<JobRecord>
 }
 
+/** The same text for jobs that ask the same of as many nodes. */
 export function kindOf({ view }: JobRecord): string {
   const { arrangement, reservation = '' } = view.description
   return `${lackOf(view).countMin} ${reservation} ${JSON.stringify(arrangement)} ${whereOf(view.description)}`

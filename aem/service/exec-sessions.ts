@@ -30,7 +30,7 @@ export class ExecSessions {
     this.#self = self
   }
 
-  /** Begins one, for the owner of the job alone. Gives a line of JSON with its name, and one for each piece of what comes of it. */
+  /** Begins one, for the owner of the job alone, and by the node that he has signed for. Gives a line of JSON with its name, and one for each piece of what comes of it. */
   open(unitId: UnitId, statement: Parameters<CheckStatement>[0], caller: Caller): ReadableStream<Uint8Array> {
     const unit = this.#launcher.runningUnit(unitId)
     const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })

@@ -202,10 +202,8 @@ export class Jobs {
   /** Jobs whose logs lie here, whoever controls them, if anybody does. */
   async #kept(prefix: string): Promise<JobId[]> {
     const { boards, archive } = this.#dependencies
-    return [...new Set([...boards.ids(prefix), ...(await archive.ids(prefix, KEPT_COUNT_MAX))])].slice(
-      0,
-      KEPT_COUNT_MAX,
-    )
+    const ids = new Set([...boards.ids(prefix), ...(await archive.ids(prefix, KEPT_COUNT_MAX))])
+    return [...ids].slice(0, KEPT_COUNT_MAX)
   }
 
   async show(prefix: string, asking: Asking): Promise<Job> {

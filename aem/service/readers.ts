@@ -19,7 +19,7 @@ import type { Job } from './schemas.ts'
 import { STATEMENT_HEADER } from './statement-header.ts'
 import { decodeStatement } from './statement.ts'
 
-/** The signed wish to read that came with a request. */
+/** The signed wish to read that came with a request, and who brought it. */
 export interface Reading {
   readonly caller: Caller
   readonly statement?: string | undefined

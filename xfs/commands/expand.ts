@@ -1,4 +1,4 @@
-import { isGlob, matchesGlob, asRoostError, RoostError } from '../../overlay/index.ts'
+import { asRoostError, isGlob, matchesGlob, RoostError } from '../../overlay/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import type { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, within, type GridPath } from './grid-path.ts'
