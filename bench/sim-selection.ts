@@ -4,8 +4,9 @@
 // grows from size to size, settles, and is asked by as many nodes as there are queries, all at once.
 // Baseline: DESIGN's static models at 100,000 nodes with cells in four groupings of four attributes: 1.5, 3.9 and 23 contacts for
 // shares of 0.125, 0.0125 and 0.001. `--quick` runs a small grid, to see that the bench still runs; `--nodes 1000,10000` other sizes;
-// `--queries N` and `--seed S` set the rest. 10,000 nodes take ten minutes and 2 GiB. With `--established` there is a grid for each
-// size, in which all begin with full tables: larger ones than can wait to grow.
+// `--settle CYCLES`, `--queries N` and `--seed S` set the rest: a size that is named twice settles again and is asked again. 10,000 nodes
+// take ten minutes and 2 GiB. With `--established` there is a grid for each size, in which all begin with full tables: larger ones than
+// can wait to grow.
 
 import { parseArgs } from 'node:util'
 import type { FindResult } from '../overlay/discovery/index.ts'
@@ -31,6 +32,7 @@ const { values } = parseArgs({
   options: {
     quick: { type: 'boolean' },
     nodes: { type: 'string', default: quick ? '520' : '1000,3000,10000' },
+    settle: { type: 'string', default: quick ? '8' : '16' },
     queries: { type: 'string', default: quick ? '10' : '200' },
     seed: { type: 'string', default: '1' },
     established: { type: 'boolean', default: false },
@@ -53,7 +55,7 @@ async function measure(nodesCount: number): Promise<void> {
   }
   const stage = { simulation, nodesCount, settings: {}, samples: drawsFor(seed, 'story'), progress }
   if (values.established) await establish(stage, grid, nodesCount)
-  else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: quick ? 8 : 16 })
+  else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: Number(values.settle) })
   const { user, system } = process.cpuUsage()
   const kept = grid.up.map((index) => grid.discoveryAt(index).selectionState.descriptorCount)
   const rssBytes = process.memoryUsage().rss
