@@ -88,7 +88,7 @@ const withoutEmptyDoors: Plugin = {
   },
 }
 
-/** The command's file becomes a script, which can be given what V8 has compiled of it; a small module of its name runs that, and exports the same. A daemon is known by its flags, which it changes: it keeps nothing. */
+/** The command's file becomes a script, which can be given what V8 has compiled of it; a small module of its name runs that, and exports the same. A daemon changes V8's flags, which would refuse what it has kept: it keeps nothing. */
 const asCachedScript: Plugin = {
   name: 'as a cached script',
   async generateBundle(_options, bundle) {
@@ -108,7 +108,7 @@ const asCachedScript: Plugin = {
     const { output } = await build({ ...OPTIONS, input: 'scripts/cached-script.ts', write: false })
     const variables = names.map(([, exported], index) => [`value${index}`, exported])
     command.code = `${output[0].code.replace(EXPORTS, '')}
-const run = runCached(join(import.meta.dirname, "${fileName}"), process.execArgv.length === 0 ? (process.argv[2] ?? "") : undefined);
+const run = runCached(join(import.meta.dirname, "${fileName}"), process.argv.includes("up") ? undefined : (process.argv[2] ?? ""));
 const [${variables.map(([local]) => local).join(', ')}] = run((id) => import(id), import.meta.url);
 export { ${variables.map((both) => both.join(' as ')).join(', ')} };
 `

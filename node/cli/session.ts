@@ -38,13 +38,14 @@ export interface Session extends CommandContext {
 /** A session. Settings are read, the daemon is looked for and ctrl-c is heeded when a command first asks for them. */
 export function createSession(host: CommandLineHost, globals: Globals): Session {
   const output = createOutput(host, globals)
-  const settings = (flags: SettingTexts = {}): Promise<Settings> =>
+  const settingsWith = (flags: SettingTexts): Promise<Settings> =>
     loadSettings({
       flags: { ...flags, ...(globals.data !== undefined && { data: globals.data }) },
       env: host.env,
       configFile: globals.config,
       pluginNames: Object.keys(host.builtInPlugins),
     })
+  const settings = once(() => settingsWith({}))
   const place = once(async () =>
     findPlace(await settings(), { env: host.env, isExplicit: isDataExplicit(globals, host.env), output }),
   )
@@ -68,7 +69,7 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
     host,
     globals,
     output,
-    settings,
+    settings: (flags) => (flags ? settingsWith(flags) : settings()),
     place,
     fetch: async (input, init) => (await daemonFetch())(input, init),
     node: async () => (await status()).id,

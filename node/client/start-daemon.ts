@@ -62,9 +62,11 @@ const DAEMON_ENV = { MALLOC_ARENA_MAX: '2' }
 export async function startDaemon(options: StartOptions): Promise<StartedDaemon> {
   const logFile = join(options.dataDir, LOG_NAME)
   const log = openLog(options.dataDir, logFile)
+  // The room that the script `roost` gives a command would stay resident in a daemon.
+  const inherited = process.execArgv.filter((flag) => !flag.startsWith('--min-semi-space-size'))
   const child = spawn(
     process.execPath,
-    [...process.execArgv, ...DAEMON_NODE_FLAGS, options.entry, 'up', '--data', options.dataDir, ...options.args],
+    [...inherited, ...DAEMON_NODE_FLAGS, options.entry, 'up', '--data', options.dataDir, ...options.args],
     { detached: true, stdio: ['ignore', log, log, 'ipc'], env: { ...DAEMON_ENV, ...options.env }, cwd: '/' },
   )
   closeSync(log)
