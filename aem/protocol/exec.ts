@@ -17,7 +17,7 @@ export interface Exec {
   readonly jobId: JobId
   readonly unit: number
   /** The node that its owner asks. */
-  readonly via?: PeerId
+  readonly via: PeerId
   /** A program with its arguments. */
   readonly command: readonly string[]
   /** Where it is to have a terminal; it has pipes without one. */
@@ -35,7 +35,7 @@ export const readTerminalSize: shape.Shape<TerminalSize> = shape.record({ rows: 
 export const readExec: shape.Shape<Exec> = shape.record({
   jobId: placedJobId,
   unit: unitIndex,
-  via: shape.optional(shape.peerId),
+  via: shape.peerId,
   command: shape.list(shape.text(RUN_CHARS_MAX), ARGUMENTS_COUNT_MAX),
   terminal: shape.optional(shape.record({ rows: side, columns: side, type: terminalType })),
 })

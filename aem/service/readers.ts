@@ -23,16 +23,16 @@ import { decodeStatement } from './statement.ts'
 export interface Reading {
   readonly caller: Caller
   readonly statement?: string | undefined
-  /** It is for something that a job's controller asks further, whichever node was asked first. */
+  /** It is for something that a job's controller asks further, whichever node was asked first, and that tells nothing new to who has seen the job. */
   readonly isPassedOn?: boolean
 }
 
 /**
- * Whether a statement comes by the node that it was signed for, if it names one. Nodes that are asked about a job see what its owner
+ * Whether a statement comes by the node that it was signed for. Nodes that are asked about a job see what its owner
  * has signed, and could show it to others.
  */
-export function comesBy(via: PeerId | undefined, caller: Caller, self: PeerId): boolean {
-  return via === undefined || via === (caller.peer ?? self)
+export function comesBy(via: PeerId, caller: Caller, self: PeerId): boolean {
+  return via === (caller.peer ?? self)
 }
 
 /**

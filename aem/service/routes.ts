@@ -340,7 +340,7 @@ const routes = {
     path: '/jobs/{id}/units/{index}/sessions',
     summary: 'Runs a program beside those of a running unit, for its owner',
     description:
-      'A SignedStatement `job.exec` with the body `{ jobId, unit, via?, command: [...], terminal?: { rows, columns, type } }`, as CBOR. Whoever stops reading ends the program.',
+      'A SignedStatement `job.exec` with the body `{ jobId, unit, via, command: [...], terminal?: { rows, columns, type } }`, as CBOR. Whoever stops reading ends the program.',
     request: { params: unitParamsSchema },
     responses: bytes(
       'application/x-ndjson',

@@ -153,8 +153,31 @@ test("the node of a unit does not choose the names of the owner's files", async 
   expect(owner.documents.at(-1)).toMatchObject({ files: [{ name: `${SECRET}.out` }] })
 })
 
+test("the node of a unit does not fill the memory of the owner's with a list of files", async () => {
+  const surface = nodes[1]!.surface.bind(nodes[1])
+  const endless = new ReadableStream({ pull: (controller) => controller.enqueue(Buffer.alloc(2 ** 20, ' ')) })
+  nodes[1]!.surface = async (request, caller) =>
+    request.url.endsWith('/files') ? new Response(endless) : surface(request, caller)
+  const headers = await readingHeaders(owner.context, id)
+  const { units } = (await (await nodes[0]!.fetch(`http://node/jobs/${id}`)).json()) as Job
+  const { index } = units.find(({ node }) => node === nodes[1]!.id)!
+  await expect(nodes[0]!.fetch(`http://node/jobs/${id}/units/${index}/files`, { headers })).rejects.toMatchObject({
+    code: 'MESSAGE_TOO_LARGE',
+  })
+})
+
+test('a controller does not have the owner sign for another job than was asked about', async () => {
+  const surface = nodes[0]!.surface.bind(nodes[0])
+  nodes[0]!.surface = async (request, caller) => {
+    const response = await surface(request, caller)
+    if (!request.url.endsWith(`/jobs/${id}`)) return response
+    return Response.json({ ...((await response.json()) as Job), id: '0'.repeat(26) })
+  }
+  await expect(show(terminalAt(nodes[1]!).context, id)).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
+})
+
 test('a signature to read is good for a while, and then refused', async () => {
-  const statement = await owner.context.sign('job.read', { jobId: id })
+  const statement = await owner.context.sign('job.read', { jobId: id, via: nodes[1]!.id })
   const headersAt = (atMs: number): Record<string, string> => {
     const dated = { ...statement, statement: { ...statement.statement, atMs } }
     return { 'roost-statement': Buffer.from(encodeStatement(dated)).toString('base64') }
@@ -169,11 +192,13 @@ test('a signature to read is good for a while, and then refused', async () => {
 
 test('a header that is no statement, or of another kind, is a typed error', async () => {
   const cancelling = await owner.context.sign('job.cancel', { jobId: id })
+  const forAnyNode = await owner.context.sign('job.read', { jobId: id })
   const wrong: [string, string][] = [
     ['nonsense', 'MESSAGE_MALFORMED'],
     ['', 'MESSAGE_MALFORMED'],
     ['x'.repeat(9_000), 'USAGE'],
     [Buffer.from(encodeStatement(cancelling)).toString('base64'), 'DENIED'],
+    [Buffer.from(encodeStatement(forAnyNode)).toString('base64'), 'MESSAGE_MALFORMED'],
   ]
   for (const [statement, code] of wrong)
     await expect(
