@@ -8,7 +8,7 @@ import { isGoingOn, isRunning, isUnitOver, type JobView, type UnitView } from '.
 import { outcomeOf } from './outcome.ts'
 import type { JobWorld } from './ports.ts'
 import { shorten } from './shapes.ts'
-import { ownUnits } from './size.ts'
+import { ownUnits, savedUnits } from './size.ts'
 import type { Tenure } from './tenure.ts'
 import { FOLLOW_MS, SAVE_BACKOFF, SAVE_SILENCE_MS } from './timing.ts'
 
@@ -53,8 +53,7 @@ export class Checkpointer {
   async #make(job: JobRecord, checkpoint: number): Promise<void> {
     const { home, mandate } = this.#tenure
     const round: Round = { checkpoint, keepers: [...new Set([home, ...(mandate?.holders ?? [])])], failure: undefined }
-    // One that is only joining begins with nothing then, too.
-    const units = ownUnits(job.view).filter(({ state }) => state !== 'waiting')
+    const units = savedUnits(job.view)
     const bytes = await Promise.all(units.map((unit, place) => this.#save(job, unit, { place, round })))
     await surely(this.#world, job.id, () =>
       job.append((view) => {

@@ -128,7 +128,7 @@ export {
   STATEMENT_BYTES_MAX,
 } from './shapes.ts'
 export { SIGNAL_NUMBERS } from './signals.ts'
-export { lineupOf, ownUnits } from './size.ts'
+export { lineupOf, ownUnits, savedUnits } from './size.ts'
 export { pastKeyOf } from './past-jobs.ts'
 export type { GovernorStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 export {

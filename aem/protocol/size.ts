@@ -99,6 +99,11 @@ export function ownUnits({ units }: Pick<JobView, 'units'>): readonly UnitView[]
   return units.filter(({ isGivenBack }) => !isGivenBack)
 }
 
+/** Those of them that a checkpoint has, by their places in it. One that is only joining begins with nothing then, too. */
+export function savedUnits(view: Pick<JobView, 'units'>): readonly UnitView[] {
+  return ownUnits(view).filter(({ state }) => state !== 'waiting')
+}
+
 /** Those of them that have begun, or are about to, and not ended. */
 export function runningUnits(view: Pick<JobView, 'units'>): readonly UnitView[] {
   return ownUnits(view).filter(({ state }) => state === 'starting' || state === 'running')

@@ -4,6 +4,7 @@ import type { Log } from '../../overlay/contract/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FetchSaved } from '../execution/index.ts'
 import {
   readSubmission,
+  savedUnits,
   SUBMIT_ACTION,
   type CheckStatement,
   type JobId,
@@ -55,9 +56,9 @@ export class Checkpoints {
   /** Fetches and keeps a sandbox of a job whose log this node has, from the node that runs that unit. */
   async take(jobId: JobId, unit: SavedSandbox, peer: PeerId | undefined): Promise<void> {
     const { controllers } = this.#dependencies
-    const view = this.#demandView(jobId)
-    if (peer === undefined || !view.units.some(({ node, unitId }) => node === peer && unitId === unit.unitId))
-      throw new RoostError('DENIED', `${unit.unitId} is no unit of job ${jobId} that runs there`)
+    const { node, unitId } = savedUnits(this.#demandView(jobId))[unit.place] ?? {}
+    if (peer === undefined || node !== peer || unitId !== unit.unitId)
+      throw new RoostError('DENIED', `${unit.unitId} does not run there in place ${unit.place} of job ${jobId}`)
     const path = `/units/${unit.unitId}/checkpoints/${unit.checkpoint}`
     const told = `checkpoint ${unit.checkpoint} of unit ${unit.unitId}`
     const source = peerFile({ told, name: told, sha256: unit.sha256 }, (init) => controllers.ask(peer, path, init))

@@ -1,6 +1,8 @@
+import { hash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { cancel } from '../../../aem/commands/cancel.ts'
 import { checkpoint, migrate, restart } from '../../../aem/commands/checkpoint.ts'
 import { get } from '../../../aem/commands/get.ts'
 import { show } from '../../../aem/commands/show.ts'
@@ -70,6 +72,31 @@ test('a job is saved while it runs, moves with its sandbox, and goes back to an 
   expect((await shown(terminal, id)) as object).toMatchObject({
     attempts: [{ outcome: 'continued' }, { outcome: 'continued' }, { outcome: 'placed' }],
   })
+})
+
+test('the node of a unit gives a sandbox for its own place alone, and no more bytes than it has said', async () => {
+  const grid = new Grid()
+  const [home, other] = [await grid.add(0), await grid.add(1)]
+  const terminal = terminalAt(home)
+  const id = await submitted(terminal, { run: 'sleep 600', nodes: 2, checkpoint: true })
+  const running = [{ state: 'running' }, { state: 'running' }]
+  await expect.poll(() => shown(terminal, id), { timeout: 20_000 }).toMatchObject({ units: running })
+  const { unitId, index } = (await shown(terminal, id)).units.find(({ node }) => node === other.id)!
+  const sandbox = Buffer.alloc(100)
+  const surface = other.surface.bind(other)
+  other.surface = async (request, caller) =>
+    request.url.includes('/checkpoints/') ? new Response(sandbox) : surface(request, caller)
+  const given = async (place: number, bytes: number): Promise<string> => {
+    const body = JSON.stringify({ unitId, checkpoint: 1, place, bytes, sha256: hash('sha256', sandbox) })
+    const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+    const request = new Request(`http://roost/aem/jobs/${id}/checkpoints`, init)
+    const response = await home.surface(request, { via: 'peer', peer: other.id })
+    return response.ok ? 'kept' : response.text()
+  }
+  expect(await given(1 - index, 100)).toContain('DENIED')
+  expect(await given(index, 99)).toContain('99 bytes')
+  expect(await given(index, 100)).toBe('kept')
+  await cancel(terminal.context, [id], {})
 })
 
 test('a program that ends with 85 is started again in its sandbox, and a job without `checkpoint` fails with that', async () => {
