@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
+import { setTimeout as pause } from 'node:timers/promises'
 import { spawnApart } from './spawn-apart.ts'
 import type { Unit } from './unit.ts'
 
@@ -9,11 +10,13 @@ import type { Unit } from './unit.ts'
  */
 export class DiskQuotas {
   readonly #nodeBytesMax: number
+  readonly #turnMs: number
   readonly #dueMs = new WeakMap<Unit, number>()
   #isLooking = false
 
   /** `nodeBytesMax`: what the node gives to any unit, whatever its job says. */
-  constructor(nodeBytesMax = Infinity) {
+  constructor(nodeBytesMax = Infinity, turnMs = TURN_MS) {
+    this.#turnMs = turnMs
     this.#nodeBytesMax = nodeBytesMax
   }
 
@@ -24,18 +27,24 @@ export class DiskQuotas {
     try {
       for (const unit of running) {
         const quotaBytes = Math.min(unit.order.limits.diskBytes ?? Infinity, this.#nodeBytesMax)
-        if (quotaBytes < Infinity && !unit.order.attached && (await this.#isBeyond(unit, quotaBytes)))
-          onBeyond(unit, quotaBytes)
+        if (quotaBytes === Infinity || unit.order.attached || !this.#isDue(unit)) continue
+        const looking = this.#isBeyond(unit, quotaBytes).then((isBeyond) => isBeyond && onBeyond(unit, quotaBytes))
+        await Promise.race([looking, pause(this.#turnMs, undefined, { ref: false })])
       }
     } finally {
       this.#isLooking = false
     }
   }
 
+  #isDue(unit: Unit): boolean {
+    return unit.state === 'running' && performance.now() >= (this.#dueMs.get(unit) ?? 0)
+  }
+
   async #isBeyond(unit: Unit, quotaBytes: number): Promise<boolean> {
     const beganMs = performance.now()
-    if (unit.state !== 'running' || beganMs < (this.#dueMs.get(unit) ?? 0)) return false
-    const leftBytes = quotaBytes - (await bytesIn([unit.directory!.work, unit.directory!.tmp]))
+    this.#dueMs.set(unit, Infinity)
+    const counting = bytesIn([unit.directory!.work, unit.directory!.tmp]).finally(() => this.#dueMs.delete(unit))
+    const leftBytes = quotaBytes - (await counting)
     const tookMs = performance.now() - beganMs
     const fullInMs = Math.min(leftBytes / WRITTEN_BYTES_PER_MS, LOOK_GAP_MS_MAX)
     this.#dueMs.set(unit, beganMs + Math.max(fullInMs, tookMs / LOOK_SHARE_MAX))
@@ -48,12 +57,12 @@ const WRITTEN_BYTES_PER_MS = 2_000_000
 const LOOK_GAP_MS_MAX = 60_000
 /** The share of the time in which one sandbox is gone through: that takes seconds where it has a million files. */
 const LOOK_SHARE_MAX = 0.05
-/** After that the others have their turn, and the sandbox is not counted this time. */
-const LOOK_MS_MAX = 60_000
+/** After that the others have their turn, while the sandbox is counted on: who makes it large enough does not get rid of its quota. */
+const TURN_MS = 60_000
 
 /** Blocks, each once: holes take none, links are not followed, and what cannot be read, or goes meanwhile, is left out. */
 async function bytesIn(directories: readonly string[]): Promise<number> {
-  const du = spawnApart('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'], timeout: LOOK_MS_MAX })
+  const du = spawnApart('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'] })
   const [said] = await Promise.all([text(du.stdout), once(du, 'close')])
   return 1_024 * [...said.matchAll(/^\d+/gm)].reduce((sum, [kibibytes]) => sum + Number(kibibytes), 0)
 }

@@ -1,5 +1,10 @@
-import { expect, test } from 'vitest'
-import { orderFor, run, startLauncher } from './fixture.ts'
+import { randomBytes } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { DiskQuotas } from '../../../aem/execution/disk-quotas.ts'
+import type { Unit } from '../../../aem/execution/unit.ts'
+import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
 const MIB = 2 ** 20
 const write = (path: string, mebibytes: number): string => `head -c ${mebibytes * MIB} /dev/urandom >"${path}"`
@@ -33,6 +38,25 @@ test.each([
   const started = startLauncher({}, { diskBytesMax: 3 * MIB })
   const exit = await run(started, orderFor(`${write('a', 4)}; sleep 600`, { limits: own }))
   expect(exit).toEqual({ kind: 'over-quota', quotaBytes })
+})
+
+test('a sandbox that takes longer to count than its turn lasts is counted to the end, once', async () => {
+  const work = temporaryDirectory()
+  writeFileSync(join(work, 'a'), randomBytes(4 * MIB))
+  const unit = { state: 'running', order: { limits }, directory: { work, tmp: temporaryDirectory() } } as Unit
+  const slow = temporaryDirectory()
+  const [gate, runs] = [join(slow, 'gate'), join(slow, 'runs')]
+  const du = `#!/bin/sh\necho >>${runs}\nuntil [ -e ${gate} ]; do sleep 0.02; done\nPATH='${process.env['PATH']}' exec du "$@"`
+  writeFileSync(join(slow, 'du'), du, { mode: 0o755 })
+  vi.stubEnv('PATH', `${slow}:${process.env['PATH']}`)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const quotas = new DiskQuotas(Infinity, 1)
+  const beyond = Promise.withResolvers<Unit>()
+  await quotas.look([unit], beyond.resolve)
+  await quotas.look([unit], beyond.resolve)
+  writeFileSync(gate, '')
+  expect(await beyond.promise).toBe(unit)
+  expect(readFileSync(runs, 'utf8')).toBe('\n')
 })
 
 test('holes, second names of a file and what links lead to take nothing', async () => {
