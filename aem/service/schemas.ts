@@ -417,6 +417,10 @@ export const roomSchema = z
       .array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number(), owner: peer }))
       .optional()
       .openapi({ description: 'What is kept for jobs of these members, now or later.' }),
+    next: z
+      .object({ startInMs: z.number(), spare: capacitySchema })
+      .optional()
+      .openapi({ description: 'When the unit starts for which its queue keeps room, and what is left beside it.' }),
   })
   .openapi('Room')
 
@@ -582,7 +586,7 @@ export const sentQuerySchema = z.object({
 export const readingHeadersSchema = z.object({
   [STATEMENT_HEADER]: z.string().max(STATEMENT_HEADER_CHARS_MAX).optional().openapi({
     description:
-      'A SignedStatement `job.read` with the body `{ jobId, via? }`, as CBOR in base64; `via` is the node that is asked.',
+      'A SignedStatement `job.read` with the body `{ jobId, via }`, as CBOR in base64; `via` is the node that is asked.',
   }),
 })
 

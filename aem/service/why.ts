@@ -42,7 +42,7 @@ export const WHY_NODES_MAX = 500
 const MATCHING_COUNT = 100
 /** How long nodes have to say what they are, and then to say what they have promised. */
 const ASK_MS = 3_000
-/** Busy nodes that are asked until when; of the others it is not told. */
+/** Busy nodes that are asked until when, and as many free ones for whom they keep room; of the others it is not told. */
 const ROOMS_ASKED_MAX = 32
 /** Units that begin later whose nodes are asked what they wait for: the others wait for the same, or begin soon. */
 const WAITS_ASKED_MAX = 8
@@ -168,9 +168,11 @@ export class WhyNot {
       const { facts, isWhole } = await this.#look(description, { jobId, signal })
       const coverage = { nodesCount: facts.length, isWhole }
       const first = explain(description, facts, { coverage, surroundings, lack })
-      const busy = first.nodes.filter(({ kind }) => kind === 'busy').slice(0, ROOMS_ASKED_MAX)
-      if (busy.length === 0) return first
-      const rooms = await this.#rooms(busy.map(({ id }) => id))
+      const asked = ['busy', 'free'].flatMap((wanted) =>
+        first.nodes.filter(({ kind }) => kind === wanted).slice(0, ROOMS_ASKED_MAX),
+      )
+      if (asked.length === 0) return first
+      const rooms = await this.#rooms(asked.map(({ id }) => id))
       const informed = facts.map((node) => (rooms.has(node.id) ? { ...node, room: rooms.get(node.id)! } : node))
       return explain(description, informed, { coverage, surroundings, lack })
     } finally {

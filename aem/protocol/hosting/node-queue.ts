@@ -17,6 +17,7 @@ import {
 import { shorten } from '../shapes.ts'
 import { OFFER_BACKOFF, OFFER_MS_MAX, OFFER_SILENCE_MS, QUEUE_LOOK_MS } from '../timing.ts'
 import { Places, Waker } from '../waiting.ts'
+import type { RoomOfNext } from '../why/index.ts'
 import type { PlannedPreemption } from './preemptor.ts'
 
 /**
@@ -57,6 +58,13 @@ export class NodeQueue {
       memoryBytes -= request.memoryBytes
     }
     return { cores: Math.max(0, cores), memoryBytes: Math.max(0, memoryBytes) }
+  }
+
+  /** What is kept for the first that cannot start yet. */
+  get next(): RoomOfNext | undefined {
+    const node = this.#node.state()
+    const { reserved } = this.#queue.plan(node)
+    return reserved && { startInMs: Math.ceil(reserved.fromMs - node.nowMs), spare: reserved.spare }
   }
 
   wait(from: PeerId, asked: JobRequest & { type: 'wait' }): JobReply {

@@ -143,9 +143,11 @@ export class UnitHost {
     const isPromise = ({ hasEnded, order }: UnitRecord): boolean => !hasEnded && order.reserved === undefined
     const promises = [...this.#units.values()].filter(isPromise).slice(0, ROOM_PROMISES_MAX)
     const reserved = this.#reserved.room.list.slice(0, RESERVED_COUNT_MAX)
+    const { next } = this.#queue
     return {
       capacity: this.#ports.capacity,
       free: this.free,
+      ...(next && { next }),
       promises: promises.map((unit) => promiseOf(unit.order, startOf(unit))),
       ...(reserved.length > 0 && {
         reserved: reserved.map(({ span, jobId: _jobId, ...one }) => ({ ...one, ...span })),

@@ -3,7 +3,7 @@ export { explain, wantedOf, type Explained, type ExplainedNode } from './explain
 export type { Group } from './group.ts'
 export type { Coverage, Relaxation, Tally } from './headline.ts'
 export { Refusals, type Refusal } from './refusals.ts'
-export { parseRoom, promiseOf, ROOM_PROMISES_MAX, type Room, type RoomPromise } from './room.ts'
+export { parseRoom, promiseOf, ROOM_PROMISES_MAX, type Room, type RoomOfNext, type RoomPromise } from './room.ts'
 export { standingOf } from './standing.ts'
 export { longestOf, waitText, type UnitWait } from './wait.ts'
 export { bytesText, closingText } from './words.ts'

@@ -12,6 +12,14 @@ export interface Room {
   readonly promises: readonly RoomPromise[]
   /** What is reserved now or later, soonest first; absent where nothing is. */
   readonly reserved?: readonly RoomReserved[]
+  /** Absent where no room is kept for the next in its queue. */
+  readonly next?: RoomOfNext
+}
+
+/** Who comes behind the next in a queue starts only where it is over by the time that that one does, or fits beside it. */
+export interface RoomOfNext {
+  readonly startInMs: number
+  readonly spare: Capacity
 }
 
 export interface RoomReserved extends Capacity, Span {
@@ -35,6 +43,7 @@ const room = shape.record({
   reserved: shape.optional(
     shape.list(shape.record({ ...capacity, fromMs: wallMs, untilMs: wallMs, owner: shape.peerId }), RESERVED_COUNT_MAX),
   ),
+  next: shape.optional(shape.record({ startInMs: shape.integer(), spare: shape.record(capacity) })),
 })
 
 /** The only way in for what another node says of itself: the room, or `MESSAGE_MALFORMED`. */

@@ -1,6 +1,6 @@
 import { attributeOf, type Attributes, type PeerId, type Surroundings } from '../../../overlay/index.ts'
 import { inTheWayText } from '../reserving/index.ts'
-import { UNLIMITED_MS } from '../scheduling/index.ts'
+import { fits, UNLIMITED_MS } from '../scheduling/index.ts'
 import { valuesFor, type Condition, type Wanted } from './condition.ts'
 import { isLargeEnough, roomAtMs, type Room } from './room.ts'
 import { bytesText, closingText, countText, spanText, valueText } from './words.ts'
@@ -84,6 +84,8 @@ export function verdictOf(
   if (reserved !== undefined) return { ...about, kind: 'reserved', text: reserved }
   if (node.queued !== undefined) return { ...about, kind: 'busy', text: queueText(node.queued, node.attributes) }
   if (lack !== undefined) return { ...about, ...busy(lack, node, wanted, surroundings.wallMs) }
+  const kept = node.room && keptForNext(node.room, wanted)
+  if (kept !== undefined) return { ...about, kind: 'busy', text: kept }
   if (node.refusal !== undefined) {
     const { reason, agoMs } = node.refusal
     return { ...about, kind: 'refused', text: `refused ${spanText(agoMs)} ago: ${reason}` }
@@ -143,6 +145,13 @@ function reservedInTheWay({ capacity, reserved = [] }: Room, wanted: Wanted, wal
       (capacity.cores - each.cores < wanted.cores || capacity.memoryBytes - each.memoryBytes < wanted.memoryBytes),
   )
   return one && inTheWayText({ ...one, span: one }, wanted.limitMs, wallMs)
+}
+
+/** Where a unit would be in the way of the next in the node's queue. */
+function keptForNext({ next }: Room, wanted: Wanted): string | undefined {
+  if (!next || fits(wanted, next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs) return undefined
+  const start = `what is free is kept for the next in its queue, which starts in about ${spanText(next.startInMs)}`
+  return `${start}: only a job that ends by then, or comes before that one, starts now`
 }
 
 function queueText({ aheadCount, startInMs }: NonNullable<NodeFacts['queued']>, attributes: Attributes): string {

@@ -169,6 +169,21 @@ describe('of a file', () => {
     }
   })
 
+  test('says that what is free is kept for a larger job, and which would start before that', async () => {
+    const owner = terminalAt(nodes[0]!)
+    const headline = async (subject: string): Promise<string> => (await asked(owner, subject)).headline
+    await submit(owner.context, jobFile('run: sleep 600\ncores: 2\nnodes: 3\nlimits: { time: 10m }'))
+    const { id: running } = owner.documents.at(-1) as { id: string }
+    await expect.poll(() => headline(running), { timeout: 20_000 }).toContain('3 running')
+    await submit(owner.context, jobFile('run: date\ncores: 4\nnodes: 3'))
+    const long = jobFile('run: date\nlimits: { time: 1h }')
+    await expect.poll(() => headline(long), { timeout: 20_000 }).toContain('0 of them free')
+    for (const { reason } of (await asked(owner, long)).nodes)
+      expect(reason).toMatch(/^what is free is kept for the next in its queue, which starts in about \d+ min/)
+    expect(await headline(jobFile('run: date\nlimits: { time: 1m }'))).toContain('nothing stands in its way')
+    await cancel(owner.context, ['@last', running], {})
+  })
+
   test('that is none is told as submit tells it', async () => {
     await expect(asked(terminalAt(nodes[0]!), './no/such/file')).rejects.toMatchObject({ code: 'FILE_UNREADABLE' })
     await expect(asked(terminalAt(nodes[0]!), jobFile('run: date\nwhree: 1'))).rejects.toMatchObject({
