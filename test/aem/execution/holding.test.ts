@@ -81,7 +81,8 @@ describe.each(allMeans)('held by $name', ({ means }) => {
 
   test('a suspended unit does nothing until it is resumed, and the time does not count against its limit', async () => {
     const started = startLauncher({ means })
-    const limits = { timeMs: 1_000 }
+    // It has to be suspended within that, also on an emulated machine.
+    const limits = { timeMs: 3_000 }
     const order = held('setsid sh -c "while :; do echo x; sleep 0.02; done" & wait', { limits })
     await started.launcher.start(order)
     await until(() => output(started, order.unitId) !== '')
@@ -89,7 +90,7 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     expect(started.launcher.isSuspended(order.unitId)).toBe(true)
     const before = output(started, order.unitId)
     // Longer than the limit: the watcher of the time wakes meanwhile.
-    await new Promise((resolve) => setTimeout(resolve, 1_300))
+    await new Promise((resolve) => setTimeout(resolve, limits.timeMs + 300))
     expect(output(started, order.unitId)).toBe(before)
     await started.launcher.suspend(order.unitId)
     await started.launcher.resume(order.unitId)
