@@ -37,6 +37,7 @@ const SINGLE_COUNT = 2 * ROUND_COUNT
 /** Jobs that wait have come to their nodes again by then. */
 const REST_MS = quick ? 0 : 30_000
 const SUBMITTED_AT_ONCE = 16
+const TURN_COUNT = quick ? 2 : 10
 const TRUE = { name: 'true', run: ['true'] }
 /** More than there is room for wait behind them. */
 const LONG = { name: 'long', run: ['sleep', '3600'] }
@@ -211,23 +212,27 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
 
   async 'a long queue'(jobs, { daemons }) {
     // Of all users: one alone has no room for so many statements within minutes.
-    const prepare = (count: number): Promise<Submission[]> =>
-      Promise.all(Array.from({ length: count }, (_, index) => jobs.prepare(LONG, { user: index % USER_COUNT })))
+    const prepare = (count: number, daemon = 0): Promise<Submission[]> =>
+      Promise.all(Array.from({ length: count }, (_, index) => jobs.prepare(LONG, { user: index % USER_COUNT, daemon })))
     const oneByOne = async (): Promise<number[]> => submitAll(jobs, await prepare(SINGLE_COUNT), 1)
     // These take all cores; to start them is no part of what is compared.
     await submitAll(jobs, await prepare(RUNNING_COUNT))
     while ((await jobs.list('?state=running')).length < RUNNING_COUNT) await sleep(100)
     const emptyMs = await oneByOne()
-    const submissions = await prepare(QUEUED_COUNT - RUNNING_COUNT - 2 * SINGLE_COUNT)
     const part = Math.ceil(QUEUED_COUNT / 10)
-    const perSecond = async (some: readonly Submission[]): Promise<number[]> => [
-      (1_000 * some.length) / (await timeMs(() => submitAll(jobs, some))),
-    ]
-    const first = await perSecond(submissions.slice(0, part))
-    await submitAll(jobs, submissions.slice(part, -part))
-    const last = await perSecond(submissions.slice(-part))
-    row(`submitted, ${SUBMITTED_AT_ONCE} at a time: the first ${part}`, first, '/s')
-    row(`the last ${part} of ${QUEUED_COUNT} that wait`, last, '/s', first[0])
+    const perSecond = async (some: readonly Submission[]): Promise<number> =>
+      (1_000 * some.length) / (await timeMs(() => submitAll(jobs, some)))
+    const first = await perSecond(await prepare(part))
+    await submitAll(jobs, await prepare(QUEUED_COUNT - RUNNING_COUNT - 2 * SINGLE_COUNT - 2 * part))
+    // The machine's pace has changed meanwhile; two controllers that take turns have the same.
+    const [few, last]: [number[], number[]] = [[], []]
+    for (let turn = 0; turn < TURN_COUNT; turn++) {
+      few.push(await perSecond(await prepare(part / TURN_COUNT, 1)))
+      last.push(await perSecond(await prepare(part / TURN_COUNT)))
+    }
+    row(`submitted, ${SUBMITTED_AT_ONCE} at a time: the first ${part}`, [first], '/s')
+    row(`the last ${part} of ${QUEUED_COUNT} that wait`, last, '/s', first)
+    row('the same, beside the first at another controller', last, '/s', summary(few).median)
     row('submitted one by one, to an empty queue', emptyMs, 'ms')
     row(`while ${QUEUED_COUNT} wait`, await oneByOne(), 'ms', summary(emptyMs).median)
     await sleep(REST_MS)
