@@ -5,6 +5,11 @@ export interface Interned {
   equals(other: this): boolean
 }
 
+export interface Holder {
+  /** Replaces what it has made since the last time by what `Interning.one` gives for it. */
+  share(): void
+}
+
 /**
  * Gives those who hold equal values the same one. The nodes of a simulation mostly know what their neighbours know: so what a hundred thousand of
  * them keep takes little more memory than one of each kind, and is near at hand.
@@ -13,6 +18,17 @@ export class Interning<Value extends Interned> {
   /** By digest: those that were asked for lately, and those of before. */
   #young = new Map<number, Value>()
   #old: ReadonlyMap<number, Value> = new Map()
+  #changing: Holder | undefined
+
+  /**
+   * Somebody has made a value, and is asked to share it when another one does. What comes of all but the last of a run of changes is soon gone, and
+   * would take the places of those that stay.
+   */
+  noteChange(holder: Holder): void {
+    if (holder === this.#changing) return
+    this.#changing?.share()
+    this.#changing = holder
+  }
 
   /** This value, or one that equals it. */
   one(value: Value): Value {

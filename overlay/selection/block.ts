@@ -61,12 +61,14 @@ export class Block implements Interned {
 
   /** Those for which `stays` is true; this block where that is everyone. */
   only(stays: (descriptor: Descriptor) => boolean): Block {
-    const kept = [...this.held.keys()].filter((index) => stays(this.held[index]!))
-    if (kept.length === this.count) return this
-    return new Block(
-      kept.map((index) => this.held[index]!),
-      kept.flatMap((index) => [this.marks[2 * index]!, this.marks[2 * index + 1]!]),
-    )
+    const [held, marks]: [Descriptor[], number[]] = [[], []]
+    for (const [index, descriptor] of this.held.entries()) {
+      if (!stays(descriptor)) continue
+      held.push(descriptor)
+      marks.push(this.marks[2 * index]!, this.marks[2 * index + 1]!)
+    }
+    // Copies take no more room than they need.
+    return held.length === this.count ? this : new Block(held.slice(), marks.slice())
   }
 
   equals(other: Block): boolean {

@@ -1,5 +1,5 @@
 import { isNewer, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
-import type { Interning, PeerId, Rng } from '../env/index.ts'
+import type { Holder, Interning, PeerId, Rng } from '../env/index.ts'
 import { Batch, holdingHash, placeOf } from './batch.ts'
 import { Block } from './block.ts'
 import { BUCKET_COUNT } from './messages.ts'
@@ -9,10 +9,12 @@ import { BUCKET_COUNT } from './messages.ts'
  * (`placeOf`: the bits that lead differ in every kind of cell), in as many blocks as there are buckets, by the leading bits. A bucket's digest is
  * the exclusive-or of its members' hashes (a flat Merkle tree). News is handed on by parts of the same order.
  */
-export class Cell {
+export class Cell implements Holder {
   readonly #blocks: Block[] = Array.from({ length: BUCKET_COUNT }, () => Block.EMPTY)
   readonly #pool: Interning<Block> | undefined
   #count = 0
+  /** A bit for each bucket whose block the pool has not seen. */
+  #unshared = 0
 
   /** Cells with the same `pool` share what they have in common. */
   constructor(pool?: Interning<Block>) {
@@ -189,10 +191,20 @@ export class Cell {
     return found
   }
 
+  share(): void {
+    for (let left = this.#unshared; left !== 0; left &= left - 1) {
+      const bucket = 31 - Math.clz32(left & -left)
+      this.#blocks[bucket] = this.#pool!.one(this.#blocks[bucket]!)
+    }
+    this.#unshared = 0
+  }
+
   #set(bucket: number, block: Block): void {
     const before = this.#blocks[bucket]!
     if (block === before) return
-    this.#blocks[bucket] = this.#pool?.one(block) ?? block
+    this.#blocks[bucket] = block
+    this.#unshared |= 1 << bucket
+    this.#pool?.noteChange(this)
     this.#count += block.count - before.count
   }
 }

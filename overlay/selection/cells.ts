@@ -56,13 +56,13 @@ export class Cells {
   }
 
   /** All that is held of other nodes, the newest word of each, in no order: a contact may be heard of in one cell and not in another. */
-  held(): Iterable<Descriptor> {
+  held(): Descriptor[] {
     const newest = new Map<PeerId, Descriptor>()
     for (const { grouping } of this.#all)
       for (const known of [grouping.cell.descriptors(), grouping.contacts.descriptors()])
         for (const descriptor of known)
           if (isNewer(descriptor, newest.get(descriptor.peer))) newest.set(descriptor.peer, descriptor)
-    return newest.values()
+    return [...newest.values()]
   }
 
   /** One descriptor counts as often as it stands. */

@@ -263,8 +263,9 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
       this.#createCell({ layout: id, grouping: index + 1 }, (descriptor) => groupingKeys(layout, descriptor)[index]!),
     )
     const cycle = this.#cycle(env)
-    for (const descriptor of this.#cells.held())
-      for (const { grouping } of cells) grouping.put(descriptor, grouping.keyOf(descriptor), cycle - 1)
+    const held = this.#cells.held()
+    for (const { grouping } of cells)
+      for (const descriptor of held) grouping.put(descriptor, grouping.keyOf(descriptor), cycle - 1)
     this.#layouts.adopt(layout, cells, env.nowMs)
     this.#listCells()
     for (const cell of cells) cell.start(env)

@@ -26,3 +26,13 @@ test('equal values become one, and others stay what they are, whatever their dig
   expect(words.one(hat)).toBe(hat)
   expect(words.one(new Word('hat'))).toBe(hat)
 })
+
+test('who changes what it holds again and again is asked to share it once, when another one begins to', () => {
+  const words = new Interning<Word>()
+  const asked: string[] = []
+  const [one, other] = ['one', 'other'].map((name) => ({ share: () => void asked.push(name) }))
+  for (const holder of [one!, one!, one!]) words.noteChange(holder)
+  expect(asked).toEqual([])
+  for (const holder of [other!, other!, one!]) words.noteChange(holder)
+  expect(asked).toEqual(['one', 'other'])
+})

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   Cell,
   Interning,
@@ -24,6 +24,16 @@ function descriptorOf(id: PeerId, sequence: number): Descriptor {
 const change = fc.record({ node: fc.nat(599), sequence: fc.nat(3), remove: fc.boolean() })
 
 describe('a cell', () => {
+  test('shares what a run of changes has left, in every bucket, and nothing of what was there in between', () => {
+    const pool = new Interning<Block>()
+    const one = vi.spyOn(pool, 'one')
+    const cells = [new Cell(pool), new Cell(pool), new Cell(pool)]
+    for (const cell of cells) for (const descriptor of all[0]!) cell.put(descriptor)
+    const shared = one.mock.results.map(({ value }) => value as Block)
+    expect(shared).toHaveLength(2 * cells[0]!.summary().length)
+    expect([...new Set(shared)].reduce((sum, { count }) => sum + count, 0)).toBe(ids.length)
+  })
+
   test('law: holds the newest word of each that was put and not removed, and finds it', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 400 }), (changes) => {
