@@ -142,14 +142,20 @@ function repeatKey(site: Site, rng: Rng): void {
   put(site, new Raw(Buffer.concat([head(MAJOR.table, entries.length + 1), ...items])))
 }
 
+/** More than any message may have. */
+const LIST_BYTES_MAX = 2 ** 21
+
 /** A list with its items again and again, to just around the usual bounds; or a table with as many keys. */
 function growList(site: Site, rng: Rng): void {
   const value = valueAt(site)
   const count = pick([2, 9, 13, 17, 65, 257, 513, 5_000], rng)!
   if (Array.isArray(value)) {
     // Long lists of long items are refused by their size before anything looks at them.
-    const length = isContainer(value[0]) ? Math.min(count, 513) : count
-    put(site, value.length === 0 ? [] : Array.from({ length }, (_, index) => value[index % value.length]))
+    const fitting = Math.ceil((LIST_BYTES_MAX * value.length) / emit(value).length)
+    const length = Math.min(count, fitting, isContainer(value[0]) ? 513 : Infinity)
+    const items = value.length === 0 ? [] : Array.from({ length }, (_, index) => value[index % value.length])
+    // As bytes: the next change to one of its items would be one to all that are the same.
+    put(site, new Raw(emit(items)))
   } else if (isTable(value)) {
     for (let index = 0; index < Math.min(count, 300); index++) define(value, `k${index}`, index)
   }
