@@ -153,9 +153,13 @@ function growList(site: Site, rng: Rng): void {
     // Long lists of long items are refused by their size before anything looks at them.
     const fitting = Math.ceil((LIST_BYTES_MAX * value.length) / emit(value).length)
     const length = Math.min(count, fitting, isContainer(value[0]) ? 513 : Infinity)
-    const items = value.length === 0 ? [] : Array.from({ length }, (_, index) => value[index % value.length])
-    // As bytes: the next change to one of its items would be one to all that are the same.
-    put(site, new Raw(emit(items)))
+    // Repeats are bytes: the next change to an item would be one to all that are the same.
+    const repeats = value.map((item) => new Raw(emit(item)))
+    const itemAt = (index: number): unknown => (index < value.length ? value[index] : repeats[index % value.length])
+    put(
+      site,
+      Array.from({ length }, (_, index) => itemAt(index)),
+    )
   } else if (isTable(value)) {
     for (let index = 0; index < Math.min(count, 300); index++) define(value, `k${index}`, index)
   }
