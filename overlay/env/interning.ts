@@ -5,6 +5,7 @@ export interface Interned {
   equals(other: this): boolean
 }
 
+/** Who keeps values of an `Interning`, and makes new ones of them. */
 export interface Holder {
   /** Replaces what it has made since the last time by what `Interning.one` gives for it. */
   share(): void

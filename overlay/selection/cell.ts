@@ -13,7 +13,7 @@ export class Cell implements Holder {
   readonly #blocks: Block[] = Array.from({ length: BUCKET_COUNT }, () => Block.EMPTY)
   readonly #pool: Interning<Block> | undefined
   #count = 0
-  /** A bit for each bucket whose block the pool has not seen. */
+  /** A bit for each of the 32 buckets whose block the pool has not seen. */
   #unshared = 0
 
   /** Cells with the same `pool` share what they have in common. */

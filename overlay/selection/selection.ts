@@ -264,6 +264,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     )
     const cycle = this.#cycle(env)
     const held = this.#cells.held()
+    // One cell after another: each shares its blocks once, when the next begins.
     for (const { grouping } of cells)
       for (const descriptor of held) grouping.put(descriptor, grouping.keyOf(descriptor), cycle - 1)
     this.#layouts.adopt(layout, cells, env.nowMs)
