@@ -1,5 +1,3 @@
-import { existsSync, lstatSync } from 'node:fs'
-import { dirname } from 'node:path'
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator } from './isolator.ts'
 import { CONTAINER_ROOT, stepIn } from './step-in.ts'
@@ -54,33 +52,19 @@ function ownEntries({ work, tmp, peersDirectory, socketDirectory }: IsolatedView
   ]
 }
 
-/** Where programs look for how many processors there are: of the machine, also in a container. */
-const PROCESSORS_PATH = '/sys/devices/system'
-/** How names are found, which an image cannot know. */
-const NAMES_PATHS = ['/etc/resolv.conf', '/etc/hosts']
-
 function imageEntries(imageRoot: string, view: IsolatedView): string[] {
-  const { work, peersDirectory = work, socketDirectory = work, hasNetwork } = view
-  const own = ['/proc', '/dev', '/tmp', '/var/tmp', PROCESSORS_PATH, work, peersDirectory, socketDirectory]
-  const { directories, entries, links } = imageTreeOf(imageRoot, own)
-  const names = hasNetwork ? NAMES_PATHS.filter((path) => existsSync(path) && isPlainFile(imageRoot, path)) : []
+  const { entries, links, ofMachine } = imageTreeOf(imageRoot, view)
+  const inside = (kind: string, source: string, path: string): string[] => {
+    const place = `${CONTAINER_ROOT}${path}`
+    return [...above(place), kind, source, place]
+  }
   return [
     // Perl wants it.
     ...['--dir', '/dev', '--dev-bind', '/dev/null', '/dev/null'],
-    ...['--dir', CONTAINER_ROOT],
-    ...directories.flatMap((path) => ['--dir', `${CONTAINER_ROOT}${path}`]),
-    ...entries.flatMap((path) => ['--ro-bind', `${imageRoot}${path}`, `${CONTAINER_ROOT}${path}`]),
-    ...links.flatMap(({ path, target }) => ['--symlink', target, `${CONTAINER_ROOT}${path}`]),
-    ...names.flatMap((path) => ['--ro-bind', path, `${CONTAINER_ROOT}${path}`]),
-    ...above(`${CONTAINER_ROOT}${PROCESSORS_PATH}`),
-    ...['--ro-bind', PROCESSORS_PATH, `${CONTAINER_ROOT}${PROCESSORS_PATH}`],
+    ...entries.flatMap((path) => inside('--ro-bind', `${imageRoot}${path}`, path)),
+    ...links.flatMap(({ path, target }) => inside('--symlink', target, path)),
+    ...ofMachine.flatMap((path) => inside('--ro-bind', path, path)),
   ]
-}
-
-/** Over which something can be mounted without that it leads elsewhere. */
-function isPlainFile(imageRoot: string, path: string): boolean {
-  const isDirectory = lstatSync(`${imageRoot}${dirname(path)}`, { throwIfNoEntry: false })?.isDirectory()
-  return isDirectory === true && lstatSync(`${imageRoot}${path}`, { throwIfNoEntry: false })?.isFile() === true
 }
 
 /** Makes what is above a path, for everybody to pass: what bubblewrap makes by itself only its user can. */

@@ -53,10 +53,9 @@ async function isolates(isolator: Isolator, place: string): Promise<boolean> {
 }
 
 async function containersLackOf(isolator: Isolator, { perl }: Tools, place: string): Promise<string | undefined> {
-  if (isolator.name !== 'bubblewrap') return 'containers need bubblewrap'
   if (perl === undefined) return 'containers need Perl'
   const { status } = await attempt(isolator, place, (imageRoot) => ({ command: ['none'], imageRoot }))
-  return status === NOT_FOUND_STATUS ? undefined : 'bubblewrap makes no containers here'
+  return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} makes no containers here`
 }
 
 /** Runs a command in a view of its own; `trialOf` is given an empty directory that the view does not show. */

@@ -1,12 +1,20 @@
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { JobSocket } from '../../../overlay/contract/index.ts'
 import { Images } from '../../../aem/execution/images/index.ts'
-import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import type { UnitExit, UnitOrder } from '../../../aem/protocol/index.ts'
 import {
   beside,
@@ -18,21 +26,22 @@ import {
   text,
   type Started,
 } from './fixture.ts'
+import { isolators } from './isolators.ts'
 import { tarOf } from './layout.ts'
 import { makeLittleRoot } from './little-root.ts'
 import { until } from './processes.ts'
 
-const place = mkdtempSync(join(tmpdir(), 'roost-containers-'))
-afterAll(() => rmSync(place, { recursive: true, force: true }))
-const { isolator, containersLack } = await findIsolation(place)
-if (containersLack !== undefined) console.warn(`${containersLack}: containers are not tested`)
+for (const { containersLack } of isolators)
+  if (containersLack !== undefined) console.warn(`${containersLack}: containers are not tested`)
 
-describe.runIf(containersLack === undefined)('in a container, a unit', () => {
+describe.each(isolators.filter((one) => !one.containersLack))('in a container by $name, a unit', ({ isolator }) => {
+  const place = mkdtempSync(join(tmpdir(), 'roost-containers-'))
+  afterAll(() => rmSync(place, { recursive: true, force: true }))
   const offered = join(place, 'offered')
   let images: Images
   beforeAll(async () => {
     makeLittleRoot(join(offered, 'little'))
-    images = await Images.open({ root: join(place, 'images'), offered, isolator: isolator! })
+    images = await Images.open({ root: join(place, 'images'), offered, isolator })
   })
 
   const start = (changes: Parameters<typeof startLauncher>[0] = {}): Started =>
@@ -58,7 +67,7 @@ describe.runIf(containersLack === undefined)('in a container, a unit', () => {
     const started = start()
     const order = contained(`
       pwd; echo made >"$ROOST_SANDBOX/made"; echo x >/tmp/x; cat /var/tmp/x "$ROOST_PEERS"
-      for path in /x /etc/x /etc/os-release /var/x /var/lib/things/x "$ROOST_PEERS" /dev/x; do
+      for path in /x /etc/x /etc/os-release /var/x /var/lib/things/x "$ROOST_PEERS" /dev/x /sys/x; do
         (echo x >"$path") 2>/dev/null && echo "wrote $path"
       done`)
     await run(started, order)
@@ -87,6 +96,17 @@ describe.runIf(containersLack === undefined)('in a container, a unit', () => {
     expect(said).toContain('LINES=a\nb\n')
     expect(said).toContain('UID=7\n')
     expect(said).not.toContain('ROOST_PASSED')
+  })
+
+  test('sees entries of any name, and nothing of the system by a link or by a name that is no UTF-8', async () => {
+    const root = makeLittleRoot(join(offered, 'odd'))
+    const names = ['--', 'a b', 'a\nb', 'a\\040b', '$(x)*']
+    for (const name of names) writeFileSync(join(root, name), name)
+    symlinkSync('/usr', join(root, 'out'))
+    symlinkSync('/usr', join(root, '\uFFFD'))
+    writeFileSync(Buffer.concat([Buffer.from(`${root}/`), Buffer.of(0xff)]), '')
+    const look = ['sh', '-c', 'cat "$@"; ls /out/ /\uFFFD/ 2>/dev/null', 'look', ...names.map((name) => `/${name}`)]
+    expect((await see(look, { container: 'odd' })).said).toBe(names.join(''))
   })
 
   test('has no privileges, and its own processes alone', async () => {
@@ -138,10 +158,10 @@ describe.runIf(containersLack === undefined)('in a container, a unit', () => {
     answer = 'second\n'
     const second = start({ root, serveJob })
     await second.launcher.recover()
-    const command = 'cat /etc/os-release; id -u; echo $OWN; pwd; exit 9'
+    const command = 'cat /etc/os-release; [ -O . ] && echo owner; echo $OWN; pwd; exit 9'
     const heard = await beside(second, order, command)
     const { work } = second.launcher.directoryOf(order.unitId)
-    expect(heard).toEqual({ said: `little\n${statSync(work).uid}\nvalue\n${work}\n`, complained: '', code: 9 })
+    expect(heard).toEqual({ said: `little\nowner\nvalue\n${work}\n`, complained: '', code: 9 })
     writeFileSync(join(work, 'gate'), '')
     expect(await second.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
     expect(text(second, order.unitId)).toBe('first\nsecond\n')

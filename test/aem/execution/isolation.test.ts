@@ -1,35 +1,16 @@
 import { once } from 'node:events'
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { JobSocket } from '../../../overlay/contract/index.ts'
-import { findIsolation, type Isolator } from '../../../aem/execution/isolation/index.ts'
+import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import type { UnitExit, UnitOrder } from '../../../aem/protocol/index.ts'
 import { beside, expectToPause, NODE, orderFor, run, startLauncher, temporaryDirectory, text } from './fixture.ts'
+import { isolators } from './isolators.ts'
 import { cgroupsV1, cgroupsV2, nursery } from './means.ts'
 import { stateOf, until } from './processes.ts'
-
-const isolators: { readonly name: string; readonly isolator: Isolator }[] = []
-for (const name of ['bubblewrap', 'unshare'] as const) {
-  const place = mkdtempSync(join(tmpdir(), 'roost-isolation-'))
-  const { isolator } = await findIsolation(place, name)
-  rmSync(place, { recursive: true })
-  if (isolator) isolators.push({ name, isolator })
-  else console.warn(`${name} cannot be had here: its tests are skipped`)
-}
 
 describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   const means = { isolator, ...((cgroupsV1 ?? cgroupsV2) && { cgroups: cgroupsV1 ?? cgroupsV2 }) }

@@ -23,7 +23,7 @@ test('doctor hears what a daemon without privileges lacks, and what to do', asyn
 
 test.each([
   [{}, []],
-  [{ containersLack: 'containers need bubblewrap' }, ['containers']],
+  [{ containersLack: 'containers need Perl' }, ['containers']],
   [{ isolator: undefined, users: { self: 'me', ids: USER_IDS_DEFAULT } }, ['members']],
 ])('it hears of nothing that is there: %j', (changes, names) => {
   const all = { nursery: {}, isolator: {} } as ExecutionMeans
