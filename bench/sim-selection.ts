@@ -1,7 +1,7 @@
 // How many nodes does a query ask, as a grid grows, on tables that gossip has built?
 //
 // Machines with 16 uniform attributes; fifty are wanted of a box that constrains three of them and holds a share of all nodes. One grid
-// grows from size to size, settles, and is asked by as many nodes as there are queries, all at once.
+// grows from size to size, settles, at least until queries go by a layout, and is asked by as many nodes as there are queries, all at once.
 // Baseline: DESIGN's static models at 100,000 nodes with cells in four groupings of four attributes: 1.5, 3.9 and 23 contacts for
 // shares of 0.125, 0.0125 and 0.001. `--quick` runs a small grid, to see that the bench still runs; `--nodes 1000,10000` other sizes;
 // `--settle CYCLES`, `--queries N` and `--seed S` set the rest: a size that is named twice settles again and is asked again. 10,000 nodes
@@ -10,6 +10,7 @@
 
 import { parseArgs } from 'node:util'
 import type { FindResult } from '../overlay/discovery/index.ts'
+import { SELECTION_DEFAULTS } from '../overlay/selection/index.ts'
 import { Simulation } from '../sim/engine/index.ts'
 import { drawsFor, uniformPopulation } from '../sim/population/index.ts'
 import { generateQuestions, type Question } from '../sim/queries/index.ts'
@@ -55,7 +56,7 @@ async function measure(nodesCount: number): Promise<void> {
   }
   const stage = { simulation, nodesCount, settings: {}, samples: drawsFor(seed, 'story'), progress }
   if (values.established) await establish(stage, grid, nodesCount)
-  else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: Number(values.settle) })
+  else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: Number(values.settle), isSettled })
   const { user, system } = process.cpuUsage()
   const kept = grid.up.map((index) => grid.discoveryAt(index).selectionState.descriptorCount)
   const rssBytes = process.memoryUsage().rss
@@ -83,6 +84,14 @@ async function measure(nodesCount: number): Promise<void> {
       '',
     )
   }
+}
+
+/** Until then a figure would be that of home cells, of which a query asks one after another. */
+function isSettled(): boolean {
+  return grid.up.every((index) => {
+    const { nodeCount, isLayoutUsed } = grid.discoveryAt(index).selectionState
+    return isLayoutUsed || nodeCount <= SELECTION_DEFAULTS.cellCountMax
+  })
 }
 
 function ask(share: number): Promise<FindResult[]> {

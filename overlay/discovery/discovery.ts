@@ -138,6 +138,8 @@ export interface SelectionState {
   readonly answeredCount: number
   /** Names the newest layout; 0 where there is none. */
   readonly layout: number
+  /** Whether queries go by a layout: while the first one fills they ask home cells. */
+  readonly isLayoutUsed: boolean
   /** The epoch of the newest layout, and its groupings as lists of attributes. */
   readonly epoch: number
   readonly groupings: readonly (readonly string[])[]
@@ -328,6 +330,7 @@ class MountedDiscovery implements Discovery {
       descriptorCount: this.#selection.cells.entryCount,
       answeredCount: this.#answerer.answeredCount,
       layout: layout === undefined ? 0 : layoutId(layout),
+      isLayoutUsed: this.#selection.queryTable(this.#surroundings) !== undefined,
       epoch: layout?.epoch ?? 0,
       groupings: layout?.groupings ?? [],
     }

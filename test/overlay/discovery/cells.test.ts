@@ -108,6 +108,15 @@ describe.each([[1], [519296986], [FRESH_SEED]])('a grid of many cells (seed %i)'
   })
 })
 
+test('a first layout is used when it has had time to fill, and not before', async () => {
+  const grid = new Grid({ seed: 1, count: 160, attributes, discovery: { selection: SELECTION } })
+  const states = () => grid.up().map(({ selectionState }) => selectionState)
+  await grid.simulation.until(() => states().every(({ layout }) => layout !== 0), SETTLE_MS)
+  expect(states().filter(({ layout, isLayoutUsed }) => layout === 0 || isLayoutUsed)).toEqual([])
+  await grid.simulation.run(2 * SELECTION.layoutSettleMs)
+  expect(states().filter(({ isLayoutUsed }) => !isLayoutUsed)).toEqual([])
+})
+
 test('the half that did not hear what made its cell split does not go on answering for both', async () => {
   const { found, there } = await compare(await joinedGrid(3380529260), 'Cores == 48', ({ Cores }) => Cores === 48)
   expect(found).toEqual(there)
