@@ -90,6 +90,6 @@ export function checkMeans(means: ExecutionMeans): readonly PluginCheck[] {
       'install bubblewrap, and let users make name spaces',
     )
   else if (containersLack !== undefined)
-    warn('containers', `jobs in containers do not run here: ${containersLack}`, 'install Perl, or bubblewrap too')
+    warn('containers', `jobs in containers do not run here: ${containersLack}`, 'install Perl and bubblewrap')
   return checks
 }

@@ -38,7 +38,7 @@ tar --list --quoting-style=literal --file=- | while IFS= read -r path; do
   esac
 done
 `
-/** A unit has a `/dev` of its own, and who has no privileges can make no devices, and keep no owners or set-id bits, though a name space calls it root. */
+/** A unit has a `/dev` of its own, and who has no privileges can make no devices. Owners and modes tar would keep where a name space calls it root. */
 const ADD = `exec tar --extract --file=- --no-same-owner --no-same-permissions --delay-directory-restore --exclude='.wh.*' --anchored --exclude='dev/*' --exclude='./dev/*'`
 /** Whoever runs it may read it, and we may remove it. Over the last two something is mounted where a unit has the network. */
 const FINISH = `
