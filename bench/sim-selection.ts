@@ -86,7 +86,7 @@ async function measure(nodesCount: number): Promise<void> {
   }
 }
 
-/** Until then a figure would be that of home cells, of which a query asks one after another. */
+/** Until then a figure would be that of home cells, which say nothing of what their members are. */
 function isSettled(): boolean {
   return grid.up.every((index) => {
     const { nodeCount, isLayoutUsed } = grid.discoveryAt(index).selectionState
