@@ -11,8 +11,8 @@ const IMAGE_PATH = '/image'
  * socket's directory or nothing, that of the peers or nothing, the root of an image or nothing, the system's directories and its links (`path target`), a line each; then the
  * steps that make a container's root (`containerSteps`), `--`, and the command. These steps are taken within the view, so that no name in an image leads beyond that.
  *
- * A mount that is bound again can be made read-only only by itself, not with those below it: so each is, in turn. What fails on
- * the way ends the unit before its command.
+ * A mount that is bound again can be made read-only only by itself, not with those below it: so each is, in turn. The kernel's list has
+ * blanks and backslashes in octal, as `printf` reads them; a slash keeps a last line feed. What fails on the way ends the unit before its command.
  */
 const SCRIPT = `
 set -e
@@ -33,8 +33,13 @@ END
 [ -z "$image" ] || bind "$image" ${IMAGE_PATH}
 while read -r _ _ _ _ point _; do
   case $point in
-    *\\\\*) exit 1 ;;
-    "$root"/*) mount -o remount,bind,ro,nosuid,nodev "$point" ;;
+    *\\\\*)
+      format=$(printf '%s/' "$point" | sed 's/%/%%/g')
+      point=$(printf "$format")
+      ;;
+  esac
+  case $point in
+    "$root"/?*) mount -o remount,bind,ro,nosuid,nodev "$point" ;;
   esac
 done </proc/self/mountinfo
 while read -r link target; do

@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { JobSocket } from '../../../overlay/contract/index.ts'
-import { findIsolation } from '../../../aem/execution/isolation/index.ts'
+import { findIsolation, type Isolator } from '../../../aem/execution/isolation/index.ts'
 import type { UnitExit, UnitOrder } from '../../../aem/protocol/index.ts'
 import { beside, expectToPause, NODE, orderFor, run, startLauncher, temporaryDirectory, text } from './fixture.ts'
 import { isolators } from './isolators.ts'
@@ -61,6 +61,21 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     const { said } = await see(tries.map((path) => `(echo x >${path}) 2>/dev/null && echo wrote ${path}`).join('; '))
     expect(said).toBe('')
     expect(tries.slice(0, 5).some((path) => existsSync(path))).toBe(false)
+  })
+
+  test.runIf(process.getuid?.() === 0)('can read, and not write, what is mounted under any name', async () => {
+    const point = '/opt/a 1\\b%s'
+    const mounting = `mount -t tmpfs x /opt && mkdir "$0" && mount -t tmpfs x "$0" && echo seen >"$0/f" && exec "$@"`
+    const wrap: Isolator['wrap'] = (view) => ['unshare', '--mount', 'sh', '-c', mounting, point, ...isolator.wrap(view)]
+    const started = startLauncher({ means: { ...means, isolator: { name: isolator.name, wrap } } })
+    const order = isolated(`cd '${point}' && cat f && ! touch g 2>/dev/null`)
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(text(started, order.unitId)).toBe('seen\n')
+  })
+
+  test('runs where the data directory has a space in its name', async () => {
+    const started = startLauncher({ means, root: join(temporaryDirectory(), 'all units') })
+    expect(await run(started, isolated('touch here && ! touch /etc/x'))).toEqual({ kind: 'exited', code: 0 })
   })
 
   test('reads where the other units are, and cannot change it', async () => {
