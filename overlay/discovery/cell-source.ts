@@ -404,7 +404,7 @@ class CellSeeking implements Seeking {
     if (answer.matchCount >= question.wanted) return
     const isNear = (descriptor: Descriptor): boolean =>
       commonPrefix(grouping.keyOf(descriptor), grouping.keyOf(first)) >= answer.depth
-    const isOther = ({ peer }: Descriptor): boolean => peer !== first.peer && !this.#unable.has(peer)
+    const isOther = ({ peer }: Descriptor): boolean => !errand.tried.includes(peer) && !this.#unable.has(peer)
     // Who calls its cell finer than it is has nobody near it.
     const second =
       [...answer.descriptors, ...errand.contacts].filter(isOther).find(isNear) ?? errand.contacts.find(isOther)
