@@ -440,9 +440,12 @@ class MountedDiscovery implements Discovery {
     else this.#onEvent({ ...event, protocol: 'guests' })
   }
 
-  /** Somebody was named who may be a neighbour. Of others whom somebody names there are enough, and nobody knows why they are named. */
+  /**
+   * Somebody was named who may be a neighbour. Of others whom somebody names there are enough, and nobody knows why they are named. But who has no
+   * fair choice may have been told of a cell that there is not, and its true neighbours lie outside of that.
+   */
   #onMet(descriptor: Descriptor): void {
-    if (this.#selection.cells.isHome(descriptor)) this.#hear(descriptor)
+    if (this.#selection.cells.isHome(descriptor) || !this.guestState.isFair) this.#hear(descriptor)
   }
 
   #onSelection(event: SelectionEvent): void {

@@ -23,6 +23,10 @@ export class Home implements HomeCell {
     return this.#cell.isSettled
   }
 
+  get isSmall(): boolean {
+    return this.#cell.grouping.isSmall
+  }
+
   get memberCount(): number {
     return this.#cell.grouping.cell.count
   }

@@ -1,5 +1,5 @@
 import { peerKey, type Descriptor } from '../descriptor/index.ts'
-import type { PeerId } from '../env/index.ts'
+import { sample, type PeerId } from '../env/index.ts'
 import { commonPrefix } from '../placement/index.ts'
 import type { Contact } from '../sampling/index.ts'
 import type { GuestsEnv } from './guests.ts'
@@ -76,12 +76,12 @@ export class Errands {
     if (errand.visit !== undefined && isNear) errand.welcomedBy.add(from)
   }
 
-  /** Goes on to the nearest of those who were named. Says whether that was an answer to a question. */
+  /** Goes on to one of those who were named. Says whether that was an answer to a question. */
   onRefer(from: PeerId, round: number, descriptors: readonly Descriptor[], env: GuestsEnv): boolean {
     const path = this.#take(from, round)
     if (path === undefined) return false
     const { errand, asked } = path
-    const next = asked.length < this.#options.hopCountMax ? this.#nearest(path, descriptors, from, env) : undefined
+    const next = asked.length < this.#options.hopCountMax ? this.#next(path, descriptors, from, env) : undefined
     if (next === undefined) errand.openCount--
     else this.#go(path, next, env)
     return true
@@ -110,28 +110,25 @@ export class Errands {
     return path
   }
 
-  /** Any of the nearest; who only asks who is there has arrived where nobody is nearer. */
-  #nearest(
+  /**
+   * A visitor takes any of the nearest. Who asks who is there takes any that is nearer than the last, and has arrived where none is: it asks
+   * again and again, and the very nearest may be the same liar each time.
+   */
+  #next(
     { errand, asked }: Path,
     descriptors: readonly Descriptor[],
     from: PeerId,
     env: GuestsEnv,
   ): Descriptor | undefined {
     const depth = Math.max(this.#dependencies.depth(), 1)
-    let best: Descriptor | undefined
-    let bestBits = errand.visit === undefined ? Math.min(commonPrefix(peerKey(from), errand.key), depth) : -1
-    let equalCount = 0
-    for (const descriptor of descriptors) {
-      const { peer } = descriptor
-      if (peer === env.self || asked.includes(peer)) continue
-      const bits = Math.min(commonPrefix(peerKey(peer), errand.key), depth)
-      if (bits > bestBits) {
-        best = descriptor
-        bestBits = bits
-        equalCount = 1
-      } else if (bits === bestBits && best !== undefined && env.rng.below(++equalCount) === 0) best = descriptor
-    }
-    return best
+    const bitsOf = (peer: PeerId): number => Math.min(commonPrefix(peerKey(peer), errand.key), depth)
+    const named = descriptors.filter(({ peer }) => peer !== env.self && !asked.includes(peer))
+    const bitsMin = errand.visit === undefined ? bitsOf(from) + 1 : Math.max(...named.map(({ peer }) => bitsOf(peer)))
+    return sample(
+      named.filter(({ peer }) => bitsOf(peer) >= bitsMin),
+      1,
+      env.rng,
+    )[0]
   }
 }
 

@@ -28,6 +28,7 @@ export class FairView {
   readonly #viewSize: number
   #secret = 0
   #descriptors: readonly Descriptor[] = []
+  #lastFair: readonly Descriptor[] = []
   #isFair = false
   /** Whether it has to be looked again if there is a fair choice, and whether the view is of what there was at that look. */
   #isStale = true
@@ -104,7 +105,7 @@ export class FairView {
     const lowest = new Lowest(isOneCell ? this.#viewSize : this.#countFor(guestsPerMember))
     if (isOneCell) this.#offerMembers(lowest, self, wallMs)
     else this.#offerGuests(lowest, self, wallMs)
-    this.#descriptors = lowest.descriptors
+    this.#descriptors = this.#lastFair = lowest.descriptors
   }
 
   /** Of a grid that is one cell. */
@@ -128,7 +129,7 @@ export class FairView {
   /** While there is no fair choice, those who were one and live still are. A node without them knows its cell, if nothing else. */
   #pickForNow({ self, nowMs }: Surroundings, wallMs: number): readonly Descriptor[] {
     const { home, checks } = this.#dependencies
-    const left = this.#descriptors.filter(({ peer }) => !checks.isSilent(peer))
+    const left = this.#lastFair.filter(({ peer }) => !checks.isSilent(peer))
     if (2 * left.length >= this.#viewSize || !home.isReady(nowMs)) return left
     const lowest = new Lowest(this.#viewSize)
     this.#offerMembers(lowest, self, wallMs)

@@ -156,10 +156,9 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
     this.#hosting.seeOff(wallMs)
     this.#checks.forgive(env.nowMs)
     const isFair = this.#fairView.isFair(env)
-    if (this.#isLookDue(isFair)) {
-      this.#visiting.lookAround(env)
-      if (!isFair) this.#visiting.beginAnew()
-    }
+    const isLookDue = this.#isLookDue(isFair)
+    if (isLookDue || this.#home.isSmall) this.#visiting.lookAround(env)
+    if (isLookDue && !isFair) this.#visiting.beginAnew()
     if (this.#home.depth === 0 || !this.#home.isSettled) return
     this.#visiting.run(wallMs, env)
     this.#checks.run(this.#fairView.descriptors(env), env)
@@ -196,6 +195,8 @@ export interface HomeCell {
   readonly isSettled: boolean
   isReady(nowMs: number): boolean
   encloses(key: number): boolean
+  /** Whether it has too few members: as one has in which attackers are alone with this node. */
+  readonly isSmall: boolean
   /** This node included, as in what follows. */
   readonly memberCount: number
   members(): readonly Descriptor[]

@@ -42,7 +42,7 @@ export class Known {
     return nearest.descriptors[0]
   }
 
-  /** Tells a peer who is nearest to a key: of the home cell any, where it lies there. */
+  /** Tells a peer who is nearest to a key: of the home cell any, where it lies there. Always several, for one may be a liar. */
   refer(to: PeerId, round: number, key: number, env: GuestsEnv): void {
     const isOut = (peer: PeerId): boolean => peer === to
     const nearest = new Nearest({ key, depth: this.#home.depth, count: REFERRED_COUNT_MAX }, env.rng)

@@ -38,57 +38,44 @@ export class Lowest {
 }
 
 /**
- * Up to `count` of all that are offered, of those that share most with a key, each of these as likely (reservoir sampling). Bits beyond
- * those of a cell do not count: in it nobody is nearer for having the better name.
+ * The `count` of all that are offered who share most with a key, by chance among equals. Bits beyond those of a cell do not count: in it nobody is
+ * nearer for having the better name.
  */
 export class Nearest {
   readonly #key: number
   readonly #depth: number
-  readonly #count: number
+  readonly #lowest: Lowest
   readonly #rng: Rng
-  #descriptors: Descriptor[] = []
-  #bits = 0
-  #seenCount = 0
 
   constructor(options: { readonly key: number; readonly depth: number; readonly count: number }, rng: Rng) {
     this.#key = options.key
     this.#depth = options.depth
-    this.#count = options.count
+    this.#lowest = new Lowest(options.count)
     this.#rng = rng
   }
 
+  /** The nearest first. */
   get descriptors(): readonly Descriptor[] {
-    return this.#descriptors
+    return this.#lowest.descriptors
   }
 
-  /** Whether one of this key would be as near as those that are. */
+  /** Whether one of this key could be among them. */
   wants(key: number): boolean {
-    return this.#bitsOf(key) >= this.#bits
+    return this.#lowest.wants(this.#distanceTo(key))
   }
 
   /** Offers the one at `index` of some, whose key this is: who would not be among them is not even fetched from memory. */
   offer(key: number, some: (index: number) => Descriptor, index: number, isOut: (peer: PeerId) => boolean): void {
-    const bits = this.#bitsOf(key)
-    if (bits < this.#bits) return
-    const isNearer = bits > this.#bits
-    const place = isNearer ? 0 : this.#nextPlace()
-    if (place >= this.#count) return
+    if (!this.wants(key)) return
+    const rank = this.#distanceTo(key) + this.#rng.real()
+    if (!this.#lowest.wants(rank)) return
     const descriptor = some(index)
-    if (isOut(descriptor.peer)) return
-    if (isNearer) {
-      this.#bits = bits
-      this.#descriptors = []
-      this.#seenCount = 1
-    }
-    this.#descriptors[place] = descriptor
+    const { peer } = descriptor
+    if (!isOut(peer) && !this.descriptors.some((other) => other.peer === peer)) this.#lowest.add(rank, descriptor)
   }
 
-  #nextPlace(): number {
-    const place = this.#rng.below(++this.#seenCount)
-    return this.#descriptors.length < this.#count ? this.#descriptors.length : place
-  }
-
-  #bitsOf(key: number): number {
-    return Math.min(commonPrefix(key, this.#key), this.#depth)
+  /** In bits. */
+  #distanceTo(key: number): number {
+    return Math.max(this.#depth - commonPrefix(key, this.#key), 0)
   }
 }

@@ -66,6 +66,11 @@ export class Grouping {
     return this.#depth
   }
 
+  /** Whether the cell is one of several, and has fewer members than such a cell should. */
+  get isSmall(): boolean {
+    return this.#depth > 0 && this.cell.count < this.#options.cellCountMin
+  }
+
   /**
    * How many bits those share with this node of whom it knows everyone: one more than the cell has while a half that it took in is being
    * learned, and one more still where that has happened twice.
@@ -157,9 +162,8 @@ export class Grouping {
    * proved too many before, not for a while; but nobody stays alone in a cell for long, as who was told of one that there is not would.
    */
   grow(cycle: number): boolean {
-    const { count } = this.cell
-    if (this.#depth === 0 || count >= this.#options.cellCountMin) return false
-    const rest = count > ALONE_COUNT ? this.#growRest : this.#aloneRest
+    if (!this.isSmall) return false
+    const rest = this.cell.count > ALONE_COUNT ? this.#growRest : this.#aloneRest
     if (rest.isOn(cycle)) return false
     rest.begin(cycle)
     // Who was told of a cell that there is not would be alone for many levels. A sibling that is too large for one cell ends it: with it the cell splits again.

@@ -48,6 +48,7 @@ function homeOf(fields: Partial<HomeCell> = {}): HomeCell {
     isSettled: true,
     isReady: () => true,
     encloses: (key) => prefixMatches(key, peerKey(self), DEPTH),
+    isSmall: false,
     memberCount: held.length,
     members: () => held,
     pick: (rng) => pick(held, rng),
@@ -269,6 +270,16 @@ describe('the view', () => {
     expect(new Set(gone)).toEqual(new Set([...silent].map(({ peer }) => peer)))
   })
 
+  test('that was no fair choice is not kept when more members become known', () => {
+    const [first, later] = [members.slice(1, 21), members.slice(21)]
+    let known = first
+    const played = new Played({ members: () => known.map((peer) => descriptorOf(peer)) })
+    expect(new Set(viewOf(played).map(({ peer }) => peer))).toEqual(new Set(first))
+    known = [...first, ...later]
+    played.advance(1_000)
+    expect(viewOf(played).filter(({ peer }) => later.includes(peer)).length).toBeGreaterThan(10)
+  })
+
   test('is of members where the grid is one cell', () => {
     const played = new Played({ depth: 0, encloses: () => true })
     expect(viewOf(played).length).toBe(GUESTS_DEFAULTS.viewSize)
@@ -343,6 +354,32 @@ describe('a visitor', () => {
     played.guests.receive(to, { type: 'refer', round: message.round, descriptors: near }, played.env)
     const met = played.env.events.flatMap((event) => (event.type === 'met' ? [event.descriptor] : []))
     expect(met).toEqual(near)
+  })
+
+  test('looks around in each cycle while its cell is small, and else seldom', () => {
+    const askingCycleCount = (isSmall: boolean): number => {
+      const played = new Played({ isSmall })
+      return Array.from({ length: 12 }).filter(() => {
+        played.advance(GUESTS_DEFAULTS.cycleMs)
+        return played.env.takeSent().some(({ message }) => message.type === 'ask')
+      }).length
+    }
+    expect([askingCycleCount(true), askingCycleCount(false)]).toEqual([12, 5])
+  })
+
+  test('who looks around goes on to any who is nearer, not always to the nearest', () => {
+    const withBits = (bits: number): string => ids.find((peer) => commonPrefix(peerKey(peer), peerKey(self)) === bits)!
+    const [seed, asFar, ...nearer] = [withBits(1), withBits(0), withBits(2), withBits(3), withBits(DEPTH)]
+    const played = new Played({ isSettled: false, isReady: () => false, members: () => [descriptorOf(self)] }, [seed])
+    const descriptors = [asFar, ...nearer].map((peer) => descriptorOf(peer))
+    const next = new Set<string>()
+    for (let step = 0; step < 1_000; step++) {
+      played.advance(GUESTS_DEFAULTS.replyTimeoutMs / 2)
+      for (const { message } of played.env.takeSent())
+        if (message.type === 'ask')
+          for (const { to } of played.say(seed, { type: 'refer', round: message.round, descriptors })) next.add(to)
+    }
+    expect(next).toEqual(new Set(nearer))
   })
 
   test('an answer counts once, from who was asked', () => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { commonPrefix, keyOf, seededRng } from '../../../overlay/index.ts'
+import { commonPrefix, keyOf, seededRng, type Descriptor } from '../../../overlay/index.ts'
 import { Lowest, Nearest } from '../../../overlay/guests/picks.ts'
 import { descriptorOf } from './support.ts'
 import { peerIds } from '../descriptor/hand-env.ts'
@@ -33,6 +33,16 @@ describe('the nearest', () => {
     offerAll(nearest, nobody)
     expect(nearest.descriptors.length).toBe(8)
     for (const descriptor of nearest.descriptors) expect(commonPrefix(keyOf(descriptor), 0)).toBeGreaterThanOrEqual(3)
+  })
+
+  test('are as many as are wanted though few are that near, the nearest first, each once', () => {
+    const nearest = new Nearest({ key: 0, depth: 16, count: 8 }, seededRng(1))
+    offerAll(nearest, nobody)
+    offerAll(nearest, nobody)
+    const bitsOf = (some: readonly Descriptor[]): number[] => some.map((one) => commonPrefix(keyOf(one), 0))
+    const most = bitsOf(descriptors).toSorted((one, other) => other - one)
+    expect(bitsOf(nearest.descriptors)).toEqual(most.slice(0, 8))
+    expect(new Set(nearest.descriptors).size).toBe(8)
   })
 
   test('are each as likely as the others of the cell, however much more of the key they share', () => {

@@ -89,6 +89,17 @@ describe('a tenth of all nodes, hostile from the first moment of a grid of many 
   })
 })
 
+describe('nearly a fifth of all nodes, hostile in a grid of sixteen cells that grows', () => {
+  test('keep no newcomer in a cell of their own', async () => {
+    const discovery = { selection: { cellCountMax: 48, cellCountMin: 12 }, membership: { probeMs: CYCLE_MS } }
+    const story = new Story({ attackersShare: 0.18, discovery })
+    story.add(500)
+    await story.cycles(2)
+    story.add(200)
+    expect((await story.cycles(7)).eclipsed).toBe(0)
+  })
+})
+
 describe('a grid of many cells where all are honest', () => {
   test('has views of guests in which everybody stands as often, and nothing is refused', async () => {
     const story = new Story()
