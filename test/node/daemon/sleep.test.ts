@@ -10,7 +10,6 @@ if (whyNot !== undefined) console.warn(`skipped: ${whyNot}`)
 const DAEMONS_COUNT = 5
 /** Longer than everything that tells the living from the dead. An hour passes in simulation. */
 const SLEEP_MS = 80_000
-const CONNECTION_MS_MAX = 92_000
 const BACK_MS_MAX = 10_000
 
 describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
@@ -30,13 +29,7 @@ describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
     // Closed at home, and opened in the office.
     internet.readdress(mover.host)
     await sleep(SLEEP_MS - (performance.now() - sinceMs))
-    // A silent connection ends within a round of pings and the wait for an answer, which is 90 s at worst.
-    for (const { client } of awake)
-      await until(
-        'their connections have ended',
-        async () => (await client.metric('roost_net_admitted_peers_count')) === awake.length - 1,
-        CONNECTION_MS_MAX - SLEEP_MS,
-      )
+    for (const { client } of awake) expect(await client.metric('roost_net_admitted_peers_count')).toBe(awake.length - 1)
 
     for (const { daemon } of [sleeper, mover]) daemon.kill('SIGCONT')
     await until('all see all', () => grid.isWhole(), BACK_MS_MAX)
