@@ -1,5 +1,5 @@
 import { peerKey, type Descriptor } from '../descriptor/index.ts'
-import { sample, type PeerId } from '../env/index.ts'
+import { pick, type PeerId } from '../env/index.ts'
 import { commonPrefix } from '../placement/index.ts'
 import type { Contact } from '../sampling/index.ts'
 import type { GuestsEnv } from './guests.ts'
@@ -124,11 +124,8 @@ export class Errands {
     const bitsOf = (peer: PeerId): number => Math.min(commonPrefix(peerKey(peer), errand.key), depth)
     const named = descriptors.filter(({ peer }) => peer !== env.self && !asked.includes(peer))
     const bitsMin = errand.visit === undefined ? bitsOf(from) + 1 : Math.max(...named.map(({ peer }) => bitsOf(peer)))
-    return sample(
-      named.filter(({ peer }) => bitsOf(peer) >= bitsMin),
-      1,
-      env.rng,
-    )[0]
+    const nearer = named.filter(({ peer }) => bitsOf(peer) >= bitsMin)
+    return pick(nearer, env.rng)
   }
 }
 
