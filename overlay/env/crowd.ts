@@ -21,10 +21,10 @@ export interface Crowd<Message, Timer, Event> {
   receiveAt(place: number, words: Int32Array, at: number, env: CrowdEnv<Timer, Event>): void
   wakeAt(place: number, timer: Timer, env: CrowdEnv<Timer, Event>): void
   /**
-   * Reads what the next event at this place will need, and does nothing. Memory is slow to come and can be asked for many things at once:
+   * Reads what the next events at the first `count` of these places will need, and does nothing. Memory is slow to come and can be asked for many things at once:
    * a host that knows what happens next asks ahead. What it returns means nothing.
    */
-  foresee(place: number): number
+  foresee(places: Int32Array, count: number): number
   peerAt(place: number): PeerId
   /** The message as it crosses a network, for who is not of the crowd. */
   messageOf(words: Int32Array, at: number): Message

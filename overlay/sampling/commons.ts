@@ -7,7 +7,9 @@ import { SAMPLING_DEFAULTS, type SamplingOptions } from './options.ts'
 import { RESERVE_FEW_COUNT, RESERVE_QUICK_COUNT, Reserves } from './reserves.ts'
 import { greetedAt, Search, SEED_COUNT_MAX } from './search.ts'
 import { Views } from './views.ts'
-import { ageIn, entryOf, GREETED_COUNT, MESSAGE, NUMBER_MASK, REPLY, ROW, SHUFFLE } from './words.ts'
+import * as layout from './words.ts'
+
+const { ageIn, entryOf, GREETED_COUNT, MESSAGE, NUMBER_MASK, REPLY, ROW, SHUFFLE } = layout
 
 /**
  * Sampling keeps a few random live nodes at hand, however large the grid is. Each node holds a small view. Once a cycle it
@@ -158,8 +160,8 @@ export class SamplingCommons implements Crowd<SamplingMessage, SamplingTimer, Sa
     return this.views.rowOf(place) + ROW.host
   }
 
-  foresee(place: number): number {
-    return this.views.touch(this.views.rowOf(place))
+  foresee(places: Int32Array, count: number): number {
+    return this.views.touch(places, count)
   }
 
   peerAt(place: number): PeerId {

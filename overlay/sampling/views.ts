@@ -1,7 +1,10 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { Rng } from '../env/index.ts'
 import { isSamePeer, type Book } from './book.ts'
-import { ageIn, MESSAGE, NUMBER_MASK, ROW, turned } from './words.ts'
+import { Sieve } from './sieve.ts'
+import * as layout from './words.ts'
+
+const { ageIn, MESSAGE, NUMBER_MASK, ROW, turned } = layout
 
 /**
  * Bounded sets of descriptors with ages: the view of one node, or of each of the many that run in one process. A view stands in its
@@ -38,11 +41,15 @@ export class Views {
     return row
   }
 
-  /** Reads a word of each line of memory that a row lies in. */
-  touch(row: number): number {
+  /** Reads the rows at the first `count` of these places: three words of each, for the three lines of memory that a view of twenty lies in. */
+  touch(places: Int32Array, count: number): number {
     const { words } = this
-    let sum = words[row + this.#rowWords - 1]!
-    for (let at = row; at < row + this.#rowWords; at += LINE_WORDS) sum ^= words[at]!
+    const last = slotOf(0, this.#size - 1)
+    let sum = 0
+    for (let index = 0; index < count; index++) {
+      const row = this.rowOf(places[index]!)
+      sum ^= words[row]! ^ words[row + (last >> 1)]! ^ words[row + last]!
+    }
     return sum
   }
 
@@ -73,14 +80,13 @@ export class Views {
     const cycle = words[row + ROW.cycle]!
     const first = slotOf(row, 0)
     const end = slotOf(row, words[row + ROW.count]!)
-    let oldest = first
-    let ageMax = -1
+    // Age and slot in one word, and the greater of two without a branch: no processor can guess which that is.
+    let rankMax = 0
     for (let slot = first; slot < end; slot++) {
-      const age = ageIn(turned(words[slot]!, cycle))
-      if (age <= ageMax) continue
-      oldest = slot
-      ageMax = age
+      const more = ((ageIn(turned(words[slot]!, cycle)) << SLOT_BITS) | (end - slot)) - rankMax
+      rankMax += more & ~(more >> 31)
     }
+    const oldest = end - (rankMax & ((1 << SLOT_BITS) - 1))
     const number = words[oldest]! & NUMBER_MASK
     this.#removeAt(row, oldest)
     return number
@@ -145,13 +151,8 @@ export class Views {
     const cycle = words[row + ROW.cycle]!
     const room = this.#size - words[row + ROW.lending]!
     let count = words[row + ROW.count]!
-    // Most of what comes is not there: it is not searched for where no peer with the same bits is, the last five or those before them.
-    let seenLast = 0
-    let seenBefore = 0
-    for (let slot = slotOf(row, 0); slot < slotOf(row, count); slot++) {
-      seenLast |= 1 << (words[slot]! >> 1)
-      seenBefore |= 1 << (words[slot]! >> 6)
-    }
+    sieve.clear()
+    for (let slot = slotOf(row, count) - 1; slot >= slotOf(row, 0); slot--) sieve.add(words[slot]!)
     let next = start
     let taken = 0
     const first = at + MESSAGE.entries
@@ -159,7 +160,7 @@ export class Views {
     for (let given = first; given < last; given++) {
       const entry = turned(message[given]!, cycle)
       if (isSamePeer(entry & NUMBER_MASK, own)) continue
-      if (((seenLast >>> (entry >> 1)) & (seenBefore >>> (entry >> 6)) & 1) !== 0) {
+      if (sieve.mayHave(entry)) {
         const known = this.#find(row, entry & NUMBER_MASK)
         if (known >= 0) {
           words[known] = this.#newer(words[known]!, entry, cycle)
@@ -171,8 +172,7 @@ export class Views {
       else if (next < end) index = next++
       else continue
       words[slotOf(row, index)] = entry
-      seenLast |= 1 << (entry >> 1)
-      seenBefore |= 1 << (entry >> 6)
+      sieve.add(entry)
       taken |= 1 << (given - first)
     }
     return taken
@@ -205,9 +205,15 @@ export class Views {
   }
 }
 
+/** Most of what a message brings is not in the view. One serves all views: it holds nothing from one merge to the next. */
+const sieve = new Sieve()
+
 function slotOf(row: number, index: number): number {
   return row + ROW.entries + index
 }
+
+/** Enough to tell the slots of a view apart. */
+const SLOT_BITS = 20
 
 /** What a processor fetches from memory at a time: 64 bytes. */
 const LINE_WORDS = 16

@@ -3,6 +3,8 @@
  *
  * The row of a node: first what nearly every event needs, as in one line of memory, then the entries of its view. An entry is one word:
  * the number of a descriptor in the book, and above it the cycle of its birth, so that growing older costs nothing.
+ *
+ * Modules that use these in each event copy them into constants of their own: what is imported V8 reads from memory at each use.
  */
 export const ROW = {
   /** Entries in the view; how many at its front are lent; whether any are being lent. */
@@ -63,7 +65,8 @@ export function ageIn(entry: number): number {
 
 /** The entry of a message as one of a view, with its birth in place of its age; and the other way round, which is the same. */
 export function turned(entry: number, cycle: number): number {
-  return ((cycle << CYCLE_SHIFT) - (entry & ~NUMBER_MASK)) | (entry & NUMBER_MASK)
+  const time = entry >>> CYCLE_SHIFT
+  return entry ^ ((time ^ (cycle - time)) << CYCLE_SHIFT)
 }
 
 export const SHUFFLE = 0

@@ -1,3 +1,7 @@
+import * as layout from './rows.ts'
+
+const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
+
 /**
  * Runs of event rows, each written at its end and read from its beginning to its end, once. A run is a chain of blocks of rows that
  * lie side by side: a reader walks through memory in the order in which a processor fetches it ahead, where rows linked one by one
@@ -38,15 +42,6 @@ export class Buckets {
     rows[base + LIFE] = life
     rows[base + ORIGIN] = origin
     rows[base + CELL] = cell
-  }
-
-  /** The first block of a bucket, or NONE. */
-  first(bucket: number): number {
-    return this.#ends[2 * bucket]!
-  }
-
-  next(block: number): number {
-    return this.#blocks[2 * block]!
   }
 
   /** How many rows a block has; the first begins at `baseOf(block)`. */
@@ -106,17 +101,6 @@ export function baseOf(block: number): number {
   return block * BLOCK_ROWS * ROW
 }
 
-export const NONE = -1
 /** 384 bytes: six lines of a cache. */
 const BLOCK_ROWS = 16
 const BLOCKS_START = 64
-
-/** The fields of a row. */
-export const ROW = 6
-/** Ticks within the turn of the top wheel; in a chain of the current millisecond, the row that follows. */
-export const AT = 0
-export const WHAT = 1
-export const TARGET = 2
-export const LIFE = 3
-export const ORIGIN = 4
-export const CELL = 5

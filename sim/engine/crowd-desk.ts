@@ -1,5 +1,6 @@
 import type { Crowd } from '../../overlay/env/index.ts'
 import type { Channel } from './channel.ts'
+import { FORECAST_COUNT_MAX, type Forecast } from './forecast.ts'
 import type { Kernel } from './kernel.ts'
 import { KIND } from './kind.ts'
 import { Letters } from './letters.ts'
@@ -19,14 +20,20 @@ export class CrowdDesk {
   readonly #env: ProtocolEnv
   readonly #seats = new Seats()
   readonly #letters: Letters
+  readonly #placesNear = new Int32Array(FORECAST_COUNT_MAX)
   /** What trace hashes say of each type of message. */
   readonly #typeWords: readonly number[]
+  readonly #words: Int32Array
+  /** Of the node that was entered last: its place, and where in the crowd's words its source of chance is kept. */
+  #place = 0
+  #hostAt = 0
 
   /** `first` is the env of any of its nodes. */
   constructor(kernel: Kernel, channel: Channel, crowd: Crowd<unknown, unknown, unknown>, first: ProtocolEnv) {
     this.#kernel = kernel
     this.#channel = channel
     this.crowd = crowd
+    this.#words = crowd.words
     this.#env = new ProtocolEnv(kernel, first.node, first.wire, unheard)
     this.#letters = new Letters(crowd.wordCountMax)
     this.#typeWords = crowd.types.map(typeWord)
@@ -38,7 +45,7 @@ export class CrowdDesk {
     this.#seats.take(index, place, env.isHeard)
     if (env.isHeard) return
     this.#channel.desks[index] = undefined
-    env.save(this.crowd.words, this.crowd.hostWordsAt(place))
+    env.save(this.#words, this.crowd.hostWordsAt(place))
   }
 
   remove(index: number): void {
@@ -51,27 +58,29 @@ export class CrowdDesk {
 
   /** The env of a node, until `leave`. */
   enter(index: number): ProtocolEnv {
+    const env = this.#env
+    this.#place = this.#seats.placeOf(index)
     if (this.#seats.isHeard(index)) return this.#channel.desks[index]!
-    this.#env.turnTo(index)
-    this.#env.load(this.crowd.words, this.crowd.hostWordsAt(this.#seats.placeOf(index)))
-    return this.#env
+    env.turnTo(index)
+    this.#hostAt = this.crowd.hostWordsAt(this.#place)
+    env.load(this.#words, this.#hostAt)
+    return env
   }
 
-  leave(index: number, env: ProtocolEnv): void {
-    if (env === this.#env) env.save(this.crowd.words, this.crowd.hostWordsAt(this.#seats.placeOf(index)))
+  leave(env: ProtocolEnv): void {
+    if (env === this.#env) env.save(this.#words, this.#hostAt)
   }
 
   wake(index: number, timer: unknown): void {
     const env = this.enter(index)
-    this.crowd.wakeAt(this.#seats.placeOf(index), timer, env)
-    this.leave(index, env)
+    this.crowd.wakeAt(this.#place, timer, env)
+    this.leave(env)
   }
 
   receive(index: number, letter: number): void {
     const env = this.enter(index)
-    const { words } = this.#letters
-    this.crowd.receiveAt(this.#seats.placeOf(index), words, this.#letters.atOf(letter), env)
-    this.leave(index, env)
+    this.crowd.receiveAt(this.#place, this.#letters.words, this.#letters.atOf(letter), env)
+    this.leave(env)
     this.#letters.release(letter)
   }
 
@@ -101,14 +110,16 @@ export class CrowdDesk {
     return this.#typeWords[this.#letters.words[this.#letters.atOf(letter)]!]!
   }
 
-  /** Reads what an event to come will need (see `Crowd.foresee`). */
-  foresee(index: number): number {
-    const place = this.#seats.placeOf(index)
-    return place < 0 ? 0 : this.crowd.foresee(place)
-  }
-
-  foreseeLetter(letter: number): number {
-    return this.#letters.touch(letter)
+  /** Reads what these events will need, as if all were its own (see `Crowd.foresee`): those of other protocols take so long that it does not show. */
+  foresee({ targets, payloads, count }: Forecast): number {
+    const { marks } = this.#kernel
+    const places = this.#placesNear
+    let sum = 0
+    for (let index = 0; index < count; index++) {
+      places[index] = Math.max(this.#seats.placeOf(targets[index]!), 0)
+      sum ^= marks.at(targets[index]!) ^ this.#letters.touch(payloads[index]!)
+    }
+    return sum ^ this.crowd.foresee(places, count)
   }
 
   /** The node at a place, or -1. Who is no part of the crowd is looked up by name, once. */

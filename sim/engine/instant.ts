@@ -1,5 +1,7 @@
-import { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } from './buckets.ts'
 import { Occupied } from './occupied.ts'
+import * as layout from './rows.ts'
+
+const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
 
 /** The current millisecond: a chain of rows for each of its ticks. The rows are few and used over and over. */
 export class Instant {

@@ -4,6 +4,7 @@ import { Clock, delayTicks, TICKS_PER_MS } from './clock.ts'
 import type { Conversations } from './conversations.ts'
 import { CrowdDesk } from './crowd-desk.ts'
 import { digestWord } from './digest.ts'
+import type { Forecast } from './forecast.ts'
 import { KIND } from './kind.ts'
 import { Marks } from './marks.ts'
 import type { Network } from './network.ts'
@@ -83,9 +84,7 @@ export class Kernel {
     readonly eventsPendingMax: number
     readonly passage: Passage | undefined
   }) {
-    this.queue = new EventQueue(options.eventsPendingMax, (kind, target, channel, payload) =>
-      this.#foresee(kind, target, channel, payload),
-    )
+    this.queue = new EventQueue(options.eventsPendingMax, (forecast) => this.#foresee(forecast))
     this.passage = options.passage
     this.seed = options.seed
   }
@@ -244,7 +243,7 @@ export class Kernel {
     this.#askerIndex = origin
     protocols[target]!.receive(from, message, env)
     this.#askerId = ''
-    if (isSeated) crowd.leave(target, env)
+    if (isSeated) crowd.leave(env)
   }
 
   /** Who is no part of the crowd gets the message that is in it. */
@@ -254,11 +253,11 @@ export class Kernel {
     else this.#deliver(target, origin, channel, crowd.open(letter))
   }
 
-  /** Reads what an event that is near will need, as far as that lies in rows. */
-  #foresee(kind: number, target: number, channel: number, payload: number): number {
-    const crowd = this.channels[channel]?.crowd
-    if (crowd === undefined) return this.marks.at(target)
-    return this.marks.at(target) ^ crowd.foresee(target) ^ (kind === KIND.letter ? crowd.foreseeLetter(payload) : 0)
+  /** Reads what events that are near will need, as far as that lies in rows. */
+  #foresee(forecast: Forecast): number {
+    let sum = 0
+    for (const { crowd } of this.channels) if (crowd !== undefined) sum ^= crowd.foresee(forecast)
+    return sum
   }
 
   /** The node is paused, and will find it later. */

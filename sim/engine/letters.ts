@@ -22,7 +22,8 @@ export class Letters {
   write(words: Int32Array, count: number): number {
     const letter = this.#allocate()
     const at = this.atOf(letter)
-    for (let word = 0; word < count; word++) this.words[at + word] = words[word]!
+    const all = this.words
+    for (let word = 0; word < count; word++) all[at + word] = words[word]!
     return letter
   }
 
@@ -31,8 +32,9 @@ export class Letters {
     this.#free = letter
   }
 
-  /** Reads it, as far as it may lie in different lines of memory. */
+  /** Reads it, as far as it may lie in different lines of memory; nothing where the number is no letter's. */
   touch(letter: number): number {
+    if (letter < 1 || letter > this.#count) return 0
     const at = this.atOf(letter)
     return this.words[at]! ^ this.words[at + this.#wordCount - 1]!
   }

@@ -1,9 +1,13 @@
 import assert from 'node:assert'
 import { RoostError } from '../../overlay/error/index.ts'
-import { AT, baseOf, Buckets, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } from './buckets.ts'
+import { baseOf, Buckets } from './buckets.ts'
 import { Cells, numberIn } from './cells.ts'
+import { Forecast, type Foresee } from './forecast.ts'
 import { Instant } from './instant.ts'
 import { Occupied } from './occupied.ts'
+import * as layout from './rows.ts'
+
+const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
 
 /**
  * What will happen, in the order of its time; what falls on the same time comes in the order in which it was added.
@@ -31,8 +35,6 @@ export class EventQueue {
   origin = 0
   /** and the wire that it came by. */
   channel = 0
-  /** Means nothing: it is there so that what `foresee` reads is read. */
-  foreseen = 0
   #cell = NONE
   #count = 0
   readonly #countMax: number
@@ -50,11 +52,11 @@ export class EventQueue {
   readonly #spare: number[] = []
   readonly #cells = new Cells()
 
-  readonly #foresee: Foresee
+  readonly #forecast: Forecast
 
   constructor(countMax: number, foresee: Foresee = () => 0) {
     this.#countMax = countMax
-    this.#foresee = foresee
+    this.#forecast = new Forecast(foresee)
   }
 
   get count(): number {
@@ -151,8 +153,7 @@ export class EventQueue {
       if (this.#epochTicks + start > untilTicks) return false
       this.#cursor = start
       this.#turns.remove(slot)
-      this.#announce(slot)
-      this.#scatter(slot)
+      this.#enter(slot)
       return true
     }
     slot = this.#turnsOfTurns.seek(cursor >>> (2 * SLOT_BITS))
@@ -178,24 +179,22 @@ export class EventQueue {
     return true
   }
 
-  /**
-   * The events of the next millisecond are about to happen. Each will wait for its node to come from memory; asked for one after the
-   * other here, without a wait in between, all of them come in little more than the time of one.
-   */
-  #announce(bucket: number): void {
-    const { rows } = this.#buckets
-    let sum = 0
-    for (let block = this.#buckets.first(bucket); block !== NONE; block = this.#buckets.next(block)) {
-      const end = baseOf(block) + this.#buckets.countIn(block) * ROW
-      for (let base = baseOf(block); base < end; base += ROW)
-        sum ^= this.#foresee(
-          rows[base + WHAT]! & KIND_MASK,
-          rows[base + TARGET]!,
-          rows[base + WHAT]! >>> KIND_BITS,
-          numberIn(rows[base + CELL]!),
-        )
+  /** Empties a bucket into the current millisecond, and tells what is about to happen there. */
+  #enter(bucket: number): void {
+    const buckets = this.#buckets
+    const forecast = this.#forecast
+    const { rows } = buckets
+    for (let block = buckets.detach(bucket); block !== NONE; block = buckets.release(block)) {
+      const end = baseOf(block) + buckets.countIn(block) * ROW
+      for (let base = baseOf(block); base < end; base += ROW) {
+        const slot = rows[base + AT]! & SLOT_MASK
+        const target = rows[base + TARGET]!
+        const cell = rows[base + CELL]!
+        this.#instant.append(slot, rows[base + WHAT]!, target, rows[base + LIFE]!, rows[base + ORIGIN]!, cell)
+        forecast.add(target, numberIn(cell))
+      }
     }
-    this.foreseen = sum
+    forecast.tell()
   }
 
   #scatter(bucket: number): void {
@@ -229,12 +228,6 @@ export class EventQueue {
     })
   }
 }
-
-/**
- * Reads what an event will need from memory: `payload` where that is a whole number from 1, and else what means nothing, as does
- * what this returns.
- */
-export type Foresee = (kind: number, target: number, channel: number, payload: number) => number
 
 const SLOT_BITS = 10
 const SLOTS = 1 << SLOT_BITS

@@ -7,6 +7,8 @@ export class Seats {
   #places = new Int32Array(START)
   /** By place: the node there and one more; 0 where that is not known. */
   #nodes = new Int32Array(START)
+  /** The first so many places are those of the nodes with the same numbers, as all are in most grids: that takes no memory to know. */
+  #inOrderCount = 0
 
   take(index: number, place: number, isHeard: boolean): void {
     if (index >= this.#places.length) this.#places = grown(this.#places, index)
@@ -29,12 +31,15 @@ export class Seats {
 
   /** The node at a place, or -1 where that is not known. */
   nodeAt(place: number): number {
+    if (place < this.#inOrderCount) return place
     return place < this.#nodes.length ? this.#nodes[place]! - 1 : -1
   }
 
   note(place: number, index: number): void {
     if (place >= this.#nodes.length) this.#nodes = grown(this.#nodes, place)
     this.#nodes[place] = index + 1
+    if (place !== index) this.#inOrderCount = Math.min(this.#inOrderCount, place)
+    else if (place === this.#inOrderCount) this.#inOrderCount++
   }
 }
 

@@ -14,6 +14,18 @@ const delays = fc.oneof(
 const steps = fc.array(fc.oneof(fc.record({ add: delays }), fc.record({ takeWithin: delays })), { maxLength: 300 })
 
 describe('EventQueue', () => {
+  test('has the events of a millisecond foreseen before the first of them is taken, however many they are', () => {
+    const foreseen: number[][] = []
+    const queue = new EventQueue(PLENTY, ({ targets, payloads, count }) =>
+      foreseen.push(...Array.from({ length: count }, (_, index) => [targets[index]!, payloads[index]!])),
+    )
+    const near = Array.from({ length: 300 }, (_, target) => [target, target + 1] as const)
+    for (const [target, payload] of near) queue.add(5_120 + target, 0, target, 1, 0, 0, payload)
+    queue.add(6_144, 0, 999, 1, 0, 0, 1)
+    queue.take(Infinity)
+    expect(foreseen).toEqual(near)
+  })
+
   test('takes events by time, and those of one time in the order in which they were added', () => {
     fc.assert(
       fc.property(steps, (script) => {

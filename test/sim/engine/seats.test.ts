@@ -1,0 +1,18 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { Seats } from '../../../sim/engine/seats.ts'
+
+test('seats say who is at a place, whether nodes take them in order or not', () => {
+  const takings = fc.array(fc.record({ place: fc.nat(5), shift: fc.constantFrom(0, 0, 0, 1, 200) }), { maxLength: 40 })
+  fc.assert(
+    fc.property(takings, (script) => {
+      const seats = new Seats()
+      const model = Array.from({ length: 7 }, () => -1)
+      for (const { place, shift } of script) {
+        seats.take(place + shift, place, false)
+        model[place] = place + shift
+        expect(model.map((_, each) => seats.nodeAt(each))).toEqual(model)
+      }
+    }),
+  )
+})
