@@ -422,13 +422,18 @@ class MountedDiscovery implements Discovery {
 
   /**
    * Shuffles bring whom a peer chose to name. Once guests come, whom nobody chooses, these are what is known of other cells; of the shuffled only
-   * neighbours are still of interest, through whom halves of a grid find each other.
+   * neighbours are still of interest, through whom halves of a grid find each other. But views hold the dead for minutes: a neighbour that a whole
+   * cell does not have is not taken on their word, or the cell would hand a dead one round to all who came after its death.
    */
   #onShuffled(descriptors: readonly Descriptor[]): void {
+    const { cells } = this.#selection
+    const isWhole = cells.home.isReady(this.#surroundings.nowMs)
     for (const descriptor of descriptors) {
       const guest = this.#guests.draw(this.#surroundings)
       this.#selection.observe(guest ?? descriptor)
-      if (guest === undefined || this.#selection.cells.isHome(descriptor)) this.#hear(descriptor)
+      const isHome = cells.isHome(descriptor)
+      if (isHome && isWhole) this.#membership.hearOf(descriptor, this.#membershipEnv)
+      else if (isHome || guest === undefined) this.#hear(descriptor)
     }
   }
 

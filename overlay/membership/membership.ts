@@ -93,6 +93,17 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     return true
   }
 
+  /**
+   * The same of a word that may be old, and its node dead since: one that was never heard of is asked to speak for itself, and is watched when it has.
+   */
+  hearOf(descriptor: Descriptor, env: MembershipEnv): void {
+    const { peer, addresses } = descriptor
+    if (peer === env.self || this.#table.has(peer)) return void this.learn(descriptor, env)
+    if (this.#left || !this.#mayWatch(peer)) return
+    this.#dependencies.onAddress(peer, addresses)
+    env.send(peer, { type: 'introduce' })
+  }
+
   /** Forgets a peer, whatever its state: it is others' to watch. Says whether it was known. */
   unwatch(peer: PeerId, env: MembershipEnv): boolean {
     if (!this.#table.remove(peer)) return false

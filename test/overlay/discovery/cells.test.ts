@@ -155,24 +155,31 @@ test('who joined half a second ago finds what there is, though it knows hardly a
   }
 })
 
-test('where half of a cell goes but for a few, those and the other half are one cell again, for all of them', async () => {
-  const grid = new Grid({ seed: 5, count: 0, discovery: { selection: SELECTION } })
-  const { simulation } = grid
-  const halves: PeerId[][] = [[], []]
-  while (halves.some(({ length }) => length < 14)) {
-    const id = simulation.drawId()
-    const half = halves[peerKey(id) < 0 ? 1 : 0]!
-    if (half.length < 14) half.push(grid.add(undefined, id))
-  }
-  await simulation.run(SETTLE_MS)
-  for (const discovery of grid.up()) expect(discovery.selectionState.nodeCount % 28).toBe(0)
-  for (const id of halves[0]!.slice(4)) {
-    simulation.crash(id)
-    await simulation.run(20_000)
-  }
-  await simulation.run(2 * SETTLE_MS)
-  for (const discovery of grid.up()) expect(discovery.selectionState.nodeCount).toBe(18)
-})
+// Views still hold those who died before the halves were one. With the second seed some would take them for enough to split again.
+test.each([[5], [38]])(
+  'where half of a cell goes but for a few, those and the other half are one cell again, for all of them, and the dead stay out (seed %i)',
+  async (seed) => {
+    const grid = new Grid({ seed, count: 0, discovery: { selection: SELECTION } })
+    const { simulation } = grid
+    const halves: PeerId[][] = [[], []]
+    while (halves.some(({ length }) => length < 14)) {
+      const id = simulation.drawId()
+      const half = halves[peerKey(id) < 0 ? 1 : 0]!
+      if (half.length < 14) half.push(grid.add(undefined, id))
+    }
+    await simulation.run(SETTLE_MS)
+    for (const discovery of grid.up()) expect(discovery.selectionState.nodeCount % 28).toBe(0)
+    for (const id of halves[0]!.slice(4)) {
+      simulation.crash(id)
+      await simulation.run(20_000)
+    }
+    await simulation.run(SETTLE_MS)
+    for (let passedMs = 0; passedMs < SETTLE_MS; passedMs += 1_000) {
+      await simulation.run(1_000)
+      for (const discovery of grid.up()) expect(discovery.selectionState.nodeCount).toBe(18)
+    }
+  },
+)
 
 test('groupings follow what people ask for: a label that they look for gets borders of its own, and all is found while they move', async () => {
   const grid = new Grid({

@@ -504,6 +504,16 @@ describe('who knows what', () => {
     expect(side.sentTo(alice)).toEqual([{ type: 'gossip', updates: [{ type: 'alive', descriptor: side.own() }] }])
   })
 
+  test('a stranger of whom there is only hearsay is watched when it has spoken; of others a newer word is taken', () => {
+    const side = watcher([bob], {}, (peer) => peer !== ids[3])
+    for (const peer of [alice, bob, ids[3]!]) side.membership.hearOf(descriptorOf(peer, 2), side.env)
+    expect(side.env.sent).toEqual([{ to: alice, message: { type: 'introduce' } }])
+    expect(side.state(alice)).toBeUndefined()
+    expect(side.membership.get(bob)?.sequence).toBe(2)
+    side.gossip(alice, { type: 'alive', descriptor: descriptorOf(alice, 2) })
+    expect(side.state(alice)).toBe('alive')
+  })
+
   test('a node that speaks under an older number than is known of it is given its newer word', () => {
     const side = watcher([])
     side.membership.learn(descriptorOf(alice, 9), side.env)
