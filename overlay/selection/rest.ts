@@ -2,7 +2,7 @@
 export class Rest {
   readonly #leastCycles: number
   #cycles: number
-  #endCycle = 0
+  #endCycle = Number.NEGATIVE_INFINITY
   #wasUndone = false
 
   constructor(cycles: number) {

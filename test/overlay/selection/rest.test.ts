@@ -16,3 +16,9 @@ test('what was undone rests for twice as long as the last time, once each time, 
   rest.begin(40)
   expect([rest.isOn(43), rest.isOn(44)]).toEqual([true, false])
 })
+
+test('what was never begun cannot be undone, however early that is said to be', () => {
+  const rest = new Rest(4)
+  rest.undo(-1)
+  expect(rest.isOn(0)).toBe(false)
+})
