@@ -1,5 +1,5 @@
 import { keyOf, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
-import { sample, shuffle, type PeerId } from '../env/index.ts'
+import { pick, sample, shuffle, type PeerId } from '../env/index.ts'
 import { commonPrefix, prefixMatches, type PopularitySummary } from '../placement/index.ts'
 import { Batch, holdingHash, placeOf } from './batch.ts'
 import type { Cell } from './cell.ts'
@@ -157,7 +157,9 @@ export class CellGossip {
       }
     }
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
-    if (this.grouping.grow(this.#dependencies.cycle(env))) this.#tookSiblingIn()
+    // To a newcomer every cell seems small. Had it taken the sibling in, it would tell those who come after it of a cell that there is not.
+    const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
+    if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#tookSiblingIn()
     this.tellOfSplit(env)
   }
 
@@ -341,11 +343,21 @@ export class CellGossip {
       const isOtherHalf = commonPrefix(key, grouping.ownKey) === grouping.depth
       if (isOtherHalf && depth <= grouping.depth + 1 && buckets.length <= NEARLY_LEVEL_COUNT)
         this.#knownDepth = grouping.depth
+      else if (!isOtherHalf && depth > grouping.depth && !knowsBoth) this.#turnToOtherHalf(env)
       if (buckets.length <= LEVEL_COUNT) grouping.noteLevel(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
       this.#giveContacts(from, env, message.vacant)
     } else if (depth < grouping.depth && prefixMatches(grouping.ownKey, key, depth)) this.#sendSummary(from, true, env)
     else this.#giveNearer(from, key, env)
+  }
+
+  /**
+   * Who shares a half with this node tells of that half alone where it has split the cell. Left to chance, a node that knows few of the other would
+   * meet none of them for minutes, and answer for both all the while.
+   */
+  #turnToOtherHalf(env: SelectionEnv): void {
+    const member = pick(this.grouping.otherHalf(), env.rng)
+    if (member !== undefined) this.#sendSummary(member.peer, false, env)
   }
 
   #sendHoldings(

@@ -71,6 +71,11 @@ export class Grouping {
     return this.#depth > 0 && this.cell.count < this.#options.cellCountMin
   }
 
+  /** Whether it has so few that they are no cell at all. */
+  get isAlone(): boolean {
+    return this.cell.count <= ALONE_COUNT
+  }
+
   /**
    * How many bits those share with this node of whom it knows everyone: one more than the cell has while a half that it took in is being
    * learned, and one more still where that has happened twice.
@@ -163,7 +168,7 @@ export class Grouping {
    */
   grow(cycle: number): boolean {
     if (!this.isSmall) return false
-    const rest = this.cell.count > ALONE_COUNT ? this.#growRest : this.#aloneRest
+    const rest = this.isAlone ? this.#aloneRest : this.#growRest
     if (rest.isOn(cycle)) return false
     rest.begin(cycle)
     // Who was told of a cell that there is not would be alone for many levels. A sibling that is too large for one cell ends it: with it the cell splits again.
@@ -171,7 +176,7 @@ export class Grouping {
     do {
       before = this.#depth
       this.#takeSiblingIn(cycle, () => true)
-    } while (this.#depth > 0 && this.#depth < before && this.cell.count <= ALONE_COUNT)
+    } while (this.#depth > 0 && this.#depth < before && this.isAlone)
     return true
   }
 
@@ -224,13 +229,15 @@ export class Grouping {
     return parted
   }
 
-  /** Members of the half of the cell that has fewer. */
+  /** Members of the half of the cell that this node is not in. */
+  otherHalf(): Descriptor[] {
+    return this.cell.descriptors().filter((member) => commonPrefix(this.keyOf(member), this.#ownKey) === this.#depth)
+  }
+
+  /** How many members the half of the cell has that has fewer. */
   #smallerHalf(): number {
-    const { count } = this.cell
-    let near = 0
-    for (const member of this.cell.descriptors())
-      if (prefixMatches(this.keyOf(member), this.#ownKey, this.#depth + 1)) near++
-    return Math.min(near, count - near)
+    const { length } = this.otherHalf()
+    return Math.min(length, this.cell.count - length)
   }
 
   #addContact(descriptor: Descriptor, key: number, heardAt: number): void {
@@ -263,7 +270,7 @@ export function slotOf(key: number, level: number): number {
 }
 
 const NOBODY: readonly Descriptor[] = []
-/** A cell of so many is none, whatever its bounds are; and for how long (in cycles) to wait before the next is taken in too. */
+/** So many are alone, whatever the bounds of a cell are; and for how long (in cycles) to wait before the next is taken in too. */
 const ALONE_COUNT = 4
 const ALONE_REST_CYCLES = 2
 /** Times the least that a cell may have: one that was just split should not grow at once. */

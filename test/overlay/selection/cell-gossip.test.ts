@@ -1,0 +1,73 @@
+import { describe, expect, test } from 'vitest'
+import {
+  Cell,
+  CellGossip,
+  commonPrefix,
+  Grouping,
+  keyOf,
+  SELECTION_DEFAULTS,
+  type Descriptor,
+  type SelectionEvent,
+  type SelectionMessage,
+  type SelectionTimer,
+} from '../../../overlay/index.ts'
+import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { checker, descriptorOf } from '../guests/support.ts'
+
+const DEPTH = 3
+const HOME = { layout: 0, grouping: 0 }
+const NO_LAYOUT = { epoch: 0, newest: 0 }
+const [own, ...others] = peerIds(400).map(descriptorOf) as [Descriptor, ...Descriptor[]]
+const bitsOf = (other: Descriptor): number => commonPrefix(keyOf(other), keyOf(own))
+const ownHalf = others.filter((other) => bitsOf(other) > DEPTH)
+const otherHalf = others.filter((other) => bitsOf(other) === DEPTH)
+
+/** A node that knows some of its cell, has asked the way, and was told by each of them that it is there. */
+function newcomerAmong(members: readonly Descriptor[]) {
+  const env = new HandEnv<SelectionMessage, SelectionTimer, SelectionEvent>(own.peer)
+  const grouping = new Grouping(own, keyOf, { cellCountMax: 64, cellCountMin: 16, growRestCycles: 4 })
+  const gossip = new CellGossip(
+    HOME,
+    grouping,
+    { own: () => own, checker, cycle: () => 0, newest: () => NO_LAYOUT, awaited: new Set(), asked: () => undefined },
+    SELECTION_DEFAULTS,
+  )
+  for (const member of members) grouping.put(member, keyOf(member), 0)
+  while (!gossip.isSettled) {
+    gossip.exchange(env)
+    for (const { to } of env.takeSent()) gossip.onFound(to, { type: 'found', ...HOME, depth: DEPTH }, env)
+  }
+  env.takeSent()
+  return { env, grouping, gossip }
+}
+
+describe('a newcomer that knows too few for a cell', () => {
+  test('takes the sibling in when it has had time to hear of everyone, and no sooner', () => {
+    const { env, grouping, gossip } = newcomerAmong(ownHalf.slice(0, 8))
+    env.nowMs = SELECTION_DEFAULTS.readyMs - 1
+    gossip.exchange(env)
+    expect(grouping.depth).toBe(DEPTH)
+    env.nowMs++
+    gossip.exchange(env)
+    expect(grouping.depth).toBe(DEPTH - 1)
+  })
+
+  test('does not wait where it is all but alone', () => {
+    const { env, grouping, gossip } = newcomerAmong(ownHalf.slice(0, 2))
+    gossip.exchange(env)
+    expect(grouping.depth).toBeLessThan(DEPTH)
+  })
+})
+
+test('who learns that its own half has split the cell compares with the other, of which that half tells nothing', () => {
+  const [near, far] = [ownHalf[0]!, otherHalf[0]!]
+  const comparedAfter = (from: Descriptor, depth: number): string[] => {
+    const { env, gossip } = newcomerAmong([...ownHalf.slice(0, 20), far])
+    const digests = new Cell().summary()
+    gossip.onSummary(from.peer, { type: 'summary', ...HOME, ...NO_LAYOUT, key: keyOf(from), depth, digests }, env)
+    return env.takeSent().flatMap(({ to, message }) => (message.type === 'summary' ? [to] : []))
+  }
+  expect(comparedAfter(near, DEPTH + 1)).toEqual([far.peer])
+  expect(comparedAfter(near, DEPTH)).toEqual([])
+  expect(comparedAfter(far, DEPTH + 1)).toEqual([])
+})
