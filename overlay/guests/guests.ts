@@ -157,7 +157,9 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
     this.#checks.forgive(env.nowMs)
     const isFair = this.#fairView.isFair(env)
     const isLookDue = this.#isLookDue(isFair)
-    if (isLookDue || this.#home.isSmall) this.#visiting.lookAround(env)
+    // A cell in which attackers are alone with this node has too few members, or too few guests.
+    const isDoubtful = this.#home.depth > 0 && (this.#home.isSmall || !isFair)
+    if (isLookDue || isDoubtful) this.#visiting.lookAround(env)
     if (isLookDue && !isFair) this.#visiting.beginAnew()
     if (this.#home.depth === 0 || !this.#home.isSettled) return
     this.#visiting.run(wallMs, env)
@@ -195,7 +197,7 @@ export interface HomeCell {
   readonly isSettled: boolean
   isReady(nowMs: number): boolean
   encloses(key: number): boolean
-  /** Whether it has too few members: as one has in which attackers are alone with this node. */
+  /** Whether it has too few members. */
   readonly isSmall: boolean
   /** This node included, as in what follows. */
   readonly memberCount: number

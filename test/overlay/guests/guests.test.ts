@@ -95,6 +95,14 @@ function viewOf({ guests: played, env }: Played): readonly Descriptor[] {
   return played.view(env) ?? []
 }
 
+/** In how many of the next twelve cycles it looks around. */
+function askingCycleCount(played: Played): number {
+  return Array.from({ length: 12 }).filter(() => {
+    played.advance(GUESTS_DEFAULTS.cycleMs)
+    return played.env.takeSent().some(({ message }) => message.type === 'ask')
+  }).length
+}
+
 /** All who should be guests now have come, by word of a member. */
 function filled(played = new Played()): Played {
   for (let start = 0; start < guests.length; start += 16) {
@@ -356,15 +364,15 @@ describe('a visitor', () => {
     expect(met).toEqual(near)
   })
 
-  test('looks around in each cycle while its cell is small, and else seldom', () => {
-    const askingCycleCount = (isSmall: boolean): number => {
-      const played = new Played({ isSmall })
-      return Array.from({ length: 12 }).filter(() => {
-        played.advance(GUESTS_DEFAULTS.cycleMs)
-        return played.env.takeSent().some(({ message }) => message.type === 'ask')
-      }).length
-    }
-    expect([askingCycleCount(true), askingCycleCount(false)]).toEqual([12, 5])
+  test('looks around in each cycle while its cell has too few members or guests, and else seldom', () => {
+    expect(askingCycleCount(filled(new Played({ isSmall: true })))).toBe(12)
+    expect(askingCycleCount(new Played())).toBe(12)
+    expect(askingCycleCount(filled())).toBe(4)
+  })
+
+  test('who is the whole grid does not call on its seeds in each cycle', () => {
+    const played = new Played({ depth: 0, members: () => [descriptorOf(self)] }, strangers.slice(0, 1))
+    expect(askingCycleCount(played)).toBe(5)
   })
 
   test('who looks around goes on to any who is nearer, not always to the nearest', () => {
