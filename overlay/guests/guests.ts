@@ -185,7 +185,7 @@ const CYCLE = { type: 'cycle' } as const
 const RATE = { intervalMs: 100, burstCount: 32 }
 /** Who starts looks around soon, before it believes whoever comes. */
 const FIRST_CYCLE_MS = 1_000
-/** Every how many cycles a node looks around itself while something is amiss. */
+/** Every how many cycles a node without a fair choice begins its visits anew, and looks around whatever its cell is like. */
 const LOOK_CYCLES = 4
 
 /** A node's own cell, as selection knows it. */
