@@ -1,6 +1,7 @@
 import { isNewer, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import type { Contact } from './contact.ts'
+import { NOBODY } from './words.ts'
 
 /**
  * Peers and their checked descriptors by number, so that views, reserves and what passes between the nodes of one process are rows of
@@ -104,11 +105,3 @@ export class Book {
 function isWord(contact: Contact): contact is Descriptor {
   return 'sequence' in contact
 }
-
-/** Whether two numbers are of the same peer. */
-export function isSamePeer(one: number, other: number): boolean {
-  return (one ^ other) >>> 1 === 0
-}
-
-/** No peer's number. */
-export const NOBODY = -2

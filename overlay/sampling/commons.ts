@@ -1,6 +1,6 @@
 import { keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { Crowd, PeerId } from '../env/index.ts'
-import { Book, isSamePeer, NOBODY } from './book.ts'
+import { Book } from './book.ts'
 import { CYCLE, type PlaceEnv, type SamplingEvent, type SamplingTimer } from './events.ts'
 import { ENTRY_COUNT_MAX, type SamplingMessage } from './messages.ts'
 import { SAMPLING_DEFAULTS, type SamplingOptions } from './options.ts'
@@ -9,7 +9,7 @@ import { greetedAt, Search, SEED_COUNT_MAX } from './search.ts'
 import { Views } from './views.ts'
 import * as layout from './words.ts'
 
-const { ageIn, entryOf, GREETED_COUNT, MESSAGE, NUMBER_MASK, REPLY, ROW, SHUFFLE } = layout
+const { ageIn, entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NOBODY, NUMBER_MASK, REPLY, ROW, SHUFFLE } = layout
 
 /**
  * Sampling keeps a few random live nodes at hand, however large the grid is. Each node holds a small view. Once a cycle it

@@ -1,10 +1,11 @@
 import { shape, type Plain, type Rng } from '../env/index.ts'
-import { isSamePeer, NOBODY } from './book.ts'
 import { readContact, type Contact } from './contact.ts'
 import type { PlaceEnv } from './events.ts'
 import type { SamplingOptions } from './options.ts'
 import type { Views } from './views.ts'
-import { MESSAGE, NUMBER_MASK, ROW } from './words.ts'
+import * as layout from './words.ts'
+
+const { isSamePeer, MESSAGE, NOBODY, NUMBER_MASK, ROW } = layout
 
 /** The most that a stored reserve may hold, whatever was configured when it was written. */
 const STORED_COUNT_MAX = 4_096
@@ -149,7 +150,7 @@ export class Reserves {
   #removeAt(row: number, at: number): void {
     const words = this.#words
     const last = row + FIRST + --words[row]!
-    for (let next = at; next < last; next++) words[next] = words[next + 1]!
+    words.copyWithin(at, at + 1, last + 1)
   }
 }
 

@@ -1,6 +1,5 @@
 import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
 import type { CrowdMember, PeerId, Plain } from '../env/index.ts'
-import { NOBODY } from './book.ts'
 import { Border } from './border.ts'
 import { SamplingCommons } from './commons.ts'
 import type { Contact } from './contact.ts'
@@ -9,7 +8,7 @@ import { ENTRY_COUNT_MAX, type SamplingMessage } from './messages.ts'
 import type { SamplingOptions } from './options.ts'
 import { RateLimit } from './rate-limit.ts'
 import { RESERVE_FEW_COUNT, readReserve } from './reserves.ts'
-import { entryOf, MESSAGE, REPLY, ROW } from './words.ts'
+import { entryOf, MESSAGE, NOBODY, REPLY, ROW } from './words.ts'
 
 /**
  * Random live nodes for one node: how that works, `SamplingCommons` says. Here is who may be believed. Whatever a network brings is

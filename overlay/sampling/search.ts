@@ -1,11 +1,12 @@
 import { sample } from '../env/index.ts'
-import { isSamePeer, NOBODY } from './book.ts'
 import type { Contact } from './contact.ts'
 import { SEARCH, type PlaceEnv } from './events.ts'
 import type { SamplingOptions } from './options.ts'
 import type { Reserves } from './reserves.ts'
 import type { Views } from './views.ts'
-import { entryOf, GREETED_COUNT, MESSAGE, ROW, SHUFFLE } from './words.ts'
+import * as layout from './words.ts'
+
+const { entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NOBODY, ROW, SHUFFLE } = layout
 
 /**
  * How a node that knows nobody finds the grid: it greets seeds and past peers, ever more rarely, until one answers. Now and then a

@@ -1,10 +1,10 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { Rng } from '../env/index.ts'
-import { isSamePeer, type Book } from './book.ts'
+import type { Book } from './book.ts'
 import { Sieve } from './sieve.ts'
 import * as layout from './words.ts'
 
-const { ageIn, MESSAGE, NUMBER_MASK, ROW, turned } = layout
+const { ageIn, isSamePeer, MESSAGE, NUMBER_MASK, ROW, turned } = layout
 
 /**
  * Bounded sets of descriptors with ages: the view of one node, or of each of the many that run in one process. A view stands in its
@@ -208,9 +208,8 @@ export class Views {
 /** Most of what a message brings is not in the view. One serves all views: it holds nothing from one merge to the next. */
 const sieve = new Sieve()
 
-function slotOf(row: number, index: number): number {
-  return row + ROW.entries + index
-}
+/** A constant, since V8 asks at each call whether a declared function is still the same. */
+const slotOf = (row: number, index: number): number => (row + ROW.entries + index) | 0
 
 /** Enough to tell the slots of a view apart. */
 const SLOT_BITS = 20

@@ -55,6 +55,14 @@ const CYCLE_SHIFT = 22
  */
 const AGE_KNOWN_MAX = 511
 
+/** No peer's number. */
+export const NOBODY = -2
+
+/** Whether two numbers are of the same peer. */
+export function isSamePeer(one: number, other: number): boolean {
+  return (one ^ other) >>> 1 === 0
+}
+
 export function entryOf(number: number, age: number): number {
   return number | (Math.min(age, AGE_KNOWN_MAX) << CYCLE_SHIFT)
 }

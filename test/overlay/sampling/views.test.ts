@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { mintDescriptor, seededRng, type Descriptor } from '../../../overlay/index.ts'
-import { Book, NOBODY } from '../../../overlay/sampling/book.ts'
+import { Book } from '../../../overlay/sampling/book.ts'
 import { Views } from '../../../overlay/sampling/views.ts'
-import { entryOf, NUMBER_MASK, ROW } from '../../../overlay/sampling/words.ts'
+import { entryOf, NOBODY, NUMBER_MASK, ROW } from '../../../overlay/sampling/words.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const SIZE = 5
