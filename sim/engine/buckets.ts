@@ -30,7 +30,8 @@ export class Buckets {
     return bucket
   }
 
-  append(bucket: number, at: number, what: number, target: number, life: number, origin: number, cell: number): void {
+  /** Returns where the row begins. */
+  append(bucket: number, at: number, what: number, target: number, life: number, origin: number, cell: number): number {
     let block = this.#ends[2 * bucket + 1]!
     if (block === NONE || this.#blocks[2 * block + 1] === BLOCK_ROWS) block = this.#extend(bucket, block)
     const row = this.#blocks[2 * block + 1]!++
@@ -42,27 +43,41 @@ export class Buckets {
     rows[base + LIFE] = life
     rows[base + ORIGIN] = origin
     rows[base + CELL] = cell
+    return base
   }
 
-  /** How many rows a block has; the first begins at `baseOf(block)`. */
-  countIn(block: number): number {
-    return this.#blocks[2 * block + 1]!
+  /** The first block of a bucket, or NONE. */
+  firstOf(bucket: number): number {
+    return this.#ends[2 * bucket]!
   }
 
-  /** The bucket is empty from now on; its blocks are the caller's, to be released one by one. */
-  detach(bucket: number): number {
-    const block = this.#ends[2 * bucket]!
-    this.#ends[2 * bucket] = NONE
-    this.#ends[2 * bucket + 1] = NONE
-    return block
+  after(block: number): number {
+    return this.#blocks[2 * block]!
   }
 
-  /** Gives a detached block back, and returns the one after it. */
-  release(block: number): number {
-    const next = this.#blocks[2 * block]!
+  /** Where the rows of a block begin, */
+  startOf(block: number): number {
+    return block * BLOCK_ROWS * ROW
+  }
+
+  /** and where they end. */
+  endOf(block: number): number {
+    return (block * BLOCK_ROWS + this.#blocks[2 * block + 1]!) * ROW
+  }
+
+  /** Gives back the first block of a bucket that has one. Returns which is the first now. */
+  shift(bucket: number): number {
+    const block = this.firstOf(bucket)
+    const next = this.after(block)
+    this.#ends[2 * bucket] = next
+    if (next === NONE) this.#ends[2 * bucket + 1] = NONE
     this.#blocks[2 * block] = this.#free
     this.#free = block
     return next
+  }
+
+  clear(bucket: number): void {
+    while (this.firstOf(bucket) !== NONE) this.shift(bucket)
   }
 
   #extend(bucket: number, last: number): number {
@@ -95,10 +110,6 @@ export class Buckets {
     blocks.set(this.#blocks)
     this.#blocks = blocks
   }
-}
-
-export function baseOf(block: number): number {
-  return block * BLOCK_ROWS * ROW
 }
 
 /** 384 bytes: six lines of a cache. */

@@ -37,9 +37,14 @@ export class Cells {
     return value
   }
 
+  /** The whole number from 1 that a cell stands for, if it is one that does. */
+  numberIn(cell: number): number {
+    return NUMBERS - cell
+  }
+
   #valueOf(cell: number): unknown {
     if (cell <= TEXTS) return this.#texts[TEXTS - cell]
-    return cell < NUMBERS ? NUMBERS - cell : cell === NULL ? null : undefined
+    return cell < NUMBERS ? this.numberIn(cell) : cell === NULL ? null : undefined
   }
 
   #grow(value: unknown): number {
@@ -51,11 +56,6 @@ export class Cells {
     }
     return cell
   }
-}
-
-/** The whole number from 1 that a cell stands for, if it is one that does. */
-export function numberIn(cell: number): number {
-  return NUMBERS - cell
 }
 
 const EMPTY = -1

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { RoostError } from '../../overlay/error/index.ts'
-import { baseOf, Buckets } from './buckets.ts'
-import { Cells, numberIn } from './cells.ts'
+import { Buckets } from './buckets.ts'
+import { Cells } from './cells.ts'
 import { Forecast, type Foresee } from './forecast.ts'
 import { Instant } from './instant.ts'
 import { Occupied } from './occupied.ts'
@@ -19,7 +19,7 @@ const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
  * cache miss for each of its levels. Order among equal times holds without being stored: slots are first-in first-out,
  * and a slot is emptied downwards before anything can be added directly to what it is emptied into.
  *
- * The slots of the coarse wheels are buckets, read from end to end; the current millisecond is small enough to be linked row by row.
+ * The slots of the coarse wheels are buckets, read from end to end; that of the current millisecond is small enough for its rows to be linked where they stand.
  * An event takes 24 bytes, and a cell for its payload where it has one.
  */
 export class EventQueue {
@@ -111,7 +111,7 @@ export class EventQueue {
         if (atTicks > untilTicks) return false
         this.atTicks = atTicks
         this.#cursor = offset
-        this.#read(this.#instant.shift(slot))
+        this.#read(this.#instant.shift(slot, this.#buckets.rows))
         return true
       }
       if (!this.#turn(untilTicks)) return false
@@ -119,7 +119,7 @@ export class EventQueue {
   }
 
   #read(base: number): void {
-    const { rows } = this.#instant
+    const { rows } = this.#buckets
     const what = rows[base + WHAT]!
     this.kind = what & KIND_MASK
     this.channel = what >>> KIND_BITS
@@ -132,22 +132,20 @@ export class EventQueue {
 
   #drop(offset: number, what: number, target: number, life: number, origin: number, cell: number): void {
     const differing = offset ^ this.#cursor
-    if (differing < SLOTS) this.#instant.append(offset & SLOT_MASK, what, target, life, origin, cell)
-    else if (differing < SLOTS * SLOTS) {
-      const slot = (offset >>> SLOT_BITS) & SLOT_MASK
-      this.#turns.add(slot)
-      this.#buckets.append(slot, offset, what, target, life, origin, cell)
-    } else {
-      const slot = offset >>> (2 * SLOT_BITS)
-      this.#turnsOfTurns.add(slot)
-      this.#buckets.append(SLOTS + slot, offset, what, target, life, origin, cell)
-    }
+    const isFar = differing >= SLOTS * SLOTS
+    const slot = (offset >>> (isFar ? 2 * SLOT_BITS : SLOT_BITS)) & SLOT_MASK
+    const base = this.#buckets.append(isFar ? SLOTS + slot : slot, offset, what, target, life, origin, cell)
+    if (isFar) this.#turnsOfTurns.add(slot)
+    else if (differing >= SLOTS) this.#turns.add(slot)
+    else this.#instant.append(offset & SLOT_MASK, this.#buckets.rows, base)
   }
 
   /** Moves the cursor to the next slot of a coarser wheel that has events, and empties it into the finer ones. */
   #turn(untilTicks: number): boolean {
     const cursor = this.#cursor
-    let slot = this.#turns.seek((cursor >>> SLOT_BITS) & SLOT_MASK)
+    const spent = (cursor >>> SLOT_BITS) & SLOT_MASK
+    this.#buckets.clear(spent)
+    let slot = this.#turns.seek(spent)
     if (slot >= 0) {
       const start = ((cursor >>> (2 * SLOT_BITS)) << (2 * SLOT_BITS)) | (slot << SLOT_BITS)
       if (this.#epochTicks + start > untilTicks) return false
@@ -179,19 +177,16 @@ export class EventQueue {
     return true
   }
 
-  /** Empties a bucket into the current millisecond, and tells what is about to happen there. */
+  /** Makes a bucket the current millisecond, and tells what is about to happen there. */
   #enter(bucket: number): void {
     const buckets = this.#buckets
     const forecast = this.#forecast
     const { rows } = buckets
-    for (let block = buckets.detach(bucket); block !== NONE; block = buckets.release(block)) {
-      const end = baseOf(block) + buckets.countIn(block) * ROW
-      for (let base = baseOf(block); base < end; base += ROW) {
-        const slot = rows[base + AT]! & SLOT_MASK
-        const target = rows[base + TARGET]!
-        const cell = rows[base + CELL]!
-        this.#instant.append(slot, rows[base + WHAT]!, target, rows[base + LIFE]!, rows[base + ORIGIN]!, cell)
-        forecast.add(target, numberIn(cell))
+    for (let block = buckets.firstOf(bucket); block !== NONE; block = buckets.after(block)) {
+      const end = buckets.endOf(block)
+      for (let base = buckets.startOf(block); base < end; base += ROW) {
+        this.#instant.append(rows[base + AT]! & SLOT_MASK, rows, base)
+        forecast.add(rows[base + TARGET]!, this.#cells.numberIn(rows[base + CELL]!))
       }
     }
     forecast.tell()
@@ -199,10 +194,10 @@ export class EventQueue {
 
   #scatter(bucket: number): void {
     const buckets = this.#buckets
-    for (let block = buckets.detach(bucket); block !== NONE; block = buckets.release(block)) {
+    for (let block = buckets.firstOf(bucket); block !== NONE; block = buckets.shift(bucket)) {
       const { rows } = buckets
-      const end = baseOf(block) + buckets.countIn(block) * ROW
-      for (let base = baseOf(block); base < end; base += ROW)
+      const end = buckets.endOf(block)
+      for (let base = buckets.startOf(block); base < end; base += ROW)
         this.#drop(
           rows[base + AT]!,
           rows[base + WHAT]!,

@@ -78,6 +78,16 @@ describe('EventQueue', () => {
     expect(queue.count).toBe(3)
   })
 
+  test.each([1, 2 ** 10, 2 ** 20, 2 ** 30])('uses its rows again, where events come every %d ticks', (gapTicks) => {
+    const queue = new EventQueue(PLENTY)
+    const bytesBefore = process.memoryUsage().arrayBuffers
+    for (let turn = 0; turn < 200_000; turn++) {
+      queue.add(turn * gapTicks, 1, 0, 1, 0, 0, undefined)
+      queue.take(Infinity)
+    }
+    expect(process.memoryUsage().arrayBuffers - bytesBefore).toBeLessThan(2 ** 20)
+  })
+
   test('forgets what it has handed out', () => {
     const queue = new EventQueue(PLENTY)
     queue.add(1, 1, 0, 1, 0, 0, { large: true })
