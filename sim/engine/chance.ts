@@ -15,10 +15,11 @@ const PURPOSES: readonly Purpose[] = ['network', 'faults', 'scenario', 'node', '
  * whole-number bounds: a million nodes each hold one, and a protocol draws for nearly every message.
  */
 export class Chance implements Rng {
-  #a: number
-  #b: number
-  #c: number
-  #counter: number
+  // Numbers from the start: of a field that was `undefined` once, V8 asks at each use what it is.
+  #a = 0
+  #b = 0
+  #c = 0
+  #counter = 0
 
   /** `turn` tells apart streams of one purpose and index. */
   constructor(seed: number, purpose: Purpose, index: number, turn = 0) {

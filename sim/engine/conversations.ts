@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { CallEnv, CallOptions, CallWire, Crypto, PeerId, Rng, Service } from '../../overlay/env/index.ts'
 import { asRoostError, errorFromRecord, RoostError, type ErrorRecord } from '../../overlay/error/index.ts'
 import type { Kernel } from './kernel.ts'
-import { KIND } from './kind.ts'
+import { KIND } from './rows.ts'
 import type { NodeState } from './node.ts'
 import type { Parcel } from './passage.ts'
 

@@ -2,11 +2,13 @@ import type { Crowd } from '../../overlay/env/index.ts'
 import type { Channel } from './channel.ts'
 import { FORECAST_COUNT_MAX, type Forecast } from './forecast.ts'
 import type { Kernel } from './kernel.ts'
-import { KIND } from './kind.ts'
 import { Letters } from './letters.ts'
 import { ProtocolEnv, unheard } from './protocol-env.ts'
+import * as layout from './rows.ts'
 import { Seats } from './seats.ts'
 import { typeWord } from './trace.ts'
+
+const { KIND } = layout
 
 /**
  * Where a crowd (see overlay/env/crowd.ts) is driven: nodes that one state machine speaks for. What the engine has of such a node is a

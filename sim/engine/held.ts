@@ -1,5 +1,5 @@
 import type { Kernel } from './kernel.ts'
-import { KIND } from './kind.ts'
+import { KIND } from './rows.ts'
 import type { NodeState } from './node.ts'
 
 /** How many messages a paused machine's network holds for it; more are lost. */

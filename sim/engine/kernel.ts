@@ -5,7 +5,6 @@ import type { Conversations } from './conversations.ts'
 import { CrowdDesk } from './crowd-desk.ts'
 import { digestWord } from './digest.ts'
 import type { Forecast } from './forecast.ts'
-import { KIND } from './kind.ts'
 import { Marks } from './marks.ts'
 import type { Network } from './network.ts'
 import type { NodeState } from './node.ts'
@@ -13,7 +12,10 @@ import type { Parcel, Passage } from './passage.ts'
 import type { ProtocolEnv } from './protocol-env.ts'
 import { EventQueue } from './queue.ts'
 import { Roster } from './roster.ts'
+import * as layout from './rows.ts'
 import { Trace, typeWord } from './trace.ts'
+
+const { KIND } = layout
 
 /** What a run has done so far. */
 export interface Counts {

@@ -4,9 +4,11 @@ import { RoostError } from '../../overlay/error/index.ts'
 import { Chance } from './chance.ts'
 import type { Channel } from './channel.ts'
 import type { Kernel } from './kernel.ts'
-import { KIND } from './kind.ts'
 import type { NodeState } from './node.ts'
 import type { Parcel, Passage } from './passage.ts'
+import * as layout from './rows.ts'
+
+const { KIND } = layout
 
 /**
  * The world of one protocol on one node, for one of its lives. It is its own source of chance, which with many nodes is one

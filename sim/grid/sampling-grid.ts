@@ -8,7 +8,7 @@ import {
   type SamplingOptions,
 } from '../../overlay/sampling/index.ts'
 import { Attacker, Collusion, type AttackName } from '../adversary/index.ts'
-import { unheard, type NodeHost, type Simulation } from '../engine/index.ts'
+import { inlineWholeEvents, unheard, type NodeHost, type Simulation } from '../engine/index.ts'
 import { shortestDescriptor } from './shortest-descriptor.ts'
 
 export interface SamplingGridOptions {
@@ -39,6 +39,7 @@ export class SamplingGrid {
 
   constructor(simulation: Simulation, options: SamplingGridOptions) {
     const { nodesCount, attackersShare = 0, attack = 'push' } = options
+    inlineWholeEvents()
     this.#simulation = simulation
     this.nodesCount = nodesCount
     this.#honestCount = nodesCount - Math.round(nodesCount * attackersShare)

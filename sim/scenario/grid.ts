@@ -8,11 +8,10 @@ import { LayoutChecker } from '../../overlay/placement/index.ts'
 import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
 import { PlanCache, type Block } from '../../overlay/selection/index.ts'
 import type { Infiltration } from '../adversary/index.ts'
-import type { NodeHost, Simulation } from '../engine/index.ts'
+import { collectByHeapSize, type NodeHost, type Simulation } from '../engine/index.ts'
 import type { AttackedViews } from '../metrics/index.ts'
 import type { Population } from '../population/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
-import { collectByHeapSize } from './heap.ts'
 
 export interface GridOptions {
   readonly population: Population

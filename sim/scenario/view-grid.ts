@@ -1,10 +1,9 @@
 import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
 import { Sampling, SamplingCommons, samplingWire, type SamplingEvent } from '../../overlay/sampling/index.ts'
-import { unheard, type NodeHost, type Simulation } from '../engine/index.ts'
+import { collectEarly, inlineWholeEvents, unheard, type NodeHost, type Simulation } from '../engine/index.ts'
 import { ADDRESSES, shortestDescriptor } from '../grid/index.ts'
 import type { Views } from '../metrics/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
-import { collectEarly } from './heap.ts'
 
 /** Nodes that run sampling alone, as a daemon does beside much else: a million of them fit into one process. */
 export class ViewGrid extends GridNodes {
@@ -17,6 +16,7 @@ export class ViewGrid extends GridNodes {
     super(simulation)
     this.#keepsDisks = options.keepsDisks
     collectEarly()
+    inlineWholeEvents()
   }
 
   get views(): Views {
