@@ -208,7 +208,7 @@ export class Views {
 /** Most of what a message brings is not in the view. One serves all views: it holds nothing from one merge to the next. */
 const sieve = new Sieve()
 
-/** A constant, since V8 asks at each call whether a declared function is still the same. */
+/** A constant, since V8 asks at each call whether a declared function is still the same; `| 0` spares it to look for an overflow. */
 const slotOf = (row: number, index: number): number => (row + ROW.entries + index) | 0
 
 /** Enough to tell the slots of a view apart. */

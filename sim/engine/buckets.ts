@@ -8,7 +8,7 @@ const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
  * would each be waited for.
  */
 export class Buckets {
-  /** A row is ROW whole numbers: see the fields below. */
+  /** A row is ROW whole numbers: see rows.ts. */
   rows = new Int32Array(BLOCKS_START * BLOCK_ROWS * ROW)
   /** Of each block: the one after it, and how many rows are in it. */
   #blocks = new Int32Array(BLOCKS_START * 2)

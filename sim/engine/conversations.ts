@@ -2,9 +2,9 @@ import assert from 'node:assert'
 import type { CallEnv, CallOptions, CallWire, Crypto, PeerId, Rng, Service } from '../../overlay/env/index.ts'
 import { asRoostError, errorFromRecord, RoostError, type ErrorRecord } from '../../overlay/error/index.ts'
 import type { Kernel } from './kernel.ts'
-import { KIND } from './rows.ts'
 import type { NodeState } from './node.ts'
 import type { Parcel } from './passage.ts'
+import { KIND } from './rows.ts'
 
 /** Requests that a node works on at once; more are refused with `BUSY`. */
 export const ANSWERS_OPEN_MAX = 1_024

@@ -1,6 +1,6 @@
 import type { Kernel } from './kernel.ts'
-import { KIND } from './rows.ts'
 import type { NodeState } from './node.ts'
+import { KIND } from './rows.ts'
 
 /** How many messages a paused machine's network holds for it; more are lost. */
 export const HELD_COUNT_MAX = 10_000

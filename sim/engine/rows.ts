@@ -1,5 +1,5 @@
 /**
- * An event that waits is a row of so many whole numbers. Who uses these names copies them into constants of its own: what is imported V8
+ * An event that waits is a row of so many whole numbers. Who uses these names in each event copies them into constants of its own: what is imported V8
  * reads from memory at each use, which was a tenth of what an event of sampling cost.
  */
 export const ROW = 6

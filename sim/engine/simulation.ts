@@ -7,11 +7,11 @@ import { Conversations } from './conversations.ts'
 import { HeldEvents, type PausedNetwork } from './held.ts'
 import { Invariants, type Broken, type Check } from './invariants.ts'
 import { type Counts, describeTime, Kernel, type Watch } from './kernel.ts'
-import { KIND } from './rows.ts'
 import { drawPeerId } from './names.ts'
 import { Network, NODES_MAX, type NetworkOptions } from './network.ts'
 import { type Mount, type NodeCommons, NodeState } from './node.ts'
 import { codecPassage, strictPassage, type Codec } from './passage.ts'
+import { KIND } from './rows.ts'
 import type { Traffic } from './traffic.ts'
 
 export interface SimulationOptions extends NetworkOptions {
