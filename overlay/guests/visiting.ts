@@ -37,6 +37,8 @@ export class Visiting {
   readonly #errands: Errands
   /** To the cell of each term that is near. */
   readonly #visits = new Map<number, Errand>()
+  /** The last that were signed. Who comes again brings the same: members then hold the same, whichever time they heard of. */
+  #signed: readonly HeldVisit[] = []
 
   constructor(dependencies: VisitingDependencies, options: GuestsOptions) {
     const { onAddress, home } = dependencies
@@ -84,11 +86,20 @@ export class Visiting {
   #visitErrand(term: number, env: GuestsEnv): Errand {
     let errand = this.#visits.get(term)
     if (errand === undefined) {
-      const own = this.#own()
-      const visit = HeldVisit.own(signVisit(own, term, env), this.#checker)
-      this.#visits.set(term, (errand = Errands.create(guestKey(keyOf(own), term), visit)))
+      const visit = this.#visitFor(term, env)
+      this.#visits.set(term, (errand = Errands.create(guestKey(visit.key, term), visit)))
     }
     return errand
+  }
+
+  #visitFor(term: number, env: GuestsEnv): HeldVisit {
+    const own = this.#own()
+    let visit = this.#signed.find((signed) => signed.term === term && signed.descriptor === own)
+    if (visit === undefined) {
+      visit = HeldVisit.own(signVisit(own, term, env), this.#checker)
+      this.#signed = this.#signed.slice(-1).concat(visit)
+    }
+    return visit
   }
 
   #payVisit(errand: Errand, env: GuestsEnv): void {

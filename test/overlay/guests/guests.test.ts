@@ -7,6 +7,7 @@ import {
   GUESTS_DEFAULTS,
   guestsWire,
   keyOf,
+  mintDescriptor,
   peerKey,
   pick,
   prefixMatches,
@@ -16,6 +17,7 @@ import {
   type GuestsMessage,
   type GuestsTimer,
   type HomeCell,
+  type Visit,
 } from '../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 import { checker, descriptorOf, visitOf } from './support.ts'
@@ -60,10 +62,11 @@ function homeOf(fields: Partial<HomeCell> = {}): HomeCell {
 class Played {
   readonly env = new HandEnv<GuestsMessage, GuestsTimer, GuestsEvent>(self)
   readonly guests: Guests
+  own = descriptorOf(self)
 
   constructor(home: Partial<HomeCell> = {}, seeds: readonly string[] = []) {
     this.guests = new Guests({
-      own: () => descriptorOf(self),
+      own: () => this.own,
       checker,
       onAddress: () => {},
       home: homeOf(home),
@@ -322,6 +325,21 @@ describe('a visitor', () => {
         }
     }
     expect(new Set(welcomed).size).toBe(GUESTS_DEFAULTS.welcomeCount)
+  })
+
+  test('who comes again brings the visit that it has signed, until it says something new of itself', () => {
+    const played = new Played()
+    const brought = (): readonly Visit[] => {
+      played.advance(8 * GUESTS_DEFAULTS.cycleMs)
+      const visits = played.env.takeSent().flatMap(({ message }) => (message.type === 'visit' ? [message.visit] : []))
+      return visits.filter(({ term }) => term === termOf(self))
+    }
+    const visits = brought()
+    // More than one errand may send: without a fair choice it has begun anew.
+    expect(visits.length).toBeGreaterThan(GUESTS_DEFAULTS.pathCountMax)
+    expect(new Set(visits).size).toBe(1)
+    played.own = mintDescriptor({ ...played.own, sequence: 2 }, played.env)
+    expect(brought().at(-1)!.descriptor).toBe(played.own)
   })
 
   test('does not take the word of one who cannot know, and gives up after some tries', () => {
