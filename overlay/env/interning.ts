@@ -31,11 +31,14 @@ export class Interning<Value extends Interned> {
     this.#changing = holder
   }
 
-  /** This value, or one that equals it. */
+  /**
+   * This value, or one that equals it. Among many nodes it is forgotten within a second, and who comes to the same later keeps a copy: so holders ask again
+   * now and then for all that they hold.
+   */
   one(value: Value): Value {
     const { digest } = value
     const young = this.#young.get(digest)
-    if (young?.equals(value)) return young
+    if (young === value || young?.equals(value)) return young
     const old = this.#old.get(digest)
     const one = old?.equals(value) ? old : value
     if (this.#young.size >= GENERATION_COUNT) {

@@ -79,6 +79,12 @@ export class GuestBook {
     this.#count = other.#count
   }
 
+  /** Shows the pool all slices once more: see `Interning.one`. */
+  shareAgain(): void {
+    const pool = this.#pool
+    if (pool !== undefined) for (const [place, slice] of this.#slices.entries()) this.#slices[place] = pool.one(slice)
+  }
+
   /** Those whose term is over go. */
   dropOver(wallMs: number): void {
     const endMs = wallMs - this.#terms.termMs

@@ -154,6 +154,7 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
     this.#fairView.noteChange()
     const wallMs = this.#clock.wallMs(env)
     this.#hosting.seeOff(wallMs)
+    this.#book.shareAgain()
     this.#checks.forgive(env.nowMs)
     const isFair = this.#fairView.isFair(env)
     const isLookDue = this.#isLookDue(isFair)

@@ -191,6 +191,13 @@ export class Cell implements Holder {
     return found
   }
 
+  /** Shows the pool all blocks once more: see `Interning.one`. */
+  shareAgain(): void {
+    if (this.#pool === undefined) return
+    this.#unshared = ALL_BUCKETS
+    this.share()
+  }
+
   share(): void {
     for (let left = this.#unshared; left !== 0; left &= left - 1) {
       const bucket = 31 - Math.clz32(left & -left)
@@ -218,6 +225,7 @@ function addTo(batch: Batch, { held, marks }: Block, isWanted: (hash: number) =>
 }
 
 const BUCKET_BITS = Math.log2(BUCKET_COUNT)
+const ALL_BUCKETS = ~0
 
 function bucketOf(place: number): number {
   return leadingBits(place, BUCKET_BITS)

@@ -230,6 +230,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   #runCycle(env: SelectionEnv): void {
     env.wakeAfter(this.#options.cycleMs, { type: 'cycle' })
     this.#intake.dropExpired(env)
+    for (const { grouping } of this.#cells.all) grouping.cell.shareAgain()
     this.#considerLayout(env)
     if (this.#layouts.retire(env.nowMs)) this.#listCells()
   }

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { GuestBook } from '../../../overlay/guests/guest-book.ts'
-import { Terms } from '../../../overlay/index.ts'
+import { Interning, Terms, type Slice } from '../../../overlay/index.ts'
 import { peerIds } from '../descriptor/hand-env.ts'
 import { heldVisitOf } from './support.ts'
 
@@ -55,6 +55,17 @@ describe('a book of guests', () => {
         expect(book.count).toBe(some.filter(({ key, term }) => terms.stageOf(key, term, wallMs) !== 'over').length)
       }),
     )
+  })
+
+  test('that came to the same as another when the pool had forgotten it gives up its copies', () => {
+    const slices = new Interning<Slice>()
+    const one = vi.spyOn(slices, 'one').mockImplementation((slice) => slice)
+    const books = [0, 1].map(() => new GuestBook(terms, { countMax: 1_000, slices }))
+    for (const book of books) for (const visit of visits) book.put(visit)
+    one.mockReset()
+    for (const book of [...books, ...books]) book.shareAgain()
+    const held = new Set(one.mock.calls.slice(one.mock.calls.length / 2).map(([slice]) => slice))
+    expect([...held].reduce((sum, { count }) => sum + count, 0)).toBe(visits.length)
   })
 
   test('takes nobody in when it is full', () => {

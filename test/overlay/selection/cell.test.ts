@@ -34,6 +34,18 @@ describe('a cell', () => {
     expect([...new Set(shared)].reduce((sum, { count }) => sum + count, 0)).toBe(ids.length)
   })
 
+  test('that came to the same as another when the pool had forgotten it gives up its copies', () => {
+    const pool = new Interning<Block>()
+    const one = vi.spyOn(pool, 'one').mockImplementation((block) => block)
+    const cells = [new Cell(pool), new Cell(pool)]
+    for (const cell of cells) for (const descriptor of all[0]!) cell.put(descriptor)
+    cells[1]!.share()
+    one.mockReset()
+    for (const cell of [...cells, ...cells]) cell.shareAgain()
+    const held = new Set(one.mock.calls.slice(one.mock.calls.length / 2).map(([block]) => block))
+    expect([...held].reduce((sum, { count }) => sum + count, 0)).toBe(ids.length)
+  })
+
   test('law: holds the newest word of each that was put and not removed, and finds it', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 400 }), (changes) => {
