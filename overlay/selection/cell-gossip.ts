@@ -55,8 +55,6 @@ export class CellGossip {
   readonly #dependencies: CellGossipDependencies
   readonly #options: SelectionOptions
   readonly #exchangeTimer
-  readonly #pushTimer
-  readonly #exchangeMs: number
   readonly #relay: Relay
   #isPushing = false
   /** The coarsest that the cell was since news is gathered. */
@@ -88,8 +86,6 @@ export class CellGossip {
     this.#options = options
     this.#relay = new Relay(grouping.cell, { countMax: options.pushCountMax })
     this.#exchangeTimer = { type: 'exchange' as const, layout, grouping: number }
-    this.#pushTimer = { type: 'push' as const, layout, grouping: number }
-    this.#exchangeMs = name.grouping === 0 ? options.exchangeMs : options.groupingExchangeMs
   }
 
   /** Whether this node has found where it belongs. */
@@ -146,7 +142,9 @@ export class CellGossip {
       return this.#seek(env)
     }
     const isBehind = this.#gainedCount > this.grouping.cell.count * BEHIND_SHARE
-    env.wakeAfter(isBehind ? this.#options.exchangeAgainMs : this.#exchangeMs, this.#exchangeTimer)
+    const { exchangeMs, groupingExchangeMs, exchangeAgainMs } = this.#options
+    const usualMs = this.name.grouping === 0 ? exchangeMs : groupingExchangeMs
+    env.wakeAfter(isBehind ? exchangeAgainMs : usualMs, this.#exchangeTimer)
     this.#gainedCount = 0
     const partner = this.#pickOther(env)
     if (partner !== undefined) {
@@ -448,7 +446,8 @@ export class CellGossip {
   #schedulePush(env: SelectionEnv): void {
     if (this.#isPushing) return
     this.#isPushing = true
-    env.wakeAfter(this.grouping.depth === 0 ? this.#options.pushMs : this.#options.groupingPushMs, this.#pushTimer)
+    const { pushMs, groupingPushMs } = this.#options
+    env.wakeAfter(this.grouping.depth === 0 ? pushMs : groupingPushMs, { type: 'push', ...this.name })
   }
 
   #pickOther(env: SelectionEnv): Descriptor | undefined {

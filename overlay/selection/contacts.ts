@@ -27,7 +27,9 @@ const ALL_SLOTS: Slots = { first: 0, slotCount: SLOT_COUNT }
  */
 export class Contacts {
   #held: (Descriptor | undefined)[] = []
-  #heardAt = new Int32Array(0)
+  /** Cycles since `#firstCycle`, in two bytes: a simulation holds a hundred million. */
+  #heardAt = new Uint16Array(0)
+  #firstCycle = -CYCLES_KEPT
 
   /** Levels below this one have slots. */
   get levelCount(): number {
@@ -44,8 +46,10 @@ export class Contacts {
     for (const descriptor of this.#held) if (descriptor !== undefined) yield descriptor
   }
 
-  put(level: number, slot: number, descriptor: Descriptor, heardAt: number): void {
+  put(level: number, slot: number, descriptor: Descriptor, cycle: number): void {
     if (this.levelCount <= level) this.#deepen(level + 1)
+    if (cycle - this.#firstCycle > CYCLES_MAX) this.#countFrom(cycle - CYCLES_KEPT)
+    const heardAt = Math.max(cycle - this.#firstCycle, 0)
     const start = level * LEVEL_SIZE + slot * SLOT_SIZE
     const index = this.#indexFor(start, descriptor.peer)
     const known = this.#held[index]
@@ -107,9 +111,9 @@ export class Contacts {
     for (let step = 0; step < length && descriptors.length < count; step++) {
       const index = (start + step * STRIDE) % length
       const descriptor = this.#held[index]
-      if (descriptor === undefined || this.#heardAt[index]! < sinceCycle) continue
+      if (descriptor === undefined || this.#cycleAt(index) < sinceCycle) continue
       descriptors.push(descriptor)
-      heardAt.push(this.#heardAt[index]!)
+      heardAt.push(this.#cycleAt(index))
     }
     return { descriptors, heardAt }
   }
@@ -128,7 +132,7 @@ export class Contacts {
       const index = levels & (1 << level) ? this.#firstAt(level, sinceCycle) : -1
       if (index < 0) continue
       heard.descriptors.push(this.#held[index]!)
-      heard.heardAt.push(this.#heardAt[index]!)
+      heard.heardAt.push(this.#cycleAt(index))
     }
     return heard
   }
@@ -141,8 +145,18 @@ export class Contacts {
     return taken
   }
 
+  #cycleAt(index: number): number {
+    return this.#firstCycle + this.#heardAt[index]!
+  }
+
+  /** Whoever was last heard of before this cycle counts as heard of in it. */
+  #countFrom(cycle: number): void {
+    this.#heardAt = this.#heardAt.map((heardAt) => Math.max(this.#firstCycle + heardAt - cycle, 0))
+    this.#firstCycle = cycle
+  }
+
   #deepen(levelCount: number): void {
-    const heardAt = new Int32Array(levelCount * LEVEL_SIZE)
+    const heardAt = new Uint16Array(levelCount * LEVEL_SIZE)
     heardAt.set(this.#heardAt)
     this.#heardAt = heardAt
     // An array that grows by itself takes room to grow further.
@@ -152,7 +166,7 @@ export class Contacts {
   /** Where the first of a level stands that was heard of since then; -1 where none does. */
   #firstAt(level: number, sinceCycle = -Infinity): number {
     for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++)
-      if (this.#held[index] !== undefined && this.#heardAt[index]! >= sinceCycle) return index
+      if (this.#held[index] !== undefined && this.#cycleAt(index) >= sinceCycle) return index
     return -1
   }
 
@@ -169,6 +183,9 @@ export class Contacts {
 }
 
 const LEVEL_SIZE = SLOT_COUNT * SLOT_SIZE
+const CYCLES_MAX = 0xffff
+/** So far back, nearly two days, it is always known who was heard of later than whom. */
+const CYCLES_KEPT = 0x8000
 const PICK_TRIES = 8
 /** Odd, so that stepping by it visits every slot of a table whose size is a power of two times a few levels, and mixes levels. */
 const STRIDE = 37

@@ -219,6 +219,22 @@ describe('contacts', () => {
     expect(contacts.count).toBe(2)
   })
 
+  test('say when each was heard of, however long a node runs', () => {
+    const contacts = new Contacts()
+    const [ancient, one, other] = descriptors as [Descriptor, Descriptor, Descriptor]
+    contacts.put(0, 0, ancient, -3)
+    expect(contacts.oneOfEach(0b1, 1, -3).heardAt).toEqual([-3])
+    for (let cycle = 1_000; cycle < 300_000; cycle += 7_001) {
+      contacts.put(1, 0, one, cycle - 900)
+      contacts.put(2, 0, other, cycle)
+      expect(contacts.oneOfEach(0b111, 3, cycle - 900)).toEqual({
+        descriptors: [other, one],
+        heardAt: [cycle, cycle - 900],
+      })
+    }
+    expect(contacts.slot(0, 0)).toEqual([ancient])
+  })
+
   test('pass on only what was heard of lately, with when that was', () => {
     const contacts = new Contacts()
     for (const [index, descriptor] of descriptors.slice(0, 64).entries())
