@@ -19,7 +19,6 @@ const RENEW_MS = DESCRIPTOR_LIFE_MS / 2
 export class DescriptorOwner {
   readonly #surroundings: Surroundings
   readonly #onMinted: (descriptor: Descriptor) => void
-  #fields: Omit<DescriptorFields, 'sequence'>
   #current: Descriptor
   #mintedAtMs: number
 
@@ -30,8 +29,7 @@ export class DescriptorOwner {
   ) {
     this.#surroundings = dependencies.surroundings
     this.#onMinted = dependencies.onMinted
-    this.#fields = fitting(options)
-    this.#current = mintDescriptor({ ...this.#fields, sequence: options.startSequence }, this.#surroundings)
+    this.#current = mintDescriptor({ ...fitting(options), sequence: options.startSequence }, this.#surroundings)
     this.#mintedAtMs = this.#surroundings.nowMs
   }
 
@@ -43,20 +41,16 @@ export class DescriptorOwner {
 
   /** Says something else from now on. */
   update(fields: Partial<Omit<DescriptorFields, 'sequence'>>): Descriptor {
-    const before = this.#fields
-    this.#fields = fitting({ ...before, ...fields })
-    try {
-      return this.renewAbove(this.#current.sequence)
-    } catch (cause) {
-      this.#fields = before
-      throw cause
-    }
+    return this.#mint({ ...fitting({ ...this.#current, ...fields }), sequence: this.#current.sequence + 1 })
   }
 
   /** A new descriptor with a sequence number above this one, and above all of its own. */
   renewAbove(sequence: number): Descriptor {
-    const next = Math.max(sequence, this.#current.sequence) + 1
-    this.#current = mintDescriptor({ ...this.#fields, sequence: next }, this.#surroundings)
+    return this.#mint({ ...this.#current, sequence: Math.max(sequence, this.#current.sequence) + 1 })
+  }
+
+  #mint(fields: DescriptorFields): Descriptor {
+    this.#current = mintDescriptor(fields, this.#surroundings)
     this.#mintedAtMs = this.#surroundings.nowMs
     this.#onMinted(this.#current)
     return this.#current
