@@ -22,24 +22,30 @@ export interface CyclesOptions {
  * Lets `count` cycles pass, numbered from 1. `onStart` is called at the beginning of each, `onPiece` before each of its pieces,
  * `onEnd` at its end. Whoever waits hears now and then how far it is, and how fast.
  */
-export async function runCycles({ simulation, progress }: Stage, options: CyclesOptions): Promise<void> {
+export async function runCycles(stage: Stage, options: CyclesOptions): Promise<void> {
   const { count, what, onStart, onPiece, onEnd } = options
-  let toldMs = performance.now()
-  let toldEvents = simulation.counts.events
+  const tell = tellerOf(stage)
   for (let cycle = 1; cycle <= count; cycle++) {
     onStart?.(cycle)
     for (let piece = 0; piece < PIECE_COUNT; piece++) {
       onPiece?.()
-      await simulation.run(CYCLE_MS / PIECE_COUNT)
-      const sinceMs = performance.now() - toldMs
-      if (sinceMs < TELL_MS) continue
-      const { events } = simulation.counts
-      progress(
-        `${what}: cycle ${cycle} of ${count}, ${Math.round((events - toldEvents) / sinceMs)},000 events a second`,
-      )
-      toldMs = performance.now()
-      toldEvents = events
+      await stage.simulation.run(CYCLE_MS / PIECE_COUNT)
+      tell(`${what}: cycle ${cycle} of ${count}`)
     }
     onEnd?.(cycle)
+  }
+}
+
+/** Says how far it is, and how fast it went since it last said so; nothing, where that was less than `TELL_MS` ago. */
+export function tellerOf({ simulation, progress }: Stage): (howFar: string) => void {
+  let toldMs = performance.now()
+  let toldEvents = simulation.counts.events
+  return (howFar) => {
+    const sinceMs = performance.now() - toldMs
+    if (sinceMs < TELL_MS) return
+    const { events } = simulation.counts
+    progress(`${howFar}, ${Math.round((events - toldEvents) / sinceMs)},000 events a second`)
+    toldMs = performance.now()
+    toldEvents = events
   }
 }

@@ -3,7 +3,7 @@ import { shuffle } from '../../overlay/env/index.ts'
 import { asRoostError, type RoostError } from '../../overlay/error/index.ts'
 import { mean, quantile } from '../metrics/index.ts'
 import { type Question, WANT_ALL } from '../queries/index.ts'
-import { CYCLE_MS } from './cycles.ts'
+import { CYCLE_MS, PIECE_COUNT, tellerOf } from './cycles.ts'
 import type { DiscoveryGrid } from './grid.ts'
 import type { Stage } from './scenario.ts'
 
@@ -94,7 +94,12 @@ export class Questions {
     }
     const { simulation } = this.#stage
     const boundMs = 2 * this.#timeoutMs(WANT_ALL)
-    simulation.demand('no query hangs', await simulation.until(isOver, boundMs), `one is open after ${boundMs} ms`)
+    const endMs = simulation.nowMs + boundMs
+    const tell = tellerOf(this.#stage)
+    while (!(await simulation.until(isOver, CYCLE_MS / PIECE_COUNT))) {
+      simulation.demand('no query hangs', simulation.nowMs < endMs, `one is open after ${boundMs} ms`)
+      tell(`waiting for answers: ${this.outcomes.length} are there, ${this.#open.size} open`)
+    }
     this.lostCount += this.#open.size
     this.#open.clear()
     this.demandSound()
