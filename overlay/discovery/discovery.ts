@@ -13,7 +13,7 @@ import {
   type HeldVisit,
   type Slice,
 } from '../guests/index.ts'
-import { Live, liveWire } from '../live/index.ts'
+import { ExpressionCache, Live, liveWire } from '../live/index.ts'
 import {
   isGone,
   Membership,
@@ -87,6 +87,7 @@ export interface DiscoveryOptions {
   /** Simulations may share these among their nodes. */
   readonly checker?: DescriptorChecker
   readonly layouts?: LayoutChecker
+  readonly expressions?: ExpressionCache
   readonly plans?: PlanCache
   readonly blocks?: Interning<Block>
   readonly slices?: Interning<Slice>
@@ -191,7 +192,6 @@ class MountedDiscovery implements Discovery {
     this.#onEvent = dependencies.onEvent ?? (() => {})
     this.#startedAtMs = host.surroundings.nowMs
     this.#seeds = options.seeds ?? []
-    this.#attributes = checkAttributes(options.attributes)
     const kept = this.#readKept(options.kept)
     const { surroundings } = host
     this.#owner = new DescriptorOwner(
@@ -199,10 +199,11 @@ class MountedDiscovery implements Discovery {
       {
         name: options.name,
         addresses: options.addresses,
-        attributes: this.#attributes,
+        attributes: checkAttributes(options.attributes),
         startSequence: Math.max(options.startSequence ?? 0, Math.floor(surroundings.wallMs), kept.sequence + 1),
       },
     )
+    this.#attributes = this.#owner.current().attributes
     this.#offers = new Offers({ onFailed: (source, cause) => this.#onEvent({ type: 'offer-failed', source, cause }) })
     const checker = options.checker ?? new DescriptorChecker()
     const own = (): Descriptor => this.#owner.current()
@@ -249,7 +250,8 @@ class MountedDiscovery implements Discovery {
       },
       options.guests,
     )
-    const live = new Live({ surroundings, measure: () => this.#measure() })
+    const expressions = options.expressions ?? new ExpressionCache()
+    const live = new Live({ surroundings, expressions, measure: () => this.#measure() })
     const plans = options.plans ?? new PlanCache()
     const densityOf = densitiesOf(this.#selection, options.selection)
     this.#answerer = new Answerer({ selection: this.#selection, surroundings, plans, densityOf })
@@ -258,6 +260,7 @@ class MountedDiscovery implements Discovery {
     this.#finder = new Finder(
       {
         live,
+        expressions,
         callEnv: host.serve(liveWire, live),
         source: new CellSource({
           selection: this.#selection,

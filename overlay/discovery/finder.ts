@@ -2,10 +2,10 @@ import type { Descriptor } from '../descriptor/index.ts'
 import type { CallEnv, CallOptions, PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import {
-  ExpressionCache,
   LIVE_EXPRESSION_CHARS_MAX,
   LIVE_PACE,
   mergeAttributes,
+  type ExpressionCache,
   type Live,
   type LiveReply,
   type LiveRequest,
@@ -23,6 +23,7 @@ const WANTED_COUNT_MAX = 1_000_000
 export interface FinderDependencies {
   /** Answers for this node, which is a candidate like any other, without the network. */
   readonly live: Live
+  readonly expressions: ExpressionCache
   readonly callEnv: CallEnv<LiveRequest, LiveReply>
   readonly source: CandidateSource
   /** What is held of one node, which may be this one. */
@@ -41,7 +42,6 @@ export interface FinderDependencies {
 export class Finder {
   readonly #dependencies: FinderDependencies
   readonly #options: SearchOptions
-  readonly #expressions = new ExpressionCache()
   /** Of all searches together: who asks a node more than it answers is cut off there in the end. */
   readonly #pace = new RateLimit(LIVE_PACE)
 
@@ -94,8 +94,9 @@ export class Finder {
     for (const expression of [where, rank ?? ''])
       if (expression.length > LIVE_EXPRESSION_CHARS_MAX)
         throw new RoostError('EXPRESSION_TOO_LARGE', `a query has at most ${LIVE_EXPRESSION_CHARS_MAX} characters`)
-    if (rank !== undefined) this.#expressions.parse(rank)
-    return planQuery(this.#expressions.parse(where))
+    const { expressions } = this.#dependencies
+    if (rank !== undefined) expressions.parse(rank)
+    return planQuery(expressions.parse(where))
   }
 
   #sourceFor({ among }: FindOptions): CandidateSource {

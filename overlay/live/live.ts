@@ -3,7 +3,7 @@ import { evaluate, isTrue, type Expression, type Value } from '../classad/index.
 import type { PeerId, Service, Surroundings } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { RateLimit } from '../sampling/index.ts'
-import { ExpressionCache } from './expressions.ts'
+import type { ExpressionCache } from './expressions.ts'
 import type { LiveReply, LiveRequest } from './messages.ts'
 
 /** What a node is at this moment. No name stands in both. */
@@ -14,6 +14,7 @@ export interface LiveAttributes {
 
 export interface LiveDependencies {
   readonly surroundings: Surroundings
+  readonly expressions: ExpressionCache
   /** Measures this node, now. */
   readonly measure: () => LiveAttributes
 }
@@ -33,13 +34,14 @@ export const LIVE_PACE = { intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_C
 export class Live implements Service<LiveRequest, LiveReply> {
   readonly #surroundings: Surroundings
   readonly #measure: () => LiveAttributes
-  readonly #expressions = new ExpressionCache()
+  readonly #expressions: ExpressionCache
   readonly #rateLimit = new RateLimit({ intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_COUNT })
   /** What is worked out of a table of attributes stays with it: the same one is used until something changes. */
   #last: (LiveAttributes & { readonly all: Attributes }) | undefined
 
   constructor(dependencies: LiveDependencies) {
     this.#surroundings = dependencies.surroundings
+    this.#expressions = dependencies.expressions
     this.#measure = dependencies.measure
   }
 
@@ -49,11 +51,17 @@ export class Live implements Service<LiveRequest, LiveReply> {
     const where = this.#expressions.parse(request.where)
     const rank = request.rank === undefined ? undefined : this.#expressions.parse(request.rank)
     const { static: attributes, dynamic } = this.#measure()
-    if (this.#last?.static !== attributes || this.#last.dynamic !== dynamic)
-      this.#last = { static: attributes, dynamic, all: mergeAttributes(attributes, dynamic) }
-    const { all } = this.#last
+    const all = this.#merged(attributes, dynamic)
     if (!matches(where, all, this.#surroundings)) return { type: 'no-match' }
     return { type: 'match', attributes, dynamic, rank: rank === undefined ? 0 : rankOf(rank, all, this.#surroundings) }
+  }
+
+  #merged(attributes: Attributes, dynamic: Attributes): Attributes {
+    if (this.#last?.static !== attributes || this.#last.dynamic !== dynamic) {
+      const all = Object.keys(dynamic).length === 0 ? attributes : mergeAttributes(attributes, dynamic)
+      this.#last = { static: attributes, dynamic, all }
+    }
+    return this.#last.all
   }
 }
 

@@ -3,6 +3,7 @@ import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
 import { createDiscovery, type Discovery } from '../../overlay/discovery/index.ts'
 import { Interning, type Surroundings } from '../../overlay/env/index.ts'
 import type { Slice } from '../../overlay/guests/index.ts'
+import { ExpressionCache } from '../../overlay/live/index.ts'
 import { DAEMON_PATIENCE } from '../../overlay/membership/index.ts'
 import { LayoutChecker } from '../../overlay/placement/index.ts'
 import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
@@ -31,6 +32,7 @@ export class DiscoveryGrid extends GridNodes {
   readonly #shared = {
     checker: new DescriptorChecker({ countMax: CHECKED_COUNT_MAX }),
     layouts: new LayoutChecker(),
+    expressions: new ExpressionCache(),
     plans: new PlanCache(),
     blocks: new Interning<Block>(),
     slices: new Interning<Slice>(),
@@ -38,6 +40,7 @@ export class DiscoveryGrid extends GridNodes {
   /** Not where some lie: what nodes of one commons tell each other passes no host. */
   readonly #commons: SamplingCommons | undefined
   readonly #attributes: Attributes[] = []
+  readonly #addresses: (readonly string[])[] = []
   readonly #discoveries: (Discovery | undefined)[] = []
   #surroundings: Surroundings | undefined
 
@@ -86,7 +89,7 @@ export class DiscoveryGrid extends GridNodes {
   }
 
   protected override addressesOf(index: number): readonly string[] {
-    return [`/ip4/10.${index >> 16}.${(index >> 8) & 255}.${index & 255}/tcp/4001`]
+    return (this.#addresses[index] ??= [`/ip4/10.${index >> 16}.${(index >> 8) & 255}.${index & 255}/tcp/4001`])
   }
 
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {

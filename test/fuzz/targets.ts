@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
+  ExpressionCache,
   guestsWire,
   Live,
   applicationsWire,
@@ -236,7 +237,11 @@ function jobRecord(): Target {
 function liveAnswer(): Target {
   const attributes = { Cores: 8, Os: 'LINUX', Software: ['python3', 'gcc/12.2'], Memory: 2 ** 34, gpu: true }
   const surroundings = { self: peer, nowMs: 0, wallMs: 1_795_000_000_000, rng: seededRng(1), crypto }
-  const live = new Live({ surroundings, measure: () => ({ static: attributes, dynamic: { Load: 0.5 } }) })
+  const live = new Live({
+    surroundings,
+    expressions: new ExpressionCache(),
+    measure: () => ({ static: attributes, dynamic: { Load: 0.5 } }),
+  })
   const questions = [
     { where: 'Cores >= 8 && Memory > 1GiB', rank: 'Cores * 2 - Load' },
     { where: 'member("python3", Software) || regexp("^L.*X$", Os, "i")' },

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { Live, liveWire, RoostError, type LiveAttributes } from '../../../overlay/index.ts'
+import { ExpressionCache, Live, liveWire, RoostError, type LiveAttributes } from '../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const [self, asker, other] = peerIds(3) as [string, string, string]
@@ -8,7 +8,7 @@ const [self, asker, other] = peerIds(3) as [string, string, string]
 function live(attributes: Partial<LiveAttributes> = {}): { service: Live; env: HandEnv<never, never, never> } {
   const env = new HandEnv<never, never, never>(self)
   const all = { static: { Cores: 8, Os: 'LINUX' }, dynamic: { FreeCores: 3 }, ...attributes }
-  return { env, service: new Live({ surroundings: env, measure: () => all }) }
+  return { env, service: new Live({ surroundings: env, expressions: new ExpressionCache(), measure: () => all }) }
 }
 
 describe('a live question', () => {
