@@ -75,7 +75,7 @@ export class Finder {
         plan,
         // The best are known only when all have been asked; of very many, a sample has to do.
         goal: isRanked ? { asked: Math.max(query.count, this.#options.rankedCountMax) } : { matches: query.count },
-        deadlineMs: callEnv.nowMs + options.timeoutMs,
+        timeoutMs: options.timeoutMs,
         except: options.except ?? new Set(),
       },
       this.#options,

@@ -35,8 +35,7 @@ export interface SearchAim {
   readonly plan: Plan
   /** What ends it: so many nodes that match, or so many asked, whatever they say. */
   readonly goal: { readonly matches: number } | { readonly asked: number }
-  /** In milliseconds of `nowMs`. */
-  readonly deadlineMs: number
+  readonly timeoutMs: number
   readonly except: ReadonlySet<PeerId>
 }
 
@@ -82,6 +81,7 @@ export class Search {
   readonly #aim: SearchAim
   readonly #options: SearchOptions
   readonly #startedMs: number
+  readonly #deadlineMs: number
   readonly #seeking: Seeking
   readonly #abort = new Abort()
   readonly #over = Promise.withResolvers<void>()
@@ -104,10 +104,11 @@ export class Search {
     this.#options = options
     this.#open = new OpenQuestions(options)
     this.#startedMs = dependencies.nowMs()
+    this.#deadlineMs = this.#startedMs + aim.timeoutMs
     this.#seeking = dependencies.source.seek(aim.plan, {
       where: aim.where,
       wantedCount: this.#goalCount,
-      deadlineMs: aim.deadlineMs,
+      deadlineMs: this.#deadlineMs,
       signal: this.#abort,
       except: aim.except,
       onFound: (descriptors) => this.#take(descriptors),
@@ -154,7 +155,7 @@ export class Search {
   #advance(): void {
     if (this.#isOver) return
     if (this.#doneCount >= this.#goalCount) return this.#end('enough')
-    if (this.#dependencies.nowMs() >= this.#aim.deadlineMs) return this.#end('deadline')
+    if (this.#dependencies.nowMs() >= this.#deadlineMs) return this.#end('deadline')
     while (this.#queuedCount > 0 && this.#mayAskOneMore()) void this.#ask(this.#candidates[this.#nextIndex++]!)
     if (this.#mayFindMore()) void this.#seekMore()
     if (this.#queuedCount === 0 && this.#open.count === 0 && !this.#isSeeking) this.#end('nobody-left')
@@ -238,7 +239,7 @@ export class Search {
   async #watchTime(): Promise<void> {
     const { nowMs, sleep } = this.#dependencies
     while (!this.#isOver) {
-      const restMs = Math.min(this.#aim.deadlineMs - nowMs(), this.#open.untilSlowMs(nowMs()))
+      const restMs = Math.min(this.#deadlineMs - nowMs(), this.#open.untilSlowMs(nowMs()))
       const isAwake = await sleep(Math.max(restMs, SLEEP_MS_MIN)).then(
         () => true,
         () => false,

@@ -81,7 +81,7 @@ class Played {
         where: 'true',
         plan: planQuery(parseExpression('true')),
         goal: { matches: 10 },
-        deadlineMs: 10_000,
+        timeoutMs: 10_000,
         except: new Set(),
         ...aim,
       },
@@ -262,7 +262,7 @@ describe('a search', () => {
 
   test('keeps its deadline to the millisecond while everyone is silent, and what it found by then', async () => {
     const manner = (index: number): Manner => ({ afterMs: index < 2 ? 10 : Infinity })
-    const played = new Played({ batches: one(50), manner, aim: { deadlineMs: 1_234 } })
+    const played = new Played({ batches: one(50), manner, aim: { timeoutMs: 1_234 } })
     const { explanation } = await played.run()
     expect(played.time.nowMs).toBe(1_234)
     expect(played.matches.length).toBe(2)
@@ -271,8 +271,15 @@ describe('a search', () => {
     expect(played.waitingCount).toBe(0)
   })
 
+  test('has all of its time from when it begins', async () => {
+    const played = new Played({ batches: one(5), manner: () => ({ afterMs: Infinity }), aim: { timeoutMs: 700 } })
+    played.time.nowMs = 5_000
+    expect((await played.run()).explanation).toMatchObject({ reason: 'deadline', elapsedMs: 700 })
+    expect(played.seek!.deadlineMs).toBe(5_700)
+  })
+
   test('keeps its deadline while the source brings nothing', async () => {
-    const played = new Played({ batches: [{ count: 5, afterMs: 60_000 }], aim: { deadlineMs: 700 } })
+    const played = new Played({ batches: [{ count: 5, afterMs: 60_000 }], aim: { timeoutMs: 700 } })
     const { explanation } = await played.run()
     expect(played.time.nowMs).toBe(700)
     expect(explanation).toMatchObject({ reason: 'deadline', complete: false, askedCount: 0 })
@@ -280,7 +287,7 @@ describe('a search', () => {
   })
 
   test('doubts nobody who had no time to answer', async () => {
-    const played = new Played({ batches: one(5), manner: () => ({ afterMs: Infinity }), aim: { deadlineMs: 100 } })
+    const played = new Played({ batches: one(5), manner: () => ({ afterMs: Infinity }), aim: { timeoutMs: 100 } })
     expect((await played.run()).explanation.silentCount).toBe(5)
     expect(played.doubted).toEqual([])
   })
@@ -362,14 +369,14 @@ describe('a search', () => {
         fc.integer({ min: 1, max: 60 }),
         fc.boolean(),
         fc.integer({ min: 1, max: 5_000 }),
-        async (batches, manners, count, isRanked, deadlineMs) => {
+        async (batches, manners, count, isRanked, timeoutMs) => {
           const played = new Played({
             batches,
             manner: (index) => manners[index % manners.length]!,
-            aim: { goal: isRanked ? { asked: count } : { matches: count }, deadlineMs },
+            aim: { goal: isRanked ? { asked: count } : { matches: count }, timeoutMs },
           })
           const { explanation, rejections } = await played.run()
-          expect(played.time.nowMs).toBeLessThanOrEqual(deadlineMs)
+          expect(played.time.nowMs).toBeLessThanOrEqual(timeoutMs)
           expect(new Set(indexes(played.matches)).size).toBe(played.matches.length)
           expect(new Set(indexes(played.asked)).size).toBe(played.asked.length)
           if (!isRanked) expect(played.matches.length).toBeLessThanOrEqual(count)
