@@ -187,7 +187,7 @@ class CellSeeking implements Seeking {
       const others = grouping.cell.descriptors().filter(({ peer }) => peer !== callEnv.self)
       if (others.length > 0) return [{ ...region, contacts: sample(others, TRIED_COUNT_MAX, callEnv.rng) }]
     }
-    const query = { plan: this.#plan, regions: this.#regions!, density: densityOf(this.#cell), isFirst: true }
+    const query = { plan: this.#plan, regions: this.#regions!, density: densityOf(this.#cell) }
     return answerLocally(grouping, region, query, callEnv).referrals
   }
 

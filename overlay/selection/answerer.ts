@@ -52,7 +52,7 @@ export class Answerer implements Service<Question, Answer> {
     this.#selection.notePopular(plan.askedNames)
     const { grouping } = cell
     const regions = touchedRegions(this.#selection.tableNamed(question.layout)?.layout, question.grouping, plan)
-    const query = { plan, regions, density: this.#densityOf(cell), isFirst: false }
+    const query = { plan, regions, density: this.#densityOf(cell) }
     const local = answerLocally(grouping, question, query, this.#surroundings)
     const given = fitting(question.wanted > ALL_COUNT ? local.matches : this.#few(local.matches, question))
     const fields = { depth: grouping.wholeDepth, matchCount: local.matches.length, memberCount: local.memberCount }

@@ -30,8 +30,6 @@ export interface LocalQuery {
   readonly plan: Plan
   readonly regions: Regions
   readonly density: Density
-  /** Whether nobody else was asked yet. */
-  readonly isFirst: boolean
 }
 
 /** The whole space. */
@@ -107,7 +105,7 @@ function referralsAt(
   level: number,
   grouping: Grouping,
   region: Region,
-  { regions, density, isFirst }: LocalQuery,
+  { regions, density }: LocalQuery,
   surroundings: Surroundings,
 ): Referral[] {
   const sibling = grouping.ownKey ^ (1 << (DEPTH_MAX - 1 - level))
@@ -131,12 +129,22 @@ function referralsAt(
     }
   }
   if (unknown === 0) return referrals
-  const anyone = (): Descriptor[] =>
-    isFirst ? elderFirst(grouping.contacts.level(level), surroundings).slice(0, SLOT_SIZE) : []
-  const contacts = referrals[0]?.contacts ?? anyone()
-  if (contacts.length === 0) return referrals
   const skip = skipped(sibling, level + 1, region, regions) | (ALL_PARTS & ~(unknown | asked))
+  const contacts =
+    referrals[0]?.contacts ?? elderFirst(nearestTo(unknown, level, grouping), surroundings).slice(0, SLOT_SIZE)
+  if (contacts.length === 0) return referrals
   return [{ key: sibling, depth: level + 1, skip, contacts }, ...referrals.slice(1)]
+}
+
+/** Those known in the narrowest run of slots that has one of these (a bit for each) and anybody: they have contacts of their own there. */
+function nearestTo(slots: number, level: number, grouping: Grouping): readonly Descriptor[] {
+  for (let slotCount = 2; slotCount <= SLOT_COUNT; slotCount *= 2)
+    for (let first = 0; first < SLOT_COUNT; first += slotCount) {
+      if ((slots & (((1 << slotCount) - 1) << first)) === 0) continue
+      const known = knownAt(level, grouping, { first, slotCount })
+      if (known.length > 0) return known
+    }
+  return []
 }
 
 /** The slots from `first` on whose keys share `depth` bits. */

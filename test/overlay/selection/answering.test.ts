@@ -91,18 +91,18 @@ function walk(
   const regions = regionsOf(index === undefined ? EMPTY_LAYOUT : layout, index, plan.boxes)
   const density = densityOf(tables)
   const found = new Map<PeerId, number>()
-  const ask = (peer: PeerId, asked: Region, isFirst: boolean) => {
-    const answer = answerLocally(tables.get(peer)!, asked, { plan, regions, density, isFirst }, env)
+  const ask = (peer: PeerId, asked: Region) => {
+    const answer = answerLocally(tables.get(peer)!, asked, { plan, regions, density }, env)
     for (const match of answer.matches) found.set(match.peer, (found.get(match.peer) ?? 0) + 1)
     return answer.referrals
   }
   let askedCount = 0
   let stepCount = 0
-  let open = ask(from, region ?? { key: tables.get(from)!.ownKey, ...EVERYWHERE }, region === undefined)
+  let open = ask(from, region ?? { key: tables.get(from)!.ownKey, ...EVERYWHERE })
   for (; open.length > 0; stepCount++) {
     askedCount += open.length
     expect(askedCount).toBeLessThan(NODE_COUNT)
-    open = open.flatMap((referral) => ask(referral.contacts[0]!.peer, referral, false))
+    open = open.flatMap((referral) => ask(referral.contacts[0]!.peer, referral))
   }
   return { found, askedCount, stepCount }
 }
@@ -168,12 +168,7 @@ describe('following referrals', () => {
     const regions = regionsOf(EMPTY_LAYOUT, undefined, plan.boxes)
     const [one, other] = [population[0]!, population.find((each) => keyOf(each) >= 0 !== keyOf(population[0]!) >= 0)!]
     const region = { key: keyOf(other), depth: 4, skip: 0 }
-    const answer = answerLocally(
-      tables.get(one.peer)!,
-      region,
-      { plan, regions, density: densityOf(tables), isFirst: false },
-      env,
-    )
+    const answer = answerLocally(tables.get(one.peer)!, region, { plan, regions, density: densityOf(tables) }, env)
     expect(answer.matches).toEqual([])
     expect(answer.referrals[0]!.key).toBe(region.key)
     expect(Math.clz32(keyOf(answer.referrals[0]!.contacts[0]!) ^ region.key)).toBeGreaterThanOrEqual(1)
@@ -198,7 +193,7 @@ describe('naming contacts', () => {
     const asked = region ?? { key: grouping.ownKey, ...EVERYWHERE }
     const later = new HandEnv(own.peer)
     later.advance(40_000, () => {})
-    return answerLocally(grouping, asked, { plan: everyone, regions, density, isFirst: true }, later).referrals
+    return answerLocally(grouping, asked, { plan: everyone, regions, density }, later).referrals
   }
 
   const prefixesOf = (referrals: readonly Referral[]): string[] =>
@@ -220,6 +215,12 @@ describe('naming contacts', () => {
     const above = { key: keyAt(fewAbove[3]!), depth: 1, skip: 0 }
     expect(prefixesOf(referralsOf(fewAbove, 2, above))).toEqual(['10', '11'])
     expect(referralsOf(fewAbove, 1, above)).toMatchObject([above])
+  })
+
+  test('a part in which nobody is known falls to whoever is known next to it, though nothing is asked of where that one is', () => {
+    const [far, near] = [fewAbove[0]!, fewAbove[5]!]
+    const lastEighth = { key: 0, depth: 0, skip: 0b0111_1111 }
+    expect(referralsOf([far, near], 3, lastEighth)).toMatchObject([{ depth: 1, skip: 0b0011_1111, contacts: [near] }])
   })
 
   test('of those who came a moment ago the youngest is asked last', () => {
@@ -245,12 +246,7 @@ describe('naming contacts', () => {
     grouping.deepen(1, 1)
     const density = new Density([], { nodeCount: 6, cellCountMax: 12 })
     const ask = () =>
-      answerLocally(
-        grouping,
-        { key: grouping.ownKey, ...EVERYWHERE },
-        { plan: everyone, regions, density, isFirst: false },
-        env,
-      )
+      answerLocally(grouping, { key: grouping.ownKey, ...EVERYWHERE }, { plan: everyone, regions, density }, env)
     expect(grouping.grow(2)).toBe(true)
     expect(grouping.depth).toBe(0)
     const { matches, referrals } = ask()
