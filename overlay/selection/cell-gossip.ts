@@ -61,10 +61,6 @@ export class CellGossip {
   #gatheredDepth = Number.POSITIVE_INFINITY
   /** News that the last exchange brought. */
   #gainedCount = 0
-  /** With how many more this node will see whether it was made known: whom it told may have been about to go, or not say so to others. */
-  #helloCount = 0
-  /** The member with whom it is about to see that. */
-  #greeted: PeerId | undefined
   #isSeeking = true
   /** Whom this search for the cell has asked already, and how fine those found the cell who say to be in it. */
   #asked: PeerId[] = []
@@ -98,6 +94,11 @@ export class CellGossip {
     return nowMs >= this.#readyAtMs
   }
 
+  /** Whether it has been ready for a while: what is news to it now is likely to be news to others. */
+  #hasCaughtUp(env: SelectionEnv): boolean {
+    return this.isReady(env.nowMs - this.#options.cycleMs)
+  }
+
   start(env: SelectionEnv): void {
     env.wakeAfter(env.rng.below(this.#options.seekMs), this.#exchangeTimer)
   }
@@ -127,6 +128,22 @@ export class CellGossip {
     this.#schedulePush(env)
   }
 
+  /** News came by an exchange: unless a head tells of it soon, this node's part has missed it. */
+  noteOverheard(descriptor: Descriptor, hash: number, env: SelectionEnv): void {
+    const { overdueMs } = this.#options
+    if (this.#hasCaughtUp(env) && this.#relay.expect(descriptor, hash, env.nowMs + overdueMs))
+      env.wakeAfter(overdueMs, { type: 'overdue', ...this.name })
+  }
+
+  noteTold(hash: number): void {
+    this.#relay.noteTold(hash)
+  }
+
+  sendOverdue(env: SelectionEnv): void {
+    for (const { hearer, batch, gone, within } of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
+      this.#push(hearer, batch, gone, within, this.#ownPart, env)
+  }
+
   /** Lets a peer compare, and see how new our layout is. */
   showTo(peer: PeerId, env: SelectionEnv): void {
     this.#sendSummary(peer, true, env)
@@ -147,13 +164,7 @@ export class CellGossip {
     env.wakeAfter(isBehind ? exchangeAgainMs : usualMs, this.#exchangeTimer)
     this.#gainedCount = 0
     const partner = this.#pickOther(env)
-    if (partner !== undefined) {
-      this.#sendSummary(partner.peer, false, env)
-      if (!isBehind && this.#helloCount > 0) {
-        this.#helloCount--
-        this.#greeted = partner.peer
-      }
-    }
+    if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
     // To a newcomer every cell seems small. Had it taken the sibling in, it would tell those who come after it of a cell that there is not.
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
@@ -178,11 +189,6 @@ export class CellGossip {
   #tookSiblingIn(): void {
     this.#gainedCount = Number.POSITIVE_INFINITY
     this.#knownDepth = AWAITED
-  }
-
-  /** Has a member tell all of the cell of this node. */
-  #sayHello(to: PeerId, env: SelectionEnv): void {
-    this.#push(to, Batch.of(this.#dependencies.own()), [], EVERYONE, this.#ownPart, env)
   }
 
   sendFresh(env: SelectionEnv): void {
@@ -268,7 +274,7 @@ export class CellGossip {
 
   /**
    * Believes the coarsest of what several said of the cell. Who makes it out to be finer would be alone with this node in it; what is too
-   * coarse splits by itself.
+   * coarse splits by itself. One of them is to tell everyone of this node.
    */
   #settle(env: SelectionEnv): void {
     const member = this.#eldestOf([...this.#foundBy.keys()])
@@ -280,8 +286,7 @@ export class CellGossip {
     this.#readyAtMs = env.nowMs + this.#options.readyMs
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
-    this.#helloCount = HELLO_COUNT - 1
-    this.#sayHello(member, env)
+    this.#push(member, Batch.of(this.#dependencies.own()), [], EVERYONE, this.#ownPart, env)
     this.#sendSummary(member, false, env)
   }
 
@@ -383,7 +388,6 @@ export class CellGossip {
     if (!this.grouping.encloses(key) || depth < this.grouping.depth) return
     const { ours, theirs } = this.#part(key, depth).compare(buckets, hashes)
     const claims = theirs.flatMap((hash) => gone.get(hash) ?? [])
-    this.#greet(from, ours, env)
     this.#give(from, ours.sample(WANT_COUNT_MAX, env.rng), claims.slice(0, CLAIM_COUNT_MAX), { key, depth }, env)
     const wanted = theirs.filter((hash) => !gone.has(hash))
     if (wanted.length > 0)
@@ -391,16 +395,7 @@ export class CellGossip {
   }
 
   onWant(from: PeerId, message: MessageOf<'want'>, env: SelectionEnv): void {
-    const wanted = this.grouping.cell.withHashes(message.hashes)
-    this.#greet(from, wanted, env)
-    this.#give(from, wanted, [], this.#ownPart, env)
-  }
-
-  /** What a member lacks has this node in it: so others lack it too. */
-  #greet(member: PeerId, lacking: Batch, env: SelectionEnv): void {
-    if (member !== this.#greeted || !lacking.descriptors.includes(this.#dependencies.own())) return
-    this.#greeted = undefined
-    this.#sayHello(member, env)
+    this.#give(from, this.grouping.cell.withHashes(message.hashes), [], this.#ownPart, env)
   }
 
   /** Ours as somebody sees it whose cell is finer. */
@@ -515,8 +510,6 @@ const CONTACT_EVERY = 2
 const PICK_TRIES = 16
 /** Who learned of more than this share of its cell in one exchange has a good deal to catch up on. */
 const BEHIND_SHARE = 1 / 8
-/** One member that makes a newcomer known to its cell, and those with whom the newcomer then sees whether that was done. */
-const HELLO_COUNT = 3
 const NOT_KNOWN = -1
 /** The other half has just been taken in: until it is known nothing can be said of whether it should have been. */
 const AWAITED = -2

@@ -25,6 +25,8 @@ interface Hearing {
   readonly from: PeerId
   readonly within: number
   readonly heardAt?: number
+  /** Whether it was relayed, and so came to others too. */
+  readonly isPushed?: boolean
 }
 
 /**
@@ -130,13 +132,14 @@ export class Intake {
     place: number,
     hash: number,
     cell: CellGossip,
-    { from, within, heardAt }: Hearing,
+    { from, within, heardAt, isPushed }: Hearing,
     env: SelectionEnv,
   ): boolean {
     const { grouping } = cell
     const { home } = this.#cells
     const key = keyAt(place)
     if (grouping.cell.hasHeard(descriptor, place)) {
+      if (isPushed) cell.noteTold(hash)
       // Whoever is to tell others tells them, whether it was news here or not: exchanges bring some of it earlier.
       if (within !== NOBODY && isYoung(descriptor, env.wallMs)) cell.pass(descriptor, place, hash, within, env)
       return false
@@ -145,6 +148,7 @@ export class Intake {
     if (this.#isOwn(descriptor, key, from, env)) return false
     // First passed on, as of the cell that it is news in: putting it may split that.
     cell.pass(descriptor, place, hash, within, env)
+    if (!isPushed && isYoung(descriptor, env.wallMs)) cell.noteOverheard(descriptor, hash, env)
     this.#cells.watchingHome(env, () => grouping.putMember(descriptor, place, hash, heardAt ?? this.#cycle(env)))
     if (home.grouping.encloses(key)) env.emit({ type: 'heard', descriptor, from })
     return true

@@ -16,6 +16,8 @@ export interface SelectionOptions {
   readonly pushMs: number
   readonly groupingPushMs: number
   readonly pushCountMax: number
+  /** How long news that an exchange brought may take to come by the heads too: two pushes, and three ways through the network. */
+  readonly overdueMs: number
   /** How long the same members hand on the news of a cell before it is others' turn. */
   readonly headTurnMs: number
   /** Contacts of other cells that one exchange passes on, and how old (in cycles) word of them may be. */
@@ -50,6 +52,7 @@ export const SELECTION_DEFAULTS: SelectionOptions = {
   pushMs: 20,
   groupingPushMs: 500,
   pushCountMax: 256,
+  overdueMs: 1_500,
   headTurnMs: 30_000,
   contactCount: 4,
   contactAgeMax: 6,

@@ -16,7 +16,11 @@ export interface Told {
  * How news goes around a cell in two steps. A cell falls into about as many parts as each has members. Who has news first tells
  * one member of each part, its head; each head gathers what it is told for a moment, and tells its part. So everyone hears once, of
  * several things at a time, where a rumour passed on by all who had not heard it comes two or three times to most and never to a few. All go by
- * the same heads for a while, which is what makes news of many come together. What is lost with a head, the exchanges bring.
+ * the same heads for a while, which is what makes news of many come together.
+ *
+ * What is lost with a head, an exchange soon brings to somebody of its part. That one waits for the head's word, and where none comes tells the part
+ * itself, which ends the wait of others (the suppression of Floyd et al., "A Reliable Multicast Framework for Light-weight Sessions and Application
+ * Level Framing", 1997).
  */
 export class Relay {
   readonly #cell: Cell
@@ -25,6 +29,8 @@ export class Relay {
   #first: News | undefined
   #handed: News | undefined
   #within = NOBODY
+  /** News that came another way, and of which no head has told: by hash, in the order in which it is due. */
+  #expected: Map<number, { readonly descriptor: Descriptor; readonly dueMs: number }> | undefined
 
   constructor(cell: Cell, options: { readonly countMax: number }) {
     this.#cell = cell
@@ -50,6 +56,34 @@ export class Relay {
     this.#first = undefined
     this.#handed = undefined
     this.#within = NOBODY
+    return told
+  }
+
+  /** Waits until `dueMs` to be told of this, and says whether it does: what does not fit is left to the exchanges. */
+  expect(descriptor: Descriptor, hash: number, dueMs: number): boolean {
+    const expected = (this.#expected ??= new Map())
+    if (expected.size >= EXPECTED_COUNT_MAX) return false
+    expected.set(hash, { descriptor, dueMs })
+    return true
+  }
+
+  noteTold(hash: number): void {
+    this.#expected?.delete(hash)
+  }
+
+  /** What was waited for in vain and still holds, for all of this node's part. */
+  takeOverdue(own: Descriptor, nowMs: number): Told[] {
+    const cell = this.#cell
+    const overdue: Descriptor[] = []
+    for (const [hash, { descriptor, dueMs }] of this.#expected ?? []) {
+      if (dueMs > nowMs) break
+      this.noteTold(hash)
+      if (cell.get(descriptor.peer)?.sequence === descriptor.sequence) overdue.push(descriptor)
+    }
+    if (this.#expected?.size === 0) this.#expected = undefined
+    const told: Told[] = []
+    if (overdue.length > 0)
+      tellEach(cell.partOf(keyOf(own), cell.partBits), own, { batch: Batch.of(...overdue), gone: [] }, told)
     return told
   }
 
@@ -95,3 +129,5 @@ function tellEach(hearers: readonly Descriptor[], own: Descriptor, news: News, t
 
 /** In a cell as small as that, whoever has news tells everyone. */
 const DIRECT_COUNT = 24
+/** News that is waited for at once. */
+const EXPECTED_COUNT_MAX = 16

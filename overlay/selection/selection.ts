@@ -34,7 +34,9 @@ export interface KnownGrid {
   readonly sample: readonly Descriptor[]
 }
 
-export type SelectionTimer = (CellName & { readonly type: 'exchange' | 'push' }) | { readonly type: 'cycle' }
+export type SelectionTimer =
+  | (CellName & { readonly type: 'exchange' | 'push' | 'overdue' })
+  | { readonly type: 'cycle' }
 
 export type SelectionEvent =
   /** A checked descriptor that is news in the home cell, or whatever someone holds for our own. */
@@ -193,6 +195,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     if (timer.type === 'cycle') return this.#runCycle(env)
     const cell = this.#cells.named(timer)
     if (timer.type === 'push') cell?.sendFresh(env)
+    else if (timer.type === 'overdue') cell?.sendOverdue(env)
     else this.#cells.watchingHome(env, () => cell?.exchange(env))
   }
 
@@ -221,7 +224,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     if (message.type === 'contacts') return this.#intake.takeContacts(message, cell, from, env)
     if (message.type === 'found') return this.#cells.watchingHome(env, () => cell.onFound(from, message, env))
     const within = message.type === 'push' ? message.within : NOBODY
-    const newsCount = this.#intake.takeNews(message, cell, { from, within }, env)
+    const newsCount = this.#intake.takeNews(message, cell, { from, within, isPushed: message.type === 'push' }, env)
     for (const claim of message.gone) this.#obituaries.take(claim, cell, within, env)
     if (message.type === 'give') cell.onGiven(newsCount, env)
     if (newsCount > 0) cell.tellOfSplit(env)

@@ -12,12 +12,17 @@ import {
 } from '../../../overlay/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 
-/** Nodes that run nothing but selection, and level what they hold once a minute: what they know sooner they were told. */
+/** Nodes that run nothing but selection, and level what they hold once in `exchangeMs`. */
 class Cell {
   readonly simulation = new Simulation({ seed: 3, replay: 'npx vitest run test/overlay/selection' })
   readonly descriptors: Descriptor[] = []
   readonly selections: Selection[] = []
   readonly #checker = new DescriptorChecker()
+  readonly #exchangeMs: number
+
+  constructor(exchangeMs: number) {
+    this.#exchangeMs = exchangeMs
+  }
 
   join(seeds: readonly Descriptor[], id = this.simulation.drawId()): Selection {
     this.simulation.addNode({
@@ -29,7 +34,7 @@ class Cell {
         const own = checked.descriptor
         const selection = new Selection(
           { own: () => own, checker: this.#checker, mayLive: () => true, layouts: new LayoutChecker() },
-          { exchangeMs: 60_000, sampleCountMin: Number.MAX_SAFE_INTEGER },
+          { exchangeMs: this.#exchangeMs, sampleCountMin: Number.MAX_SAFE_INTEGER },
         )
         const env = node.mount(selectionWire, selection, () => {})
         for (const seed of seeds) selection.learn(seed, env)
@@ -41,9 +46,14 @@ class Cell {
   }
 }
 
-async function cellOf(count: number): Promise<Cell> {
-  const cell = new Cell()
-  for (let index = 0; index < count; index++) cell.join(cell.descriptors.slice(0, 3))
+/** With an exchange a minute, what its members know sooner they were told. */
+async function cellOf(count: number, exchangeMs = 60_000): Promise<Cell> {
+  const cell = new Cell(exchangeMs)
+  for (let index = 0; index < count; index++) {
+    cell.join(cell.descriptors.slice(0, 3))
+    // So that they do not all compare at the same moments.
+    await cell.simulation.run(exchangeMs / count)
+  }
   await cell.simulation.run(300_000)
   return cell
 }
@@ -57,6 +67,20 @@ test('everybody in a cell is told of who joins, also by those who had heard of i
     const ignorant = cell.selections.filter((selection) => !selection.members().includes(newcomer))
     expect(ignorant).toHaveLength(0)
   }
+})
+
+test('where heads are dead, their parts are told of who joins before all have compared', async () => {
+  const cell = await cellOf(200, 5_000)
+  const dead = new Set(cell.selections.filter((_, index) => index % 10 === 9))
+  for (const selection of dead) cell.simulation.crash(cell.descriptors[cell.selections.indexOf(selection)]!.peer)
+  let ignorantCount = 0
+  for (let joined = 0; joined < 20; joined++) {
+    cell.join(cell.descriptors.slice(0, 3))
+    await cell.simulation.run(4_500)
+    const newcomer = cell.descriptors.at(-1)!
+    ignorantCount += cell.selections.filter((one) => !dead.has(one) && !one.members().includes(newcomer)).length
+  }
+  expect(ignorantCount).toBe(0)
 })
 
 test('who seeks its cell and hears nothing from the nearest asks the next', async () => {

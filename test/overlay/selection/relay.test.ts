@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { mintDescriptor, type Descriptor, type PeerId } from '../../../overlay/index.ts'
-import { Batch } from '../../../overlay/selection/batch.ts'
+import { keyOf, mintDescriptor, type Descriptor, type PeerId } from '../../../overlay/index.ts'
+import { Batch, holdingHash } from '../../../overlay/selection/batch.ts'
 import { Cell } from '../../../overlay/selection/cell.ts'
 import { EVERYONE, NOBODY } from '../../../overlay/selection/messages.ts'
 import { Relay, type Told } from '../../../overlay/selection/relay.ts'
@@ -16,14 +16,14 @@ const { marks } = Batch.of(NEWS)
 /** One member of a cell, that hands on what it hears. */
 class Member {
   readonly own: Descriptor
+  readonly cell = new Cell()
   readonly relay: Relay
   hearings = 0
 
   constructor(own: Descriptor, members: readonly Descriptor[]) {
     this.own = own
-    const cell = new Cell()
-    for (const member of members) cell.put(member)
-    this.relay = new Relay(cell, { countMax: 16 })
+    for (const member of members) this.cell.put(member)
+    this.relay = new Relay(this.cell, { countMax: 16 })
   }
 }
 
@@ -82,5 +82,36 @@ describe('news', () => {
     const told = member.relay.take(member.own, 0)
     for (const { batch } of told) expect(batch.count).toBe(16)
     expect(member.relay.take(member.own, 0)).toEqual([])
+  })
+})
+
+describe('news that came by an exchange', () => {
+  const overheard = descriptors.slice(1, 41)
+  function memberExpecting(news: readonly Descriptor[]): Member {
+    const member = cellOf(200).at(-1)!
+    for (const [index, one] of news.entries()) member.relay.expect(one, holdingHash(one), 1_000 + index)
+    return member
+  }
+
+  test('is told to the part, once, when no head has told of it in time', () => {
+    const { own, relay, cell } = memberExpecting(overheard.slice(0, 3))
+    relay.noteTold(holdingHash(overheard[0]!))
+    expect(relay.takeOverdue(own, 1_000)).toEqual([])
+    const told = relay.takeOverdue(own, 1_001)
+    const part = cell.partOf(keyOf(own), cell.partBits).filter((one) => one !== own)
+    expect(told.map(({ hearer }) => hearer)).toEqual(part.map(({ peer }) => peer))
+    expect(told[0]).toMatchObject({ batch: { descriptors: [overheard[1]] }, within: NOBODY })
+    expect(relay.takeOverdue(own, 1_001)).toEqual([])
+  })
+
+  test('is not told of a node that has gone since', () => {
+    const { own, relay, cell } = memberExpecting([overheard[0]!])
+    cell.remove(overheard[0]!.peer)
+    expect(relay.takeOverdue(own, 2_000)).toEqual([])
+  })
+
+  test('is left to the exchanges beyond the bound', () => {
+    const { own, relay } = memberExpecting(overheard)
+    expect(relay.takeOverdue(own, 2_000)[0]!.batch.count).toBe(16)
   })
 })
