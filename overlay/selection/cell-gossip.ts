@@ -347,6 +347,7 @@ export class CellGossip {
       if (isOtherHalf && depth <= grouping.depth + 1 && buckets.length <= NEARLY_LEVEL_COUNT)
         this.#knownDepth = grouping.depth
       else if (!isOtherHalf && depth > grouping.depth && !knowsBoth) this.#turnToOtherHalf(env)
+      grouping.noteApart(key, depth)
       if (buckets.length <= LEVEL_COUNT) grouping.noteLevel(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
       this.#giveContacts(from, env, message.vacant)

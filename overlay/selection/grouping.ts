@@ -78,25 +78,36 @@ export class Grouping {
 
   /**
    * How many bits those share with this node of whom it knows everyone: one more than the cell has while a half that it took in is being
-   * learned, and one more still where that has happened twice.
+   * learned or keeps to itself, and one more still where that has happened twice.
    */
   get wholeDepth(): number {
     return Math.max(this.#wholeDepth, this.#depth)
   }
 
   /**
-   * Somebody with this key, in a cell of this depth, holds the same of it: if that is all of the half that was taken in last, it is known now. Halves
-   * in which nobody is known are empty.
+   * Somebody with this key, in a cell of this depth, holds the same of it: if that one is of the half that was taken in last, and has taken this one in too,
+   * that half is known now, and its news will come here. Halves in which nobody is known are empty.
    */
   noteLevel(key: number, depth: number): void {
     const { wholeDepth } = this
     const level = commonPrefix(key, this.#ownKey)
-    if (level >= wholeDepth || depth > level + 1) return
+    if (level >= wholeDepth || depth > level) return
     const isBetween = (member: Descriptor): boolean => {
       const bits = commonPrefix(this.keyOf(member), this.#ownKey)
       return bits > level && bits < wholeDepth
     }
     if (!this.cell.descriptors().some(isBetween)) this.#wholeDepth = level
+  }
+
+  /**
+   * Somebody of the cell, with this key, is in a cell of this depth. Where that leaves this node out, its news does not come here: this node no longer
+   * speaks for that part. Not on anybody's word, though, that so few were split as would not make a cell.
+   */
+  noteApart(key: number, depth: number): void {
+    const level = commonPrefix(key, this.#ownKey)
+    if (depth <= level || level < this.wholeDepth) return
+    const together = this.cell.descriptors().filter((member) => prefixMatches(this.keyOf(member), key, level))
+    if (together.length >= this.#options.cellCountMin) this.#wholeDepth = level + 1
   }
 
   /** Whether a key lies in the cell. */

@@ -253,7 +253,7 @@ describe('naming contacts', () => {
     expect(matches).toHaveLength(2)
     expect(referrals.map(({ key, depth }) => [key >>> 31, depth])).toEqual([[1, 1]])
     expect(keyAt(referrals[0]!.contacts[0]!) >>> 31).toBe(1)
-    grouping.noteLevel(keyAt(referrals[0]!.contacts[0]!), 1)
+    grouping.noteLevel(keyAt(referrals[0]!.contacts[0]!), 0)
     expect(ask().referrals).toEqual([])
     expect(ask().matches.length).toBeGreaterThan(2)
   })

@@ -168,7 +168,7 @@ describe('a grouping', () => {
     expect([own.depth, own.cell.count]).toEqual([depth, 1])
   })
 
-  test('a half that was taken in is known once its members hold the same, and one where nobody is at once', () => {
+  test('a half that was taken in is known once members that took this one in hold the same, and one where nobody is at once', () => {
     const own = grouping()
     fill(own, descriptors.slice(0, 30))
     own.deepen(32, 1)
@@ -178,10 +178,25 @@ describe('a grouping', () => {
     const levels = own.cell.descriptors().map((member) => commonPrefix(keyOf(member), ownKey))
     // From the innermost on, as they are levelled with; in whatever order, all have to be.
     for (const level of new Set(levels.filter((one) => one < 32).toSorted((one, other) => other - one))) {
-      expect(own.wholeDepth).toBeGreaterThan(level)
       own.noteLevel(ownKey ^ (0x8000_0000 >>> level), level + 1)
+      expect(own.wholeDepth).toBeGreaterThan(level)
+      own.noteLevel(ownKey ^ (0x8000_0000 >>> level), level)
     }
     expect(own.wholeDepth).toBe(Math.max(depth, Math.min(...levels)))
+  })
+
+  test('does not speak for a part whose members have left it out of their cell, unless they say so of too few to be one', () => {
+    const own = grouping()
+    fill(own, descriptors.slice(0, 30))
+    const apartAt = (level: number, depth: number): number => {
+      own.noteApart(own.ownKey ^ (0x8000_0000 >>> level), depth)
+      return own.wholeDepth
+    }
+    expect(apartAt(1, 1)).toBe(0)
+    expect(apartAt(6, 7)).toBe(0)
+    expect(apartAt(1, 3)).toBe(2)
+    expect(apartAt(0, 1)).toBe(2)
+    expect(own.depth).toBe(0)
   })
 
   test('takes on the depth that others have, and keeps as contacts those who are outside of it then', () => {
