@@ -311,7 +311,7 @@ export class CellGossip {
 
   #sendSummary(to: PeerId, withOwn: boolean, env: SelectionEnv, isWhole = false): void {
     const { ownKey, depth, cell, contacts } = this.grouping
-    const vacant = contacts.vacantBelow(depth)
+    const vacant = contacts.vacantBelow(depth, this.#freshSince(env))
     const asked = this.name.grouping === 0 && depth > 0 ? this.#dependencies.asked() : undefined
     env.send(to, {
       type: 'summary',
@@ -351,8 +351,11 @@ export class CellGossip {
       if (buckets.length <= LEVEL_COUNT) grouping.noteLevel(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
       this.#giveContacts(from, env, message.vacant)
-    } else if (depth < grouping.depth && prefixMatches(grouping.ownKey, key, depth)) this.#sendSummary(from, true, env)
-    else this.#giveNearer(from, key, env)
+    } else if (depth < grouping.depth && prefixMatches(grouping.ownKey, key, depth)) {
+      this.#sendSummary(from, true, env)
+      // The rest of its cell lies at the levels between the two depths, and it may know nobody there.
+      this.#giveContacts(from, env, (message.vacant ?? 0) | (-1 << depth))
+    } else this.#giveNearer(from, key, env)
   }
 
   /**
@@ -409,19 +412,45 @@ export class CellGossip {
   // What is known of other cells.
 
   /**
-   * Some by chance, and one for each level at which the other knows nobody. It would answer as if nobody were there; and a level with a single node, as
-   * real machines leave them, is seldom drawn.
+   * Some by chance, and one for each level at which the other has not heard of anybody lately. It would answer as if nobody were there, or name the dead;
+   * and a level with a single node, as real machines leave them, is seldom drawn.
    */
   #giveContacts(to: PeerId, env: SelectionEnv, vacant = 0): void {
     const { contacts } = this.grouping
     if (contacts.levelCount === 0) return
-    const cycle = this.#dependencies.cycle(env)
-    const { contactCount, contactAgeMax } = this.#options
-    const some = contacts.pickFresh(contactCount, cycle - contactAgeMax, env.rng)
-    const lacking = contacts.oneOfEach(vacant, DESCRIPTOR_COUNT_MAX - contactCount, cycle - contactAgeMax)
+    const sinceCycle = this.#freshSince(env)
+    const { contactCount } = this.#options
+    const some = contacts.pickFresh(contactCount, sinceCycle, env.rng)
+    const lacking = contacts.oneOfEach(vacant, DESCRIPTOR_COUNT_MAX - contactCount, sinceCycle)
     const descriptors = [...some.descriptors, ...lacking.descriptors]
-    const ages = [...some.heardAt, ...lacking.heardAt].map((at) => Math.min(Math.max(cycle - at, 0), CONTACT_AGE_MAX))
+    const ages = [...some.heardAt, ...lacking.heardAt].map((heardAt) => this.#ageOf(heardAt, env))
     if (descriptors.length > 0) env.send(to, { type: 'contacts', ...this.name, descriptors, ages })
+  }
+
+  /**
+   * Where a node is the first at its level, all who are nearer take that level for empty, and they may be many cells. So who hears of it tells a few of
+   * them, as a rumour that ends with those who know somebody there.
+   */
+  takeContact(descriptor: Descriptor, key: number, heardAt: number, env: SelectionEnv): void {
+    const { grouping } = this
+    const { contacts } = grouping
+    const level = commonPrefix(key, grouping.ownKey)
+    const isFirst = contacts.isVacant(level)
+    grouping.put(descriptor, key, heardAt)
+    if (!isFirst || !this.#hasCaughtUp(env)) return
+    const nearer = sample(contacts.from(level + 1), RUMOUR_COUNT, env.rng).map(({ peer }) => peer)
+    const ages = [this.#ageOf(heardAt, env)]
+    for (const peer of [...this.#pickSome(RUMOUR_COUNT, env), ...nearer])
+      env.send(peer, { type: 'contacts', ...this.name, descriptors: [descriptor], ages })
+  }
+
+  /** Word of a contact from this cycle or later is passed on. */
+  #freshSince(env: SelectionEnv): number {
+    return this.#dependencies.cycle(env) - this.#options.contactAgeMax
+  }
+
+  #ageOf(heardAt: number, env: SelectionEnv): number {
+    return Math.min(Math.max(this.#dependencies.cycle(env) - heardAt, 0), CONTACT_AGE_MAX)
   }
 
   /** Asks a contact for a word. One that has given none by the next time is not one. */
@@ -518,6 +547,8 @@ const AWAITED = -2
 const NEARLY_LEVEL_COUNT = 8
 /** The same where no more differ than news on its way makes: that half is known. */
 const LEVEL_COUNT = 2
+/** Whom a node tells of the first at a level: so many members, and as many contacts. */
+const RUMOUR_COUNT = 3
 /** Whom a node tells when it leaves its cell. */
 const LEAVE_COUNT = 2
 /** A node's share of the other half, when it splits its cell, is so many at most. */

@@ -118,10 +118,15 @@ export class Contacts {
     return { descriptors, heardAt }
   }
 
-  /** The levels below `depth` at which nobody stands, a bit for each, the lowest for level 0. */
-  vacantBelow(depth: number): number {
+  /** Whether nobody stands at a level, or nobody who was heard of since `sinceCycle`. */
+  isVacant(level: number, sinceCycle = -Infinity): boolean {
+    return this.#firstAt(level, sinceCycle) < 0
+  }
+
+  /** The levels below `depth` that are so, a bit for each, the lowest for level 0. */
+  vacantBelow(depth: number, sinceCycle: number): number {
     let vacant = 0
-    for (let level = 0; level < depth; level++) if (this.#firstAt(level) < 0) vacant |= 1 << level
+    for (let level = 0; level < depth; level++) if (this.isVacant(level, sinceCycle)) vacant |= 1 << level
     return vacant
   }
 
@@ -137,9 +142,14 @@ export class Contacts {
     return heard
   }
 
-  /** Everyone from this level on goes, and is returned: the cell grew to take them in. */
+  /** Everyone from this level on. */
+  from(level: number): Descriptor[] {
+    return this.#held.slice(level * LEVEL_SIZE).filter((held) => held !== undefined)
+  }
+
+  /** They go, and are returned: the cell grew to take them in. */
   takeFrom(level: number): Descriptor[] {
-    const taken = this.#held.slice(level * LEVEL_SIZE).filter((held) => held !== undefined)
+    const taken = this.from(level)
     this.#held = this.#held.slice(0, level * LEVEL_SIZE)
     this.#heardAt = this.#heardAt.slice(0, this.#held.length)
     return taken
@@ -164,7 +174,7 @@ export class Contacts {
   }
 
   /** Where the first of a level stands that was heard of since then; -1 where none does. */
-  #firstAt(level: number, sinceCycle = -Infinity): number {
+  #firstAt(level: number, sinceCycle: number): number {
     for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++)
       if (this.#held[index] !== undefined && this.#cycleAt(index) >= sinceCycle) return index
     return -1

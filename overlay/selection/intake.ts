@@ -122,7 +122,7 @@ export class Intake {
     const key = grouping.keyOf(known)
     const place = placeOf(keyOf(known))
     if (grouping.encloses(key)) return this.#takeMember(known, place, holdingHash(known), cell, how, env)
-    if (this.#isWelcome(known, keyOf(known))) grouping.put(known, key, how.heardAt ?? this.#cycle(env))
+    if (this.#isWelcome(known, keyOf(known))) cell.takeContact(known, key, how.heardAt ?? this.#cycle(env), env)
     return false
   }
 

@@ -49,7 +49,7 @@ export type SelectionMessage =
       readonly isWhole?: boolean | undefined
       /** A digest of 32 bits, with sign, for each bucket. */
       readonly digests: readonly number[]
-      /** The levels at which the sender knows nobody, a bit for each, the lowest for level 0. */
+      /** The levels at which the sender has not heard of anybody lately, a bit for each, the lowest for level 0. */
       readonly vacant?: number | undefined
       /** For whoever is outside of the cell. */
       readonly own?: Descriptor | undefined

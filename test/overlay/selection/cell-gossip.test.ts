@@ -71,3 +71,44 @@ test('who learns that its own half has split the cell compares with the other, o
   expect(comparedAfter(near, DEPTH)).toEqual([])
   expect(comparedAfter(far, DEPTH + 1)).toEqual([])
 })
+
+test('who takes the cell for coarser is given somebody of each part of it that lies outside of this one', () => {
+  const { env, grouping, gossip } = newcomerAmong(ownHalf)
+  for (const other of others.filter((one) => bitsOf(one) === 0).slice(0, 40)) grouping.put(other, keyOf(other), 0)
+  const between = [1, 2].map((level) => others.find((one) => bitsOf(one) === level)!)
+  for (const other of between) grouping.put(other, keyOf(other), 0)
+  const [from, digests] = [ownHalf[0]!, new Cell().summary()]
+  gossip.onSummary(from.peer, { type: 'summary', ...HOME, ...NO_LAYOUT, key: keyOf(from), depth: 1, digests }, env)
+  const given = env.takeSent().flatMap(({ message }) => (message.type === 'contacts' ? message.descriptors : []))
+  expect(given).toEqual(expect.arrayContaining(between))
+})
+
+describe('the first who is heard of at a level', () => {
+  const [first, second] = others.filter((other) => bitsOf(other) === 1) as [Descriptor, Descriptor]
+  const [nearer, further] = [2, 0].map((level) => others.find((one) => bitsOf(one) === level)!) as [
+    Descriptor,
+    Descriptor,
+  ]
+
+  function hearersOf(heard: readonly Descriptor[], nowMs: number): string[][] {
+    const { env, grouping, gossip } = newcomerAmong(ownHalf.slice(0, 3))
+    for (const contact of [nearer, further]) grouping.put(contact, keyOf(contact), 0)
+    env.nowMs = nowMs
+    return heard.map((one) => {
+      gossip.takeContact(one, keyOf(one), 0, env)
+      return env
+        .takeSent()
+        .map(({ to }) => to)
+        .sort()
+    })
+  }
+
+  test('is told to some who have it at that level too, in the cell and in others; the second is not', () => {
+    const hearers = [...ownHalf.slice(0, 3), nearer].map(({ peer }) => peer).sort()
+    expect(hearersOf([first, second], 60_000)).toEqual([hearers, []])
+  })
+
+  test('is not told by a newcomer, to which all levels are new', () => {
+    expect(hearersOf([first], 0)).toEqual([[]])
+  })
+})

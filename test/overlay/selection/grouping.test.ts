@@ -250,6 +250,14 @@ describe('contacts', () => {
     expect(contacts.slot(0, 0)).toEqual([ancient])
   })
 
+  test('a level is vacant where nobody stands, and where nobody was heard of lately', () => {
+    const contacts = new Contacts()
+    contacts.put(0, 3, descriptors[0]!, 10)
+    contacts.put(2, 0, descriptors[1]!, 3)
+    expect(contacts.vacantBelow(4, 3)).toBe(0b1010)
+    expect(contacts.vacantBelow(4, 4)).toBe(0b1110)
+  })
+
   test('pass on only what was heard of lately, with when that was', () => {
     const contacts = new Contacts()
     for (const [index, descriptor] of descriptors.slice(0, 64).entries())
