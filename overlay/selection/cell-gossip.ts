@@ -2,6 +2,7 @@ import { keyOf, type Descriptor, type DescriptorChecker } from '../descriptor/in
 import { pick, sample, shuffle, type PeerId } from '../env/index.ts'
 import { commonPrefix, prefixMatches, type PopularitySummary } from '../placement/index.ts'
 import { Batch, holdingHash, placeOf } from './batch.ts'
+import { CellSearch } from './cell-search.ts'
 import type { Cell } from './cell.ts'
 import { Grouping } from './grouping.ts'
 import {
@@ -61,11 +62,8 @@ export class CellGossip {
   #gatheredDepth = Number.POSITIVE_INFINITY
   /** News that the last exchange brought. */
   #gainedCount = 0
-  #isSeeking = true
-  /** Whom this search for the cell has asked already, and how fine those found the cell who say to be in it. */
-  #asked: PeerId[] = []
-  #foundBy: ReadonlyMap<PeerId, number> = FOUND_BY_NOBODY
-  #foundRoundCount = 0
+  /** Until this node has found where it belongs. */
+  #search: CellSearch | undefined
   /** The contact that was asked for a word last. */
   #asking: Descriptor | undefined
   #exchangeCount = 0
@@ -80,13 +78,14 @@ export class CellGossip {
     this.grouping = grouping
     this.#dependencies = dependencies
     this.#options = options
+    this.#search = new CellSearch(grouping, dependencies.own().peer)
     this.#relay = new Relay(grouping.cell, { countMax: options.pushCountMax })
     this.#exchangeTimer = { type: 'exchange' as const, layout, grouping: number }
   }
 
   /** Whether this node has found where it belongs. */
   get isSettled(): boolean {
-    return !this.#isSeeking
+    return this.#search === undefined
   }
 
   /** Whether what it says of the cell is whole: it has found the cell long ago, or held the same as another member. */
@@ -107,7 +106,7 @@ export class CellGossip {
   settleAmong({ depth, members, contacts }: KnownCell, env: SelectionEnv): void {
     const { grouping } = this
     const cycle = this.#dependencies.cycle(env)
-    this.#isSeeking = false
+    this.#search = undefined
     this.#readyAtMs = env.nowMs
     grouping.deepen(depth, cycle)
     grouping.cell.become(members)
@@ -150,13 +149,10 @@ export class CellGossip {
   }
 
   exchange(env: SelectionEnv): void {
-    if (this.#isSeeking) {
+    if (this.#search !== undefined) {
       env.wakeAfter(this.#options.seekMs, this.#exchangeTimer)
-      if (this.#foundBy.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) return this.#settle(env)
-      // Who has said nothing is not asked again as long as there are others: it may be gone, and nobody stands nearer.
-      if (this.#asked.length >= SEEK_COUNT_MAX || this.#nearestUnasked(env) === undefined)
-        this.#asked = [...this.#foundBy.keys()]
-      return this.#seek(env)
+      this.#search.beginRound()
+      return this.#seekOn(this.#search, env)
     }
     const isBehind = this.#gainedCount > this.grouping.cell.count * BEHIND_SHARE
     const { exchangeMs, groupingExchangeMs, exchangeAgainMs } = this.#options
@@ -221,20 +217,16 @@ export class CellGossip {
 
   /** The key is another: the cell has to be found again. */
   #seekAgain(env: SelectionEnv): void {
-    this.#isSeeking = true
+    this.#search = new CellSearch(this.grouping, env.self)
     this.#readyAtMs = Number.POSITIVE_INFINITY
-    this.#asked = []
-    this.#foundBy = FOUND_BY_NOBODY
-    this.#foundRoundCount = 0
-    this.#seek(env)
+    this.#seekOn(this.#search, env)
   }
 
-  #seek(env: SelectionEnv): void {
-    if (this.#asked.length >= SEEK_COUNT_MAX) return
-    const best = this.#nearestUnasked(env)
-    if (best === undefined) return
-    this.#asked.push(best.peer)
-    env.send(best.peer, {
+  #seekOn(search: CellSearch, env: SelectionEnv): void {
+    if (search.isOver) return this.#settle(search, env)
+    const next = search.takeNext()
+    if (next === undefined) return
+    env.send(next, {
       type: 'seek',
       ...this.name,
       ...this.#dependencies.newest(),
@@ -243,63 +235,31 @@ export class CellGossip {
     })
   }
 
-  #nearestUnasked(env: SelectionEnv): Descriptor | undefined {
-    const { grouping } = this
-    let best: Descriptor | undefined
-    let bestBits = -1
-    const look = (descriptor: Descriptor): void => {
-      const bits = commonPrefix(grouping.keyOf(descriptor), grouping.ownKey)
-      if (bits <= bestBits || descriptor.peer === env.self || this.#asked.includes(descriptor.peer)) return
-      best = descriptor
-      bestBits = bits
-    }
-    for (const descriptor of grouping.cell.descriptors()) look(descriptor)
-    if (best === undefined) for (const descriptor of grouping.contacts.descriptors()) look(descriptor)
-    return best
-  }
-
   onSeek(from: PeerId, message: MessageOf<'seek'>, env: SelectionEnv): void {
     const { grouping } = this
     if (!grouping.encloses(message.key)) return this.#giveNearer(from, message.key, env)
-    env.send(from, { type: 'found', ...this.name, depth: grouping.depth })
+    env.send(from, { type: 'found', ...this.name, depth: grouping.depth, ...(!this.isSettled && { isSeeking: true }) })
     this.#giveContacts(from, env)
   }
 
   onFound(from: PeerId, message: MessageOf<'found'>, env: SelectionEnv): void {
-    if (!this.#isSeeking || !this.#asked.includes(from)) return
-    this.#foundBy = new Map([...this.#foundBy, [from, message.depth]])
-    if (message.depth === 0 || this.#foundBy.size >= FOUND_COUNT) this.#settle(env)
-    else this.#seek(env)
+    if (this.#search?.noteFound(from, message)) this.#seekOn(this.#search, env)
   }
 
-  /**
-   * Believes the coarsest of what several said of the cell. Who makes it out to be finer would be alone with this node in it; what is too
-   * coarse splits by itself. One of them is to tell everyone of this node.
-   */
-  #settle(env: SelectionEnv): void {
-    const member = this.#eldestOf([...this.#foundBy.keys()])
-    const depth = Math.min(...this.#foundBy.values())
-    this.#isSeeking = false
-    this.#asked = []
-    this.#foundBy = FOUND_BY_NOBODY
-    this.#foundRoundCount = 0
+  /** One member is to tell everyone of this node, and this node of everyone. */
+  #settle({ depth, eldest }: CellSearch, env: SelectionEnv): void {
+    this.#search = undefined
     this.#readyAtMs = env.nowMs + this.#options.readyMs
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
-    this.#push(member, Batch.of(this.#dependencies.own()), [], EVERYONE, this.#ownPart, env)
-    this.#sendSummary(member, false, env)
-  }
-
-  /** Who has just come itself knows only some of the cell, and would make this node known to those alone. */
-  #eldestOf(members: readonly PeerId[]): PeerId {
-    const expiryOf = (peer: PeerId): number => this.grouping.cell.get(peer)?.expiresMs ?? Number.POSITIVE_INFINITY
-    return members.reduce((eldest, peer) => (expiryOf(peer) < expiryOf(eldest) ? peer : eldest))
+    this.#push(eldest, Batch.of(this.#dependencies.own()), [], EVERYONE, this.#ownPart, env)
+    this.#sendSummary(eldest, false, env)
   }
 
   /** An exchange brought so much news, or somebody nearer was heard of while we seek. */
   onGiven(newsCount: number, env: SelectionEnv): void {
     this.#gainedCount += newsCount
-    if (this.#isSeeking) this.#seek(env)
+    if (this.#search !== undefined) this.#seekOn(this.#search, env)
   }
 
   #giveNearer(from: PeerId, key: number, env: SelectionEnv): void {
@@ -332,7 +292,7 @@ export class CellGossip {
     const { key, depth, isWhole } = message
     const cycle = this.#dependencies.cycle(env)
     if (isWhole && depth < grouping.depth) {
-      if (this.#isSeeking || !prefixMatches(grouping.ownKey, key, depth) || !grouping.join(from, cycle)) return
+      if (!this.isSettled || !prefixMatches(grouping.ownKey, key, depth) || !grouping.join(from, cycle)) return
       this.#tookSiblingIn()
     }
     const knowsBoth = this.#knownDepth === grouping.depth
@@ -341,7 +301,7 @@ export class CellGossip {
     if (grouping.encloses(key) && depth >= grouping.depth) {
       const part = this.#part(key, depth)
       const buckets = shuffle(part.differing(message.digests), env.rng)
-      if (buckets.length === 0 && depth === grouping.depth && !this.#isSeeking)
+      if (buckets.length === 0 && depth === grouping.depth && this.isSettled)
         this.#readyAtMs = Math.min(this.#readyAtMs, env.nowMs)
       const isOtherHalf = commonPrefix(key, grouping.ownKey) === grouping.depth
       if (isOtherHalf && depth <= grouping.depth + 1 && buckets.length <= NEARLY_LEVEL_COUNT)
@@ -526,12 +486,6 @@ interface CellPart {
 /** Where some may be of other cells. */
 const ANYWHERE: CellPart = { key: 0, depth: 0 }
 
-const FOUND_BY_NOBODY: ReadonlyMap<PeerId, number> = new Map()
-/** Nodes asked in one search for the cell. */
-const SEEK_COUNT_MAX = 16
-/** Members that a node wants to hear of its cell, and for how many more searches it waits once it has heard one. */
-const FOUND_COUNT = 5
-const FOUND_ROUND_COUNT = 2
 /** Nodes told to somebody who is elsewhere. */
 const NEARER_COUNT = 7
 /** Every so many exchanges a contact is asked too. */

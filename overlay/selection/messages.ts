@@ -77,7 +77,12 @@ export type SelectionMessage =
       readonly key: number
       readonly own: Descriptor
     })
-  | (CellName & { readonly type: 'found'; readonly depth: number })
+  | (CellName & {
+      readonly type: 'found'
+      readonly depth: number
+      /** The sender has not found the cell itself: its depth is a guess, and it knows few there. */
+      readonly isSeeking?: boolean | undefined
+    })
   | (CellName & {
       readonly type: 'forward'
       readonly what: 'gone' | 'doubt'
@@ -133,7 +138,7 @@ const readMessage = shape.union({
     ages: shape.list(shape.integer(0, CONTACT_AGE_MAX), DESCRIPTOR_COUNT_MAX),
   }),
   seek: shape.record({ ...cell, ...newest, key: int32, own: readDescriptor }),
-  found: shape.record({ ...cell, depth }),
+  found: shape.record({ ...cell, depth, isSeeking: shape.optional(shape.boolean) }),
   forward: shape.record({
     ...cell,
     what: shape.oneOf('gone', 'doubt'),

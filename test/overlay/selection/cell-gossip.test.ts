@@ -22,8 +22,8 @@ const bitsOf = (other: Descriptor): number => commonPrefix(keyOf(other), keyOf(o
 const ownHalf = others.filter((other) => bitsOf(other) > DEPTH)
 const otherHalf = others.filter((other) => bitsOf(other) === DEPTH)
 
-/** A node that knows some of its cell, has asked the way, and was told by each of them that it is there. */
-function newcomerAmong(members: readonly Descriptor[]) {
+/** A node that knows some, and has yet to find its cell. */
+function seekerAmong(known: readonly Descriptor[]) {
   const env = new HandEnv<SelectionMessage, SelectionTimer, SelectionEvent>(own.peer)
   const grouping = new Grouping(own, keyOf, { cellCountMax: 64, cellCountMin: 16, growRestCycles: 4 })
   const gossip = new CellGossip(
@@ -32,7 +32,13 @@ function newcomerAmong(members: readonly Descriptor[]) {
     { own: () => own, checker, cycle: () => 0, newest: () => NO_LAYOUT, awaited: new Set(), asked: () => undefined },
     SELECTION_DEFAULTS,
   )
-  for (const member of members) grouping.put(member, keyOf(member), 0)
+  for (const one of known) grouping.put(one, keyOf(one), 0)
+  return { env, grouping, gossip }
+}
+
+/** The same when it has asked the way, and was told by each of them that it is there. */
+function newcomerAmong(members: readonly Descriptor[]) {
+  const { env, grouping, gossip } = seekerAmong(members)
   while (!gossip.isSettled) {
     gossip.exchange(env)
     for (const { to } of env.takeSent()) gossip.onFound(to, { type: 'found', ...HOME, depth: DEPTH }, env)
@@ -40,6 +46,41 @@ function newcomerAmong(members: readonly Descriptor[]) {
   env.takeSent()
   return { env, grouping, gossip }
 }
+
+describe('who is still seeking its cell', () => {
+  const seek = { type: 'seek', ...HOME, ...NO_LAYOUT, key: keyOf(ownHalf[0]!), own: ownHalf[0]! } as const
+
+  test('says so to who asks', () => {
+    const foundBy = ({ env, gossip }: ReturnType<typeof seekerAmong>): SelectionMessage => {
+      gossip.onSeek(seek.own.peer, seek, env)
+      return env.takeSent()[0]!.message
+    }
+    expect(foundBy(seekerAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: 0, isSeeking: true })
+    expect(foundBy(newcomerAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: DEPTH })
+  })
+
+  /** The depth at which a node that knows so many has settled when those whom it asks have said this in turn. */
+  function depthAfter(knownCount: number, words: readonly { depth: number; isSeeking?: true }[]): number | undefined {
+    const { env, grouping, gossip } = seekerAmong(ownHalf.slice(0, knownCount))
+    gossip.exchange(env)
+    for (const word of words) gossip.onFound(env.takeSent()[0]!.to, { type: 'found', ...HOME, ...word }, env)
+    return gossip.isSettled ? grouping.depth : undefined
+  }
+
+  test('goes by the coarsest of five, also where that one is seeking: all others may lie', () => {
+    const lie = { depth: 32 }
+    expect(depthAfter(8, [lie, lie, { depth: 1, isSeeking: true }, lie, lie])).toBe(1)
+  })
+
+  test('takes the grid for one cell on the word of one member, but not of one who is seeking', () => {
+    expect(depthAfter(8, [{ depth: 0 }])).toBe(0)
+    expect(depthAfter(8, [{ depth: 0, isSeeking: true }])).toBeUndefined()
+  })
+
+  test('does not wait where it has heard all whom it knows, as the second node of a grid has', () => {
+    expect(depthAfter(1, [{ depth: 0, isSeeking: true }])).toBe(0)
+  })
+})
 
 describe('a newcomer that knows too few for a cell', () => {
   test('takes the sibling in when it has had time to hear of everyone, and no sooner', () => {

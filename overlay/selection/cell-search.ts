@@ -1,0 +1,89 @@
+import type { Descriptor } from '../descriptor/index.ts'
+import type { PeerId } from '../env/index.ts'
+import { commonPrefix } from '../placement/index.ts'
+import type { Grouping } from './grouping.ts'
+import type { SelectionMessage } from './messages.ts'
+
+/**
+ * One search of a node for the cell that it belongs to: whom to ask next, and when enough have said that they are in it. It goes from contact to nearer
+ * contact, as a lookup of Kademlia does (Maymounkov and Mazieres 2002, section 2.3), in rounds: a node that is gone costs one.
+ */
+export class CellSearch {
+  readonly #grouping: Grouping
+  readonly #self: PeerId
+  #asked: PeerId[] = []
+  /** Who says to be in the cell, and how fine they find it. */
+  readonly #foundBy = new Map<PeerId, number>()
+  #foundRoundCount = 0
+  #isOver = false
+
+  constructor(grouping: Grouping, self: PeerId) {
+    this.#grouping = grouping
+    this.#self = self
+  }
+
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
+  /** The coarsest that was said of the cell. Who makes it out to be finer would be alone with this node in it; what is too coarse splits by itself. */
+  get depth(): number {
+    return Math.min(...this.#foundBy.values())
+  }
+
+  /** Of those in the cell, once it is over. Who has just come itself knows only some of the others. */
+  get eldest(): PeerId {
+    const expiryOf = (peer: PeerId): number => this.#grouping.cell.get(peer)?.expiresMs ?? Number.POSITIVE_INFINITY
+    return [...this.#foundBy.keys()].reduce((eldest, peer) => (expiryOf(peer) < expiryOf(eldest) ? peer : eldest))
+  }
+
+  beginRound(): void {
+    if (this.#foundBy.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) this.#isOver = true
+    // Who has said nothing is not asked again as long as there are others: it may be gone, and nobody stands nearer.
+    else if (this.#asked.length >= ASKED_COUNT_MAX || this.#nearestUnasked() === undefined)
+      this.#asked = [...this.#foundBy.keys()]
+  }
+
+  /** Who is to be asked now, and counts as asked from now on; undefined where nobody is left for this round. */
+  takeNext(): PeerId | undefined {
+    const next = this.#asked.length < ASKED_COUNT_MAX ? this.#nearestUnasked()?.peer : undefined
+    if (next !== undefined) this.#asked.push(next)
+    return next
+  }
+
+  /** Somebody says to be in the cell. Says whether that one was asked: the word of others does not count. */
+  noteFound(peer: PeerId, { depth, isSeeking }: SelectionMessage & { readonly type: 'found' }): boolean {
+    if (!this.#asked.includes(peer)) return false
+    this.#foundBy.set(peer, depth)
+    // To who is seeking itself any grid seems one cell at first. On its word alone this node would never ask its true neighbours, nor they hear of it.
+    const isLastWord = depth === 0 && (!isSeeking || this.#hasHeardAll())
+    this.#isOver = isLastWord || this.#foundBy.size >= FOUND_COUNT
+    return true
+  }
+
+  /** As the first nodes of a grid soon have, none of which can say more. */
+  #hasHeardAll(): boolean {
+    return this.#foundBy.size === this.#asked.length && this.#nearestUnasked() === undefined
+  }
+
+  #nearestUnasked(): Descriptor | undefined {
+    const { cell, contacts, keyOf, ownKey } = this.#grouping
+    let best: Descriptor | undefined
+    let bestBits = -1
+    const look = (descriptor: Descriptor): void => {
+      const bits = commonPrefix(keyOf(descriptor), ownKey)
+      if (bits <= bestBits || descriptor.peer === this.#self || this.#asked.includes(descriptor.peer)) return
+      best = descriptor
+      bestBits = bits
+    }
+    for (const descriptor of cell.descriptors()) look(descriptor)
+    if (best === undefined) for (const descriptor of contacts.descriptors()) look(descriptor)
+    return best
+  }
+}
+
+/** Nodes asked before any is asked again. */
+const ASKED_COUNT_MAX = 16
+/** Members that a node wants to hear of its cell, and for how many more rounds it waits once it has heard one. */
+const FOUND_COUNT = 5
+const FOUND_ROUND_COUNT = 2
