@@ -371,10 +371,12 @@ class CellSeeking implements Seeking {
     this.#errands.add(errands, this.#dependencies.callEnv.rng)
   }
 
+  /** Once, though a node may have been asked about several regions at a time. */
   #blameOmission(peer: PeerId): void {
     const { callEnv, onRefused } = this.#dependencies
+    if (!this.#distrust.at(callEnv.nowMs).includes(peer)) onRefused(peer, 'omission')
     this.#distrust.add(peer, callEnv.nowMs)
-    onRefused(peer, 'omission')
+    this.#unable.add(peer)
   }
 
   /** Checked, each node once, and only what the query admits. */

@@ -28,8 +28,10 @@ async function gridWith(
   const liars = new Set<PeerId>()
   const honest: Discovery[] = []
   const refusals: { readonly by: PeerId; readonly peer: PeerId; readonly reason: string }[] = []
+  const askedLiars: { readonly by: PeerId; readonly peer: PeerId }[] = []
   const lying = (node: NodeHost): ProtocolHost =>
-    answeringOtherwise(node, (question, answer) => {
+    answeringOtherwise(node, (question, answer, by) => {
+      askedLiars.push({ by, peer: node.self })
       if (answer.type !== 'answer') return answer
       const said = { ...answer, ...lie(answer) }
       return isForged
@@ -71,7 +73,7 @@ async function gridWith(
     }
     return counts
   }
-  return { liars, refusals, ask }
+  return { liars, refusals, askedLiars, ask }
 }
 
 const MATCH_COUNT = 140
@@ -85,11 +87,18 @@ test('members who leave out what is in their cell are found out by those who ask
 })
 
 test('who gives fewer than it counts is found out at once, and not asked again', async () => {
-  const { liars, refusals, ask } = await gridWith(({ matchCount }) => ({ descriptors: [], matchCount: matchCount + 1 }))
+  const { liars, refusals, askedLiars, ask } = await gridWith(({ matchCount }) => ({
+    descriptors: [],
+    matchCount: matchCount + 1,
+  }))
   expect(await ask(30, 5)).toEqual(Array(30).fill(MATCH_COUNT))
   expect(refusals.length).toBeGreaterThan(2)
   expect(refusals.filter(({ peer }) => !liars.has(peer))).toEqual([])
-  expect(new Set(refusals.map(({ by, peer }) => by + peer)).size).toBe(refusals.length)
+  const foundOut = new Set(refusals.map(({ by, peer }) => by + peer))
+  expect(foundOut.size).toBe(refusals.length)
+  askedLiars.length = 0
+  await ask(30, 5)
+  expect(askedLiars.filter(({ by, peer }) => foundOut.has(by + peer))).toEqual([])
 })
 
 test('an answer that is not as it was signed is refused, and another is asked', async () => {
