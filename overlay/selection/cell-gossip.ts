@@ -19,7 +19,7 @@ import {
 } from './messages.ts'
 import type { SelectionOptions } from './options.ts'
 import { givePages, pushPages, type PageSource } from './page.ts'
-import { Relay } from './relay.ts'
+import { isYoung, Relay } from './relay.ts'
 import type { SelectionEnv } from './selection.ts'
 
 type MessageOf<Type extends SelectionMessage['type']> = SelectionMessage & { readonly type: Type }
@@ -67,6 +67,8 @@ export class CellGossip {
   /** The contact that was asked for a word last. */
   #asking: Descriptor | undefined
   #exchangeCount = 0
+  /** The last that was told of as being alone, and until when no other is. */
+  #lone: { readonly hash: number; readonly untilMs: number } | undefined
   /** At which depth of the cell both halves are known: this node's, and the other from one of its own. */
   #knownDepth = NOT_KNOWN
   /** When this node, having found its cell, will have heard of everyone in it, whatever happens. */
@@ -162,6 +164,7 @@ export class CellGossip {
     const partner = this.#pickOther(env)
     if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
+    if (this.grouping.isAlone) this.tellOfLone(this.#dependencies.own(), env)
     // To a newcomer every cell seems small. Had it taken the sibling in, it would tell those who come after it of a cell that there is not.
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
     if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#tookSiblingIn()
@@ -252,14 +255,17 @@ export class CellGossip {
     this.#readyAtMs = env.nowMs + this.#options.readyMs
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
+    if (eldest === undefined) return
     this.#push(eldest, Batch.of(this.#dependencies.own()), [], EVERYONE, this.#ownPart, env)
     this.#sendSummary(eldest, false, env)
   }
 
   /** An exchange brought so much news, or somebody nearer was heard of while we seek. */
-  onGiven(newsCount: number, env: SelectionEnv): void {
+  onGiven(from: PeerId, newsCount: number, env: SelectionEnv): void {
     this.#gainedCount += newsCount
-    if (this.#search !== undefined) this.#seekOn(this.#search, env)
+    if (this.#search === undefined) return
+    this.#search.noteElsewhere(from)
+    this.#seekOn(this.#search, env)
   }
 
   #giveNearer(from: PeerId, key: number, env: SelectionEnv): void {
@@ -398,10 +404,32 @@ export class CellGossip {
     const isFirst = contacts.isVacant(level)
     grouping.put(descriptor, key, heardAt)
     if (!isFirst || !this.#hasCaughtUp(env)) return
-    const nearer = sample(contacts.from(level + 1), RUMOUR_COUNT, env.rng).map(({ peer }) => peer)
     const ages = [this.#ageOf(heardAt, env)]
-    for (const peer of [...this.#pickSome(RUMOUR_COUNT, env), ...nearer])
+    for (const peer of this.#pickNearer(level, env))
       env.send(peer, { type: 'contacts', ...this.name, descriptors: [descriptor], ages })
+  }
+
+  /**
+   * Who comes to a level whose only nodes have died is not the first there to anybody, as nobody watches contacts. So a newcomer that is alone in its
+   * cell says so to the nearest it knows, and each who hears of it tells a few, once.
+   */
+  tellOfLone(lone: Descriptor, env: SelectionEnv): void {
+    const { contacts, keyOf, ownKey } = this.grouping
+    const hash = holdingHash(lone)
+    if (!isYoung(lone, env.wallMs) || hash === this.#lone?.hash || env.nowMs < (this.#lone?.untilMs ?? 0)) return
+    this.#lone = { hash, untilMs: env.nowMs + LONE_REST_MS }
+    const hearers =
+      lone.peer === env.self
+        ? contacts.nearest(2 * RUMOUR_COUNT).map(({ peer }) => peer)
+        : this.#pickNearer(commonPrefix(keyOf(lone), ownKey), env)
+    for (const peer of hearers)
+      env.send(peer, { type: 'contacts', ...this.name, descriptors: [lone], ages: [0], isLone: true })
+  }
+
+  /** A few to whom a node stands at the same level as it does to this one: members, and contacts. */
+  #pickNearer(level: number, env: SelectionEnv): PeerId[] {
+    const nearer = sample(this.grouping.contacts.from(level + 1), RUMOUR_COUNT, env.rng).map(({ peer }) => peer)
+    return [...this.#pickSome(RUMOUR_COUNT, env), ...nearer]
   }
 
   /** Word of a contact from this cycle or later is passed on. */
@@ -503,6 +531,8 @@ const NEARLY_LEVEL_COUNT = 8
 const LEVEL_COUNT = 2
 /** Whom a node tells of the first at a level: so many members, and as many contacts. */
 const RUMOUR_COUNT = 3
+/** Between two lone nodes that it tells of: anybody can say that it is one, and have many cells send. */
+const LONE_REST_MS = 1_000
 /** Whom a node tells when it leaves its cell. */
 const LEAVE_COUNT = 2
 /** A node's share of the other half, when it splits its cell, is so many at most. */

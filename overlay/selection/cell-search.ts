@@ -6,7 +6,8 @@ import type { SelectionMessage } from './messages.ts'
 
 /**
  * One search of a node for the cell that it belongs to: whom to ask next, and when enough have said that they are in it. It goes from contact to nearer
- * contact, as a lookup of Kademlia does (Maymounkov and Mazieres 2002, section 2.3), in rounds: a node that is gone costs one.
+ * contact, as a lookup of Kademlia does (Maymounkov and Mazieres 2002, section 2.3), in rounds: a node that is gone costs one. Where the nearest all say that they are
+ * elsewhere, the node is alone in its cell.
  */
 export class CellSearch {
   readonly #grouping: Grouping
@@ -15,6 +16,11 @@ export class CellSearch {
   /** Who says to be in the cell, and how fine they find it. */
   readonly #foundBy = new Map<PeerId, number>()
   #foundRoundCount = 0
+  /** Who was asked last, until it answers. */
+  #awaited: Descriptor | undefined
+  /** The most bits that this node shares with one who is elsewhere, and how many have answered since and were no nearer. */
+  #elsewhereBits = -1
+  #vainCount = 0
   #isOver = false
 
   constructor(grouping: Grouping, self: PeerId) {
@@ -28,13 +34,13 @@ export class CellSearch {
 
   /** The coarsest that was said of the cell. Who makes it out to be finer would be alone with this node in it; what is too coarse splits by itself. */
   get depth(): number {
-    return Math.min(...this.#foundBy.values())
+    return this.#foundBy.size > 0 ? Math.min(...this.#foundBy.values()) : this.#elsewhereBits + 1
   }
 
-  /** Of those in the cell, once it is over. Who has just come itself knows only some of the others. */
-  get eldest(): PeerId {
+  /** Of those in the cell, once it is over; undefined where there are none. Who has just come itself knows only some of the others. */
+  get eldest(): PeerId | undefined {
     const expiryOf = (peer: PeerId): number => this.#grouping.cell.get(peer)?.expiresMs ?? Number.POSITIVE_INFINITY
-    return [...this.#foundBy.keys()].reduce((eldest, peer) => (expiryOf(peer) < expiryOf(eldest) ? peer : eldest))
+    return [...this.#foundBy.keys()].sort((one, other) => expiryOf(one) - expiryOf(other))[0]
   }
 
   beginRound(): void {
@@ -46,9 +52,23 @@ export class CellSearch {
 
   /** Who is to be asked now, and counts as asked from now on; undefined where nobody is left for this round. */
   takeNext(): PeerId | undefined {
-    const next = this.#asked.length < ASKED_COUNT_MAX ? this.#nearestUnasked()?.peer : undefined
-    if (next !== undefined) this.#asked.push(next)
-    return next
+    const next = this.#asked.length < ASKED_COUNT_MAX ? this.#nearestUnasked() : undefined
+    if (next === undefined) return undefined
+    this.#awaited = next
+    this.#asked.push(next.peer)
+    return next.peer
+  }
+
+  /** Somebody has named nearer nodes, being elsewhere itself. */
+  noteElsewhere(peer: PeerId): void {
+    if (peer !== this.#awaited?.peer) return
+    const bits = this.#bitsOf(this.#awaited)
+    this.#awaited = undefined
+    this.#vainCount = bits > this.#elsewhereBits ? 0 : this.#vainCount + 1
+    this.#elsewhereBits = Math.max(this.#elsewhereBits, bits)
+    if (this.#foundBy.size > 0 || this.#vainCount < VAIN_COUNT) return
+    const next = this.#nearestUnasked()
+    this.#isOver = next === undefined || this.#bitsOf(next) <= this.#elsewhereBits
   }
 
   /** Somebody says to be in the cell. Says whether that one was asked: the word of others does not count. */
@@ -66,12 +86,16 @@ export class CellSearch {
     return this.#foundBy.size === this.#asked.length && this.#nearestUnasked() === undefined
   }
 
+  #bitsOf(descriptor: Descriptor): number {
+    return commonPrefix(this.#grouping.keyOf(descriptor), this.#grouping.ownKey)
+  }
+
   #nearestUnasked(): Descriptor | undefined {
-    const { cell, contacts, keyOf, ownKey } = this.#grouping
+    const { cell, contacts } = this.#grouping
     let best: Descriptor | undefined
     let bestBits = -1
     const look = (descriptor: Descriptor): void => {
-      const bits = commonPrefix(keyOf(descriptor), ownKey)
+      const bits = this.#bitsOf(descriptor)
       if (bits <= bestBits || descriptor.peer === this.#self || this.#asked.includes(descriptor.peer)) return
       best = descriptor
       bestBits = bits
@@ -87,3 +111,5 @@ const ASKED_COUNT_MAX = 16
 /** Members that a node wants to hear of its cell, and for how many more rounds it waits once it has heard one. */
 const FOUND_COUNT = 5
 const FOUND_ROUND_COUNT = 2
+/** Answers that lead to nobody nearer who lives, before a node takes itself to be alone. */
+const VAIN_COUNT = 8

@@ -147,6 +147,11 @@ export class Contacts {
     return this.#held.slice(level * LEVEL_SIZE).filter((held) => held !== undefined)
   }
 
+  /** So many of the deepest levels. */
+  nearest(count: number): Descriptor[] {
+    return this.from(0).slice(-count)
+  }
+
   /** They go, and are returned: the cell grew to take them in. */
   takeFrom(level: number): Descriptor[] {
     const taken = this.from(level)

@@ -1,4 +1,4 @@
-import { DESCRIPTOR_LIFE_MS, keyOf, timeFault, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
+import { keyOf, timeFault, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import { groupingKeys } from '../placement/index.ts'
 import { holdingHash, keyAt, placeOf } from './batch.ts'
@@ -8,6 +8,7 @@ import type { Gone } from './gone.ts'
 import type { Table } from './layout-keeper.ts'
 import { NOBODY, type SelectionMessage } from './messages.ts'
 import { GivePage } from './page.ts'
+import { isYoung } from './relay.ts'
 import type { SelectionEnv } from './selection.ts'
 
 export interface IntakeDependencies {
@@ -27,6 +28,8 @@ interface Hearing {
   readonly heardAt?: number
   /** Whether it was relayed, and so came to others too. */
   readonly isPushed?: boolean
+  /** Whether its node is said to be alone in its cell. */
+  readonly isLone?: boolean | undefined
 }
 
 /**
@@ -93,14 +96,14 @@ export class Intake {
   }
 
   takeContacts(
-    { descriptors, ages }: SelectionMessage & { readonly type: 'contacts' },
+    { descriptors, ages, isLone }: SelectionMessage & { readonly type: 'contacts' },
     cell: CellGossip,
     from: PeerId,
     env: SelectionEnv,
   ): void {
     const cycle = this.#cycle(env)
     for (const [index, descriptor] of descriptors.entries())
-      this.#take(descriptor, cell, { from, heardAt: cycle - (ages[index] ?? 0) - 1, within: NOBODY }, env)
+      this.#take(descriptor, cell, { from, heardAt: cycle - (ages[index] ?? 0) - 1, within: NOBODY, isLone }, env)
   }
 
   /** One cell now and then, in turn: an expiry is hours away, and looking at everyone is dear. */
@@ -122,7 +125,9 @@ export class Intake {
     const key = grouping.keyOf(known)
     const place = placeOf(keyOf(known))
     if (grouping.encloses(key)) return this.#takeMember(known, place, holdingHash(known), cell, how, env)
-    if (this.#isWelcome(known, keyOf(known))) cell.takeContact(known, key, how.heardAt ?? this.#cycle(env), env)
+    if (!this.#isWelcome(known, keyOf(known))) return false
+    cell.takeContact(known, key, how.heardAt ?? this.#cycle(env), env)
+    if (how.isLone) cell.tellOfLone(known, env)
     return false
   }
 
@@ -183,11 +188,5 @@ export class Intake {
   }
 }
 
-/** Old words are not passed on again: who repeats them would have whole cells send. */
-function isYoung({ expiresMs }: Descriptor, wallMs: number): boolean {
-  return expiresMs > wallMs + DESCRIPTOR_LIFE_MS - YOUNG_MS
-}
-
-const YOUNG_MS = 60_000
 /** Cycles between two looks for what has expired. */
 const EXPIRY_CYCLE_COUNT = 12

@@ -69,6 +69,8 @@ export type SelectionMessage =
       readonly descriptors: readonly Descriptor[]
       /** Cycles since each was last known to live. */
       readonly ages: readonly number[]
+      /** They have just come, and are alone in their cells: whoever else is known there is likely to be dead. */
+      readonly isLone?: boolean | undefined
     })
   | (CellName & {
       readonly type: 'seek'
@@ -136,6 +138,7 @@ const readMessage = shape.union({
     ...cell,
     descriptors,
     ages: shape.list(shape.integer(0, CONTACT_AGE_MAX), DESCRIPTOR_COUNT_MAX),
+    isLone: shape.optional(shape.boolean),
   }),
   seek: shape.record({ ...cell, ...newest, key: int32, own: readDescriptor }),
   found: shape.record({ ...cell, depth, isSeeking: shape.optional(shape.boolean) }),

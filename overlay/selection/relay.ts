@@ -1,4 +1,4 @@
-import { keyOf, type Descriptor } from '../descriptor/index.ts'
+import { DESCRIPTOR_LIFE_MS, keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import { Batch } from './batch.ts'
 import type { Cell } from './cell.ts'
@@ -113,6 +113,11 @@ export class Relay {
   }
 }
 
+/** Old words are not passed on again: who repeats them would have whole cells send. */
+export function isYoung({ expiresMs }: Descriptor, wallMs: number): boolean {
+  return expiresMs > wallMs + DESCRIPTOR_LIFE_MS - YOUNG_MS
+}
+
 interface News {
   readonly batch: Batch
   readonly gone: Claim[]
@@ -131,3 +136,4 @@ function tellEach(hearers: readonly Descriptor[], own: Descriptor, news: News, t
 const DIRECT_COUNT = 24
 /** News that is waited for at once. */
 const EXPECTED_COUNT_MAX = 16
+const YOUNG_MS = 60_000

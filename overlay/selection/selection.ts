@@ -226,7 +226,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     const within = message.type === 'push' ? message.within : NOBODY
     const newsCount = this.#intake.takeNews(message, cell, { from, within, isPushed: message.type === 'push' }, env)
     for (const claim of message.gone) this.#obituaries.take(claim, cell, within, env)
-    if (message.type === 'give') cell.onGiven(newsCount, env)
+    if (message.type === 'give') cell.onGiven(from, newsCount, env)
     if (newsCount > 0) cell.tellOfSplit(env)
   }
 

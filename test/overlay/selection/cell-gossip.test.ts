@@ -153,3 +153,49 @@ describe('the first who is heard of at a level', () => {
     expect(hearersOf([first], 0)).toEqual([[]])
   })
 })
+
+describe('who hears that those it asks are elsewhere', () => {
+  const elsewhere = others.filter((other) => bitsOf(other) === 1).slice(0, 12)
+
+  /** Answers for all who are asked but the silent, for so many rounds. */
+  function seekerAfter(roundCount: number, answering: readonly Descriptor[], silent: readonly Descriptor[] = []) {
+    const seeker = seekerAmong([...answering, ...silent])
+    const { env, gossip } = seeker
+    for (let round = 0; round < roundCount; round++) {
+      gossip.exchange(env)
+      for (let [sent] = env.takeSent(); answering.some(({ peer }) => peer === sent?.to); [sent] = env.takeSent())
+        gossip.onGiven(sent!.to, 0, env)
+    }
+    return seeker
+  }
+
+  test('has what lies beyond the nearest of them for its cell, once all who are nearer have kept silent', () => {
+    expect(seekerAfter(2, elsewhere, ownHalf.slice(0, 2)).gossip.isSettled).toBe(false)
+    const { gossip, grouping } = seekerAfter(3, elsewhere, ownHalf.slice(0, 2))
+    expect([gossip.isSettled, grouping.depth]).toEqual([true, 2])
+  })
+
+  test('does not go by a few, nor by who was not asked', () => {
+    const { env, gossip } = seekerAfter(1, elsewhere.slice(0, 4))
+    for (const { peer } of elsewhere) gossip.onGiven(peer, 0, env)
+    expect(gossip.isSettled).toBe(false)
+  })
+})
+
+test('word of a lone node is passed on once, of one a second at most, and only while it is new', () => {
+  const { env, gossip } = newcomerAmong(ownHalf)
+  const [one, other, third] = others.filter((lone) => bitsOf(lone) === 1)
+  const isTold = (lone: Descriptor, atMs: number): boolean => {
+    env.wallMs += atMs - env.nowMs
+    env.nowMs = atMs
+    gossip.tellOfLone(lone, env)
+    return env.takeSent().length > 0
+  }
+  expect([isTold(one!, 0), isTold(other!, 500), isTold(one!, 2_000), isTold(other!, 2_000)]).toEqual([
+    true,
+    false,
+    false,
+    true,
+  ])
+  expect(isTold(third!, 61_000)).toBe(false)
+})

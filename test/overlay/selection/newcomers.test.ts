@@ -9,19 +9,21 @@ import {
   Selection,
   selectionWire,
   type Descriptor,
+  type PeerId,
 } from '../../../overlay/index.ts'
+import type { SelectionOptions } from '../../../overlay/selection/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 
-/** Nodes that run nothing but selection, and level what they hold once in `exchangeMs`. */
+/** Nodes that run nothing but selection. */
 class Cell {
   readonly simulation = new Simulation({ seed: 3, replay: 'npx vitest run test/overlay/selection' })
   readonly descriptors: Descriptor[] = []
   readonly selections: Selection[] = []
   readonly #checker = new DescriptorChecker()
-  readonly #exchangeMs: number
+  readonly #options: Partial<SelectionOptions>
 
-  constructor(exchangeMs: number) {
-    this.#exchangeMs = exchangeMs
+  constructor(options: Partial<SelectionOptions>) {
+    this.#options = options
   }
 
   join(seeds: readonly Descriptor[], id = this.simulation.drawId()): Selection {
@@ -34,7 +36,7 @@ class Cell {
         const own = checked.descriptor
         const selection = new Selection(
           { own: () => own, checker: this.#checker, mayLive: () => true, layouts: new LayoutChecker() },
-          { exchangeMs: this.#exchangeMs, sampleCountMin: Number.MAX_SAFE_INTEGER },
+          { ...this.#options, sampleCountMin: Number.MAX_SAFE_INTEGER },
         )
         const env = node.mount(selectionWire, selection, () => {})
         for (const seed of seeds) selection.learn(seed, env)
@@ -48,7 +50,7 @@ class Cell {
 
 /** With an exchange a minute, what its members know sooner they were told. */
 async function cellOf(count: number, exchangeMs = 60_000): Promise<Cell> {
-  const cell = new Cell(exchangeMs)
+  const cell = new Cell({ exchangeMs })
   for (let index = 0; index < count; index++) {
     cell.join(cell.descriptors.slice(0, 3))
     // So that they do not all compare at the same moments.
@@ -92,4 +94,25 @@ test('who seeks its cell and hears nothing from the nearest asks the next', asyn
   const newcomer = cell.join(seeds, id)
   await cell.simulation.run(5_000)
   expect(newcomer.cells.home.isSettled).toBe(true)
+})
+
+test('who comes to a part of the grid whose only nodes have died finds that it is alone, and is soon known to all the rest', async () => {
+  const grid = new Cell({ cellCountMax: 32, cellCountMin: 8 })
+  const { simulation, descriptors, selections } = grid
+  const drawIdIn = (half: 0 | 1): PeerId => {
+    const id = simulation.drawId()
+    return peerKey(id) >>> 31 === half ? id : drawIdIn(half)
+  }
+  for (let index = 0; index < 200; index++) {
+    grid.join(descriptors.slice(0, 3), drawIdIn(index < 2 ? 1 : 0))
+    await simulation.run(200)
+  }
+  await simulation.run(120_000)
+  for (const { peer } of descriptors.slice(0, 2)) simulation.crash(peer)
+  const rest = selections.slice(2)
+  const newcomer = grid.join(descriptors.slice(2, 50), drawIdIn(1))
+  await simulation.run(8_000)
+  expect(newcomer.cells.home.isSettled).toBe(true)
+  const lone = descriptors.at(-1)!
+  expect(rest.filter(({ cells }) => !cells.home.grouping.contacts.level(0).includes(lone)).length).toBe(0)
 })
