@@ -16,7 +16,7 @@ import { header, quick } from './support/report.ts'
 
 const WANTED = 50
 const STEP_COUNT_MAX = 3
-/** A death takes so long to be known: from then on tables have as many dead in them as they ever will. */
+/** A death takes so long to be known: from then on cells have as many dead in them as they ever will. Among contacts, whom nobody watches, the dead add up for longer. */
 const STALE_CYCLES = 2
 
 const { values } = parseArgs({
