@@ -260,7 +260,7 @@ export class CellGossip {
     this.#sendSummary(eldest, false, env)
   }
 
-  /** An exchange brought so much news, or somebody nearer was heard of while we seek. */
+  /** An exchange brought so much news, or, while we seek, somebody who is elsewhere has named nearer nodes. */
   onGiven(from: PeerId, newsCount: number, env: SelectionEnv): void {
     this.#gainedCount += newsCount
     if (this.#search === undefined) return
@@ -529,7 +529,7 @@ const AWAITED = -2
 const NEARLY_LEVEL_COUNT = 8
 /** The same where no more differ than news on its way makes: that half is known. */
 const LEVEL_COUNT = 2
-/** Whom a node tells of the first at a level: so many members, and as many contacts. */
+/** Whom a node tells of the first at a level, or of a lone one: so many members, and as many contacts. */
 const RUMOUR_COUNT = 3
 /** Between two lone nodes that it tells of: anybody can say that it is one, and have many cells send. */
 const LONE_REST_MS = 1_000

@@ -147,7 +147,7 @@ export class Contacts {
     return this.#held.slice(level * LEVEL_SIZE).filter((held) => held !== undefined)
   }
 
-  /** So many of the deepest levels. */
+  /** Up to `count` contacts, from the deepest levels that have any. */
   nearest(count: number): Descriptor[] {
     return this.from(0).slice(-count)
   }

@@ -15,7 +15,7 @@ import type { SelectionOptions } from '../../../overlay/selection/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 
 /** Nodes that run nothing but selection. */
-class Cell {
+class Grid {
   readonly simulation = new Simulation({ seed: 3, replay: 'npx vitest run test/overlay/selection' })
   readonly descriptors: Descriptor[] = []
   readonly selections: Selection[] = []
@@ -49,8 +49,8 @@ class Cell {
 }
 
 /** With an exchange a minute, what its members know sooner they were told. */
-async function cellOf(count: number, exchangeMs = 60_000): Promise<Cell> {
-  const cell = new Cell({ exchangeMs })
+async function cellOf(count: number, exchangeMs = 60_000): Promise<Grid> {
+  const cell = new Grid({ exchangeMs })
   for (let index = 0; index < count; index++) {
     cell.join(cell.descriptors.slice(0, 3))
     // So that they do not all compare at the same moments.
@@ -97,7 +97,7 @@ test('who seeks its cell and hears nothing from the nearest asks the next', asyn
 })
 
 test('who comes to a part of the grid whose only nodes have died finds that it is alone, and is soon known to all the rest', async () => {
-  const grid = new Cell({ cellCountMax: 32, cellCountMin: 8 })
+  const grid = new Grid({ cellCountMax: 32, cellCountMin: 8 })
   const { simulation, descriptors, selections } = grid
   const drawIdIn = (half: 0 | 1): PeerId => {
     const id = simulation.drawId()
