@@ -96,7 +96,7 @@ export function timeFault(descriptor: Descriptor, wallMs: number): DescriptorFau
 
 /** Whether the first is a later word of the same node than the second, or the only one there is. */
 export function isNewer(descriptor: Descriptor, than: Descriptor | undefined): boolean {
-  return than === undefined || descriptor.sequence > than.sequence
+  return than === undefined || (descriptor !== than && descriptor.sequence > than.sequence)
 }
 
 /** Whether two descriptors say the same under the same signature. */

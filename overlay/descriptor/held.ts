@@ -7,6 +7,13 @@ import type { Descriptor } from './descriptor.ts'
  * encodes, compares or copies it, what has been worked out of that.
  */
 export class HeldDescriptor implements Descriptor {
+  // What tables ask for stands first, as in one line of memory.
+  readonly #key: number
+  /** Whoever verified it, for as long as it is the newest that they know of its node. */
+  #checkedBy: object | undefined
+  /** What the latest asked for, and who that was. */
+  #by: object | undefined
+  #derived: unknown
   readonly peer: PeerId
   readonly name: string
   readonly sequence: number
@@ -14,12 +21,7 @@ export class HeldDescriptor implements Descriptor {
   readonly addresses: readonly string[]
   readonly attributes: Attributes
   readonly signature: Uint8Array
-  readonly #key: number
-  /** Whoever verified it, for as long as it is the newest that they know of its node. */
-  #checkedBy: object | undefined
-  /** What the two latest asked for, and who they were. */
-  #by: object | undefined
-  #derived: unknown
+  /** The same of the one before. */
   #byBefore: object | undefined
   #derivedBefore: unknown
 
@@ -50,15 +52,19 @@ export class HeldDescriptor implements Descriptor {
     descriptor.#checkedBy = by
   }
 
-  static derived<Value>(descriptor: Descriptor, by: object, derive: (descriptor: Descriptor) => Value): Value {
-    if (!(#key in descriptor)) return derive(descriptor)
+  static derived<By extends object, Value>(
+    descriptor: Descriptor,
+    by: By,
+    derive: (descriptor: Descriptor, by: By) => Value,
+  ): Value {
+    if (!(#key in descriptor)) return derive(descriptor, by)
     const held = descriptor as HeldDescriptor
     if (held.#by === by) return held.#derived as Value
     if (held.#byBefore === by) return held.#derivedBefore as Value
     held.#byBefore = held.#by
     held.#derivedBefore = held.#derived
     held.#by = by
-    held.#derived = derive(descriptor)
+    held.#derived = derive(descriptor, by)
     return held.#derived as Value
   }
 }
@@ -68,14 +74,19 @@ export function keyOf(descriptor: Descriptor): number {
   return HeldDescriptor.key(descriptor)
 }
 
+/** Whether both are words of one node. Keys first: of most the names need not be fetched from memory. */
+export function isSameNode(one: Descriptor, other: Descriptor): boolean {
+  return one === other || (keyOf(one) === keyOf(other) && one.peer === other.peer)
+}
+
 /**
  * What `derive` makes of a descriptor, worked out once for each of the two latest `by`: a descriptor stands in many tables, and in a
  * simulation on many nodes, that all need the same of it.
  */
-export function derivedFrom<Value>(
+export function derivedFrom<By extends object, Value>(
   descriptor: Descriptor,
-  by: object,
-  derive: (descriptor: Descriptor) => Value,
+  by: By,
+  derive: (descriptor: Descriptor, by: By) => Value,
 ): Value {
   return HeldDescriptor.derived(descriptor, by, derive)
 }

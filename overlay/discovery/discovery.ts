@@ -172,7 +172,7 @@ class MountedDiscovery implements Discovery {
   readonly #selectionEnv: Env<SelectionMessage, SelectionTimer, SelectionEvent>
   readonly #guestsEnv: Env<GuestsMessage, GuestsTimer, GuestsEvent>
   readonly #finder: Finder
-  readonly #listeners = new Set<(node: NodeInfo) => void>()
+  #listeners: Set<(node: NodeInfo) => void> | undefined
   readonly #startedAtMs: number
   #seeds: readonly Contact[]
   /** Peers of an earlier life. */
@@ -364,8 +364,8 @@ class MountedDiscovery implements Discovery {
   watch(listener: (node: NodeInfo) => void): () => void {
     // One function given twice is two listeners, each with its own way to stop.
     const own = (node: NodeInfo): void => listener(node)
-    this.#listeners.add(own)
-    return () => void this.#listeners.delete(own)
+    const listeners = (this.#listeners ??= new Set()).add(own)
+    return () => void listeners.delete(own)
   }
 
   offer(source: string, read: () => Attributes): () => void {
@@ -480,9 +480,9 @@ class MountedDiscovery implements Discovery {
   }
 
   #watchHome(): void {
-    for (const { peer } of this.#membership.members())
-      if (!this.#selection.cells.isHomePeer(peer)) this.#membership.unwatch(peer, this.#membershipEnv)
-    for (const descriptor of [...this.#selection.members()])
+    for (const { peer, descriptor } of this.#membership.members())
+      if (!this.#selection.cells.isHome(descriptor)) this.#membership.unwatch(peer, this.#membershipEnv)
+    for (const descriptor of this.#selection.members())
       if (descriptor.peer !== this.#surroundings.self) this.#membership.learn(descriptor, this.#membershipEnv)
   }
 
@@ -519,7 +519,7 @@ class MountedDiscovery implements Discovery {
   }
 
   #tellListeners(node: NodeInfo): void {
-    for (const listener of this.#listeners) listener(node)
+    this.#listeners?.forEach((listener) => listener(node))
   }
 
   #ownInfo(): NodeInfo {

@@ -1,4 +1,4 @@
-import type { Descriptor } from '../descriptor/index.ts'
+import { keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
 import { sample, type PeerId, type Rng } from '../env/index.ts'
 import { isGone, type Member, type MemberState } from './member.ts'
 import { PeerIndex, ROW_COUNT_MAX } from './peer-index.ts'
@@ -49,7 +49,7 @@ export class MemberTable {
   }
 
   get(peer: PeerId): Member | undefined {
-    const row = this.#index.rowOf(peer, this.#descriptors)
+    const row = this.#rowNamed(peer)
     return row < 0 ? undefined : this.#memberAt(row)
   }
 
@@ -58,31 +58,33 @@ export class MemberTable {
     for (let row = this.#count - 1; row >= 0; row--) if (row < this.#count) yield this.#memberAt(row)
   }
 
-  has(peer: PeerId): boolean {
-    return this.#index.rowOf(peer, this.#descriptors) >= 0
+  /** Whether any word of its node stands here. */
+  has(descriptor: Descriptor): boolean {
+    return this.#rowOf(descriptor) >= 0
   }
 
   /** Whether the peer is alive or suspected. */
   isLiving(peer: PeerId): boolean {
-    const row = this.#index.rowOf(peer, this.#descriptors)
+    const row = this.#rowNamed(peer)
     return row >= 0 && row < this.#livingCount
   }
 
   /** Whether the peer is alive or suspected under just this sequence number. */
   isLivingAs(peer: PeerId, sequence: number): boolean {
-    const row = this.#index.rowOf(peer, this.#descriptors)
+    const row = this.#rowNamed(peer)
     return row >= 0 && row < this.#livingCount && this.#descriptors[row]!.sequence === sequence
   }
 
   /** Whether this sequence number is later than all that is known of the peer. */
   isNews(descriptor: Descriptor): boolean {
-    const row = this.#index.rowOf(descriptor.peer, this.#descriptors)
+    const row = this.#rowOf(descriptor)
     return row < 0 || descriptor.sequence > this.#sequenceAt(row)
   }
 
   /** Whether this descriptor says nothing against its node living: it is not gone, or back with a newer word. */
   mayLive(descriptor: Descriptor): boolean {
-    const row = this.#index.rowOf(descriptor.peer, this.#descriptors)
+    if (this.goneCount === 0) return true
+    const row = this.#rowOf(descriptor)
     return row < this.#livingCount || descriptor.sequence > this.#sequenceAt(row)
   }
 
@@ -93,7 +95,7 @@ export class MemberTable {
     sequence: number,
     nowMs: number,
   ): { readonly member: Member; readonly before: MemberState | undefined } {
-    let row = this.#index.rowOf(descriptor.peer, this.#descriptors)
+    let row = this.#rowOf(descriptor)
     const before = row < 0 ? undefined : stateOf(this.#notes[row]!)
     if (row < 0) row = this.#append(descriptor)
     this.#descriptors[row] = descriptor
@@ -109,7 +111,7 @@ export class MemberTable {
 
   /** Whether it was there. */
   remove(peer: PeerId): boolean {
-    let row = this.#index.rowOf(peer, this.#descriptors)
+    let row = this.#rowNamed(peer)
     if (row < 0) return false
     if (stateOf(this.#notes[row]!) === 'dead') this.#deadCount--
     this.#laterSequences?.delete(peer)
@@ -176,6 +178,14 @@ export class MemberTable {
     return longest < this.#count ? this.#descriptors[longest]!.peer : undefined
   }
 
+  #rowOf(descriptor: Descriptor): number {
+    return this.#index.rowOf(descriptor.peer, keyOf(descriptor), this.#descriptors)
+  }
+
+  #rowNamed(peer: PeerId): number {
+    return this.#index.rowOf(peer, peerKey(peer), this.#descriptors)
+  }
+
   #livingPeers(wanted: (peer: PeerId, state: MemberState) => boolean): PeerId[] {
     const peers: PeerId[] = []
     for (let row = 0; row < this.#livingCount; row++) {
@@ -207,7 +217,7 @@ export class MemberTable {
     const row = this.#count
     if (row === this.#capacity) this.#resize()
     this.#descriptors[row] = descriptor
-    this.#index.add(descriptor.peer, row)
+    this.#index.add(descriptor, row)
     this.#count++
     return row
   }
@@ -232,7 +242,7 @@ export class MemberTable {
     if (row === other) return
     const one = this.#descriptors[row]!
     const two = this.#descriptors[other]!
-    this.#index.swap(one.peer, row, two.peer, other)
+    this.#index.swap(one, row, two, other)
     this.#descriptors[row] = two
     this.#descriptors[other] = one
     const note = this.#notes[row]!

@@ -87,7 +87,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     const { peer } = descriptor
     if (peer === env.self) return this.#correctSelf(descriptor, env)
     if (!this.#table.isNews(descriptor)) return false
-    if (!this.#table.has(descriptor.peer) && (!this.#mayWatch(peer) || !this.#makeRoom(env))) return false
+    if (!this.#table.has(descriptor) && (!this.#mayWatch(peer) || !this.#makeRoom(env))) return false
     this.#dependencies.onAddress(peer, descriptor.addresses)
     this.#set(descriptor, 'alive', env)
     return true
@@ -98,7 +98,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
    */
   hearOf(descriptor: Descriptor, env: MembershipEnv): void {
     const { peer, addresses } = descriptor
-    if (peer === env.self || this.#table.has(peer)) return void this.learn(descriptor, env)
+    if (peer === env.self || this.#table.has(descriptor)) return void this.learn(descriptor, env)
     if (this.#left || !this.#mayWatch(peer)) return
     this.#dependencies.onAddress(peer, addresses)
     env.send(peer, { type: 'introduce' })
@@ -242,10 +242,10 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   #takeAlive(descriptor: Descriptor, from: PeerId, env: MembershipEnv): void {
     const isOwn = descriptor.peer === env.self
     if (!isOwn && !this.#table.isNews(descriptor)) return
-    if (!isOwn && !this.#table.has(descriptor.peer) && !this.#mayWatch(descriptor.peer)) return
+    if (!isOwn && !this.#table.has(descriptor) && !this.#mayWatch(descriptor.peer)) return
     const checked = this.#dependencies.checker.check(descriptor, env)
     if (!checked.ok) return env.emit({ type: 'refused', peer: from, reason: checked.fault })
-    const isNewcomer = !this.#table.has(descriptor.peer)
+    const isNewcomer = !this.#table.has(descriptor)
     if (!this.learn(checked.descriptor, env) || isOwn) return
     if (isNewcomer && !this.#options.spreadsNewcomers) return
     this.#spreading.tell({ type: 'alive', descriptor: checked.descriptor }, env)

@@ -24,10 +24,10 @@ export interface Standing {
 }
 
 export function standingOf(layout: Layout, descriptor: Descriptor): Standing {
-  return derivedFrom(descriptor, layout, (own) => workOut(layout, own))
+  return derivedFrom(descriptor, layout, workOut)
 }
 
-function workOut(layout: Layout, descriptor: Descriptor): Standing {
+function workOut(descriptor: Descriptor, layout: Layout): Standing {
   const places = placesIn(layout)
   const found = places.tables.map((): RankRange | undefined => undefined)
   const { attributes } = descriptor

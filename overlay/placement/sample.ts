@@ -1,4 +1,4 @@
-import { keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
+import { isNewer, isSameNode, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 
 /** Nodes in a sample: enough to tell 64 ranks roughly apart, at 2 KiB a node that keeps one. */
@@ -21,7 +21,7 @@ export class Sample {
   add(descriptor: Descriptor): void {
     const place = placeOf(keyOf(descriptor))
     const held = this.#places[place]
-    if (held?.peer === descriptor.peer && held.sequence > descriptor.sequence) return
+    if (held !== undefined && isSameNode(held, descriptor) && isNewer(held, descriptor)) return
     if (held === undefined) this.#count++
     if (this.#places.length === 0) this.#places = Array.from({ length: SAMPLE_COUNT_MAX })
     this.#places[place] = descriptor

@@ -1,4 +1,4 @@
-import { isNewer, type Descriptor } from '../descriptor/index.ts'
+import { isNewer, isSameNode, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId, Rng } from '../env/index.ts'
 
 /** Slots at one level: the three bits of a key that follow the one in which it differs from ours. */
@@ -51,9 +51,9 @@ export class Contacts {
     if (cycle - this.#firstCycle > CYCLES_MAX) this.#countFrom(cycle - CYCLES_KEPT)
     const heardAt = Math.max(cycle - this.#firstCycle, 0)
     const start = level * LEVEL_SIZE + slot * SLOT_SIZE
-    const index = this.#indexFor(start, descriptor.peer)
+    const index = this.#indexFor(start, descriptor)
     const known = this.#held[index]
-    if (known?.peer === descriptor.peer) {
+    if (known !== undefined && isSameNode(known, descriptor)) {
       if (isNewer(descriptor, known)) this.#held[index] = descriptor
       this.#heardAt[index] = Math.max(this.#heardAt[index]!, heardAt)
     } else if (known === undefined || this.#heardAt[index]! <= heardAt) {
@@ -175,7 +175,7 @@ export class Contacts {
     heardAt.set(this.#heardAt)
     this.#heardAt = heardAt
     // An array that grows by itself takes room to grow further.
-    this.#held = Array.from({ length: heardAt.length }, (_, index) => this.#held[index])
+    this.#held = this.#held.concat(new Array<undefined>(heardAt.length - this.#held.length).fill(undefined))
   }
 
   /** Where the first of a level stands that was heard of since then; -1 where none does. */
@@ -185,11 +185,11 @@ export class Contacts {
     return -1
   }
 
-  #indexFor(start: number, peer: PeerId): number {
+  #indexFor(start: number, descriptor: Descriptor): number {
     let oldest = start
     for (let index = start; index < start + SLOT_SIZE; index++) {
       const held = this.#held[index]
-      if (held?.peer === peer) return index
+      if (held !== undefined && isSameNode(held, descriptor)) return index
       if (this.#held[oldest] === undefined) continue
       if (held === undefined || this.#heardAt[index]! < this.#heardAt[oldest]!) oldest = index
     }

@@ -4,7 +4,12 @@ import type { PeerId, Rng } from '../../overlay/env/index.ts'
 export function drawPeerId(rng: Rng): PeerId {
   for (let index = PREFIX.length; index < PEER_ID_CHARS; index++)
     characters[index] = ALPHABET.charCodeAt(rng.below(ALPHABET.length))
-  return characters.toString('latin1')
+  return internalized(characters.toString('latin1'))
+}
+
+/** V8 keeps each name of a property once, and tells two such texts apart without reading them. */
+function internalized(text: string): string {
+  return Object.keys({ __proto__: null, [text]: true })[0]!
 }
 
 const PREFIX = '12D3KooW'
