@@ -139,13 +139,11 @@ export class FairView {
 
   #offerGuests(lowest: Lowest, self: PeerId, wallMs: number): void {
     const { book, checks } = this.#dependencies
-    const { start, end } = book.here(wallMs)
-    for (let index = start; index < end; index++) {
-      const rank = this.#rank(book.keyAt(index), book.termAt(index))
-      if (!lowest.wants(rank)) continue
-      const { descriptor } = book.at(index)!
-      if (descriptor.peer !== self && !checks.isSilent(descriptor.peer)) lowest.add(rank, descriptor)
-    }
+    book.forEach(({ key, term, descriptor }) => {
+      const rank = this.#rank(key, term)
+      if (lowest.wants(rank) && descriptor.peer !== self && !checks.isSilent(descriptor.peer))
+        lowest.add(rank, descriptor)
+    }, book.here(wallMs))
   }
 
   #offerMembers(lowest: Lowest, self: PeerId, wallMs: number): void {

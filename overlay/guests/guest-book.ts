@@ -1,7 +1,7 @@
 import type { Interning, PeerId } from '../env/index.ts'
 import { BUCKET_COUNT } from './messages.ts'
 import { Slice, type Counts } from './slice.ts'
-import { visitHash, type Terms } from './terms.ts'
+import type { Terms } from './terms.ts'
 import type { HeldVisit } from './visit.ts'
 
 /**
@@ -16,9 +16,6 @@ export class GuestBook {
   readonly #slices: Slice[] = []
   readonly #numbers: number[] = []
   #count = 0
-  /** The slice that was looked into last, and how many visits stand before it: most questions go on from there. */
-  #place = 0
-  #before = 0
 
   /** Books with the same `slices` share what they have in common. */
   constructor(terms: Terms, options: { readonly countMax: number; readonly slices?: Interning<Slice> | undefined }) {
@@ -33,15 +30,22 @@ export class GuestBook {
 
   /** Those that stand at 0 to before `count`. */
   at(index: number): HeldVisit | undefined {
-    return this.#sliceAround(index)?.visits[index - this.#before]
+    let left = index
+    for (const { visits } of this.#slices) {
+      if (left < visits.length) return visits[left]
+      left -= visits.length
+    }
+    return undefined
   }
 
-  keyAt(index: number): number {
-    return this.#sliceAround(index)!.marks[2 * (index - this.#before)]!
-  }
-
-  termAt(index: number): number {
-    return this.#sliceAround(index)!.marks[2 * (index - this.#before) + 1]!
+  /** All in their order, or those that stand at `start` to before `end`. */
+  forEach(look: (visit: HeldVisit) => void, { start, end } = { start: 0, end: this.#count }): void {
+    let before = 0
+    for (const { visits } of this.#slices) {
+      const stop = Math.min(end - before, visits.length)
+      for (let index = Math.max(start - before, 0); index < stop; index++) look(visits[index]!)
+      before += visits.length
+    }
   }
 
   /** Those whose term it is: they stand at `start` to before `end`. */
@@ -103,8 +107,8 @@ export class GuestBook {
 
   /** For each bucket the exclusive-or of the hashes of those in it that count. */
   summary(counts: Counts): number[] {
-    const digests = Array.from({ length: BUCKET_COUNT }, () => 0)
-    this.#lookThrough((hash, key, term) => {
+    const digests = new Array<number>(BUCKET_COUNT).fill(0)
+    this.forEach(({ hash, key, term }) => {
       if (counts(key, term)) digests[bucketOf(hash)]! ^= hash
     })
     return digests
@@ -116,7 +120,7 @@ export class GuestBook {
     for (const [bucket, digest] of this.summary(counts).entries())
       if (digest !== digests[bucket]) hashes.set(bucket, [])
     if (hashes.size === 0) return hashes
-    this.#lookThrough((hash, key, term) => {
+    this.forEach(({ hash, key, term }) => {
       const held = hashes.get(bucketOf(hash))
       if (held !== undefined && counts(key, term)) held.push(hash)
     })
@@ -132,8 +136,9 @@ export class GuestBook {
     const compared = new Set(buckets)
     const theirs = new Set(hashes)
     const ours: HeldVisit[] = []
-    this.#lookThrough((hash, key, term, index, { visits }) => {
-      if (compared.has(bucketOf(hash)) && !theirs.delete(hash) && counts(key, term)) ours.push(visits[index]!)
+    this.forEach((visit) => {
+      const { hash, key, term } = visit
+      if (compared.has(bucketOf(hash)) && !theirs.delete(hash) && counts(key, term)) ours.push(visit)
     })
     return { ours, theirs: [...theirs] }
   }
@@ -141,31 +146,10 @@ export class GuestBook {
   withHashes(hashes: readonly number[]): HeldVisit[] {
     const wanted = new Set(hashes)
     const found: HeldVisit[] = []
-    this.#lookThrough((hash, _key, _term, index, { visits }) => {
-      if (wanted.has(hash)) found.push(visits[index]!)
+    this.forEach((visit) => {
+      if (wanted.has(visit.hash)) found.push(visit)
     })
     return found
-  }
-
-  #lookThrough(look: (hash: number, key: number, term: number, index: number, slice: Slice) => void): void {
-    for (const slice of this.#slices) {
-      const { marks } = slice
-      for (let index = 0; index < slice.count; index++) {
-        const [key, term] = [marks[2 * index]!, marks[2 * index + 1]!]
-        look(visitHash(key, term), key, term, index, slice)
-      }
-    }
-  }
-
-  /** The slice in which the visit stands that has this index in the book; it then begins after `#before` others. */
-  #sliceAround(index: number): Slice | undefined {
-    if (index < this.#before) {
-      this.#place = 0
-      this.#before = 0
-    }
-    for (; this.#place < this.#slices.length; this.#before += this.#slices[this.#place++]!.count)
-      if (index < this.#before + this.#slices[this.#place]!.count) return this.#slices[this.#place]
-    return undefined
   }
 
   /** How many stand before the first whose term begins after this time. */
@@ -198,8 +182,6 @@ export class GuestBook {
     const before = this.#slices[place]!
     if (slice === before) return
     this.#count += slice.count - before.count
-    this.#place = 0
-    this.#before = 0
     if (slice.count > 0) this.#slices[place] = this.#pool?.one(slice) ?? slice
     else {
       this.#slices.splice(place, 1)
@@ -212,7 +194,7 @@ function bucketOf(hash: number): number {
   return hash >>> BUCKET_SHIFT
 }
 
-const EMPTY = new Slice([], [])
+const EMPTY = new Slice([])
 /** What a change makes anew is a twentieth of the guests. */
 const SLICES_PER_TERM = 16
 const BUCKET_SHIFT = 32 - Math.log2(BUCKET_COUNT)

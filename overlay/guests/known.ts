@@ -52,26 +52,22 @@ export class Known {
   }
 
   #offerAll(nearest: Nearest, key: number, isOut: (peer: PeerId) => boolean, env: GuestsEnv): void {
-    const guestAt = (index: number): Descriptor => this.#book.at(index)!.descriptor
-    for (let index = 0; index < this.#book.count; index++) nearest.offer(this.#book.keyAt(index), guestAt, index, isOut)
+    this.#book.forEach((visit) => nearest.offer(visit.key, visit.descriptor, isOut))
     // Those of other levels are no nearer than members.
     offerEach(nearest, this.#past.level(commonPrefix(key, this.#home.ownKey)), isOut)
     this.#offerMembers(nearest, isOut)
     // What selection knows of other cells is whoever said so last: it is all there is in the beginning, and not used later.
-    if (!this.#fairView.isFair(env)) offerEach(nearest, [...this.#home.contacts()], isOut)
+    if (!this.#fairView.isFair(env)) offerEach(nearest, this.#home.contacts(), isOut)
   }
 
   /** To a key elsewhere all members are as near as this node, and to one in the cell as each other. */
   #offerMembers(nearest: Nearest, isOut: (peer: PeerId) => boolean): void {
     const { ownKey } = this.#home
     if (!nearest.wants(ownKey)) return
-    const members = this.#home.members()
-    const memberAt = (index: number): Descriptor => members[index]!
-    for (let index = 0; index < members.length; index++) nearest.offer(ownKey, memberAt, index, isOut)
+    for (const member of this.#home.members()) nearest.offer(ownKey, member, isOut)
   }
 }
 
-function offerEach(nearest: Nearest, descriptors: readonly Descriptor[], isOut: (peer: PeerId) => boolean): void {
-  const at = (index: number): Descriptor => descriptors[index]!
-  for (const [index, descriptor] of descriptors.entries()) nearest.offer(keyOf(descriptor), at, index, isOut)
+function offerEach(nearest: Nearest, descriptors: Iterable<Descriptor>, isOut: (peer: PeerId) => boolean): void {
+  for (const descriptor of descriptors) nearest.offer(keyOf(descriptor), descriptor, isOut)
 }

@@ -1,4 +1,4 @@
-import type { Descriptor } from '../descriptor/index.ts'
+import { isSameNode, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId, Rng } from '../env/index.ts'
 import { commonPrefix } from '../placement/index.ts'
 
@@ -10,6 +10,8 @@ export class Lowest {
   readonly #count: number
   readonly #ranks: number[] = []
   readonly #descriptors: Descriptor[] = []
+  /** The highest rank among them, once they are `count`. */
+  #bar = Number.POSITIVE_INFINITY
 
   constructor(count: number) {
     this.#count = count
@@ -22,18 +24,20 @@ export class Lowest {
 
   /** Whether one of this rank would be among them. */
   wants(rank: number): boolean {
-    return this.#ranks.length < this.#count || rank < this.#ranks.at(-1)!
+    return rank < this.#bar
   }
 
   add(rank: number, descriptor: Descriptor): void {
     if (!this.wants(rank)) return
-    let place = this.#ranks.length
-    while (place > 0 && this.#ranks[place - 1]! > rank) place--
-    this.#ranks.splice(place, 0, rank)
-    this.#descriptors.splice(place, 0, descriptor)
-    if (this.#ranks.length <= this.#count) return
-    this.#ranks.pop()
-    this.#descriptors.pop()
+    const ranks = this.#ranks
+    let place = Math.min(ranks.length, this.#count - 1)
+    for (; place > 0 && ranks[place - 1]! > rank; place--) {
+      ranks[place] = ranks[place - 1]!
+      this.#descriptors[place] = this.#descriptors[place - 1]!
+    }
+    ranks[place] = rank
+    this.#descriptors[place] = descriptor
+    if (ranks.length === this.#count) this.#bar = ranks[this.#count - 1]!
   }
 }
 
@@ -64,14 +68,16 @@ export class Nearest {
     return this.#lowest.wants(this.#distanceTo(key))
   }
 
-  /** Offers the one at `index` of some, whose key this is: who would not be among them is not even fetched from memory. */
-  offer(key: number, some: (index: number) => Descriptor, index: number, isOut: (peer: PeerId) => boolean): void {
+  /** Offers one whose key this is: who would not be among them is not even fetched from memory. */
+  offer(key: number, descriptor: Descriptor, isOut: (peer: PeerId) => boolean): void {
     if (!this.wants(key)) return
     const rank = this.#distanceTo(key) + this.#rng.real()
     if (!this.#lowest.wants(rank)) return
-    const descriptor = some(index)
-    const { peer } = descriptor
-    if (!isOut(peer) && !this.descriptors.some((other) => other.peer === peer)) this.#lowest.add(rank, descriptor)
+    if (!isOut(descriptor.peer) && !this.#has(descriptor)) this.#lowest.add(rank, descriptor)
+  }
+
+  #has(descriptor: Descriptor): boolean {
+    return this.descriptors.some((other) => isSameNode(other, descriptor))
   }
 
   /** In bits. */

@@ -1,5 +1,5 @@
 import type { Interned, PeerId } from '../env/index.ts'
-import { visitHash, type Terms } from './terms.ts'
+import type { Terms } from './terms.ts'
 import type { HeldVisit } from './visit.ts'
 
 /** Whether the visit of this key in this term belongs to what is meant. */
@@ -11,16 +11,11 @@ export type Counts = (key: number, term: number) => boolean
  */
 export class Slice implements Interned {
   readonly visits: readonly HeldVisit[]
-  /** For each visit in turn its key and its term. Nearly all questions are answered by these two, and to look for them in the visits is to fetch each from memory. */
-  readonly marks: readonly number[]
   /** The exclusive-or of the hashes. */
   readonly digest: number
 
-  constructor(visits: readonly HeldVisit[], marks: readonly number[]) {
+  constructor(visits: readonly HeldVisit[], digest = visits.reduce((sum, { hash }) => sum ^ hash, 0)) {
     this.visits = visits
-    this.marks = marks
-    let digest = 0
-    for (let at = 0; at < marks.length; at += 2) digest ^= visitHash(marks[at]!, marks[at + 1]!)
     this.digest = digest
   }
 
@@ -33,7 +28,7 @@ export class Slice implements Interned {
     const startMs = terms.startMs(key, term)
     let index = this.startingAfter(startMs - 1, terms)
     for (; index < this.count && this.#startMsAt(index, terms) === startMs; index++)
-      if (this.marks[2 * index] === key && this.visits[index]!.descriptor.peer === peer) return index
+      if (this.visits[index]!.key === key && this.visits[index]!.descriptor.peer === peer) return index
     return ~index
   }
 
@@ -50,22 +45,19 @@ export class Slice implements Interned {
   }
 
   with(index: number, visit: HeldVisit): Slice {
-    return new Slice(this.visits.toSpliced(index, 0, visit), this.marks.toSpliced(2 * index, 0, visit.key, visit.term))
+    return new Slice(this.visits.toSpliced(index, 0, visit), this.digest ^ visit.hash)
   }
 
   /** From this one on. */
   from(index: number): Slice {
-    return index === 0 ? this : new Slice(this.visits.slice(index), this.marks.slice(2 * index))
+    return index === 0 ? this : new Slice(this.visits.slice(index))
   }
 
   /** Those that count; this slice where that is all. */
   only(counts: Counts): Slice {
     const kept = this.visits.filter(({ key, term }) => counts(key, term))
-    if (kept.length === this.count) return this
-    return new Slice(
-      kept,
-      kept.flatMap(({ key, term }) => [key, term]),
-    )
+    // A copy takes no more room than it needs.
+    return kept.length === this.count ? this : new Slice(kept.slice())
   }
 
   equals(other: Slice): boolean {
@@ -74,6 +66,7 @@ export class Slice implements Interned {
   }
 
   #startMsAt(index: number, terms: Terms): number {
-    return terms.startMs(this.marks[2 * index]!, this.marks[2 * index + 1]!)
+    const { key, term } = this.visits[index]!
+    return terms.startMs(key, term)
   }
 }

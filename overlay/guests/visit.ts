@@ -6,6 +6,7 @@ import {
   type DescriptorFault,
 } from '../descriptor/index.ts'
 import { shape, type Surroundings } from '../env/index.ts'
+import { visitHash } from './terms.ts'
 
 /** A node's word that it is guest somewhere in a term. Where, follows from its name. */
 export interface Visit {
@@ -41,6 +42,11 @@ export class HeldVisit implements Visit {
   /** `keyOf` its descriptor. */
   get key(): number {
     return this.#key
+  }
+
+  /** Stands for it where two nodes compare what they hold. */
+  get hash(): number {
+    return visitHash(this.#key, this.term)
   }
 
   /** What stands verified for it, or what is wrong with it. */

@@ -46,13 +46,26 @@ describe('a book of guests', () => {
       fc.property(fc.shuffledSubarray(visits), times, (some, wallMs) => {
         const book = bookOf(some)
         const stagesOf = (): string[] =>
-          Array.from({ length: book.count }, (_, index) => terms.stageOf(book.keyAt(index), book.termAt(index), wallMs))
+          Array.from({ length: book.count }, (_, index) => book.at(index)!).map(({ key, term }) =>
+            terms.stageOf(key, term, wallMs),
+          )
         const { start, end } = book.here(wallMs)
         const isHere = stagesOf().map((stage) => stage === 'here')
         expect(isHere).toEqual(isHere.map((_, index) => index >= start && index < end))
         book.dropOver(wallMs)
         expect(stagesOf()).not.toContain('over')
         expect(book.count).toBe(some.filter(({ key, term }) => terms.stageOf(key, term, wallMs) !== 'over').length)
+      }),
+    )
+  })
+
+  test('law: a stretch of it is gone through as it stands', () => {
+    fc.assert(
+      fc.property(fc.shuffledSubarray(visits), fc.nat(visits.length), fc.nat(visits.length), (some, start, end) => {
+        const book = bookOf(some)
+        const seen: number[] = []
+        book.forEach(({ hash }) => seen.push(hash), { start, end })
+        expect(seen).toEqual(some.map((_, index) => book.at(index)!.hash).slice(start, end))
       }),
     )
   })

@@ -9,8 +9,7 @@ const descriptors = peerIds(200).map((peer) => descriptorOf(peer))
 const nobody = (): boolean => false
 
 function offerAll(nearest: Nearest, isOut: (peer: string) => boolean): void {
-  for (const [index, descriptor] of descriptors.entries())
-    nearest.offer(keyOf(descriptor), (at) => descriptors[at]!, index, isOut)
+  for (const descriptor of descriptors) nearest.offer(keyOf(descriptor), descriptor, isOut)
 }
 
 describe('the lowest', () => {
