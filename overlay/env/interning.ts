@@ -16,9 +16,8 @@ export interface Holder {
  * them keep takes little more memory than one of each kind, and is near at hand.
  */
 export class Interning<Value extends Interned> {
-  /** By digest: those that were asked for lately, and those of before. */
-  #young = new Map<number, Value>()
-  #old: ReadonlyMap<number, Value> = new Map()
+  /** By the last bits of its digest, the one that was asked for last. */
+  readonly #slots = new Array<Value | undefined>(SLOT_COUNT).fill(undefined)
   #changing: Holder | undefined
 
   /**
@@ -36,19 +35,13 @@ export class Interning<Value extends Interned> {
    * now and then for all that they hold.
    */
   one(value: Value): Value {
-    const { digest } = value
-    const young = this.#young.get(digest)
-    if (young === value || young?.equals(value)) return young
-    const old = this.#old.get(digest)
-    const one = old?.equals(value) ? old : value
-    if (this.#young.size >= GENERATION_COUNT) {
-      this.#old = this.#young
-      this.#young = new Map()
-    }
-    this.#young.set(digest, one)
-    return one
+    const slot = value.digest & (SLOT_COUNT - 1)
+    const known = this.#slots[slot]
+    if (known === value || known?.equals(value)) return known
+    this.#slots[slot] = value
+    return value
   }
 }
 
-/** About what 100,000 nodes hold of one kind. Those who have what is forgotten here go on to share it. */
-const GENERATION_COUNT = 1 << 16
+/** About twice what 100,000 nodes hold of one kind. Those who have what is forgotten here go on to share it. */
+const SLOT_COUNT = 1 << 17

@@ -10,7 +10,7 @@ import { BUCKET_COUNT } from './messages.ts'
  * the exclusive-or of its members' hashes (a flat Merkle tree). News is handed on by parts of the same order.
  */
 export class Cell implements Holder {
-  readonly #blocks: Block[] = Array.from({ length: BUCKET_COUNT }, () => Block.EMPTY)
+  readonly #blocks: Block[] = new Array<Block>(BUCKET_COUNT).fill(Block.EMPTY)
   readonly #pool: Interning<Block> | undefined
   #count = 0
   /** A bit for each of the 32 buckets whose block the pool has not seen. */
@@ -102,7 +102,7 @@ export class Cell implements Holder {
 
   /** A cell of those for which `belongs` holds. */
   part(belongs: (descriptor: Descriptor) => boolean): Cell {
-    const part = new Cell(this.#pool)
+    const part = new Cell()
     for (const [bucket, block] of this.#blocks.entries()) part.#set(bucket, block.only(belongs))
     return part
   }
@@ -161,7 +161,8 @@ export class Cell implements Holder {
   /** Buckets in which somebody with this summary holds something else. */
   differing(summary: readonly number[]): number[] {
     const buckets: number[] = []
-    for (const [bucket, { digest }] of this.#blocks.entries()) if (digest !== summary[bucket]) buckets.push(bucket)
+    for (let bucket = 0; bucket < BUCKET_COUNT; bucket++)
+      if (this.#blocks[bucket]!.digest !== summary[bucket]) buckets.push(bucket)
     return buckets
   }
 
