@@ -9,6 +9,7 @@ import type { Descriptor } from './descriptor.ts'
 export class HeldDescriptor implements Descriptor {
   // What tables ask for stands first, as in one line of memory.
   readonly #key: number
+  readonly #hash: number
   /** Whoever verified it, for as long as it is the newest that they know of its node. */
   #checkedBy: object | undefined
   /** What the latest asked for, and who that was. */
@@ -34,6 +35,7 @@ export class HeldDescriptor implements Descriptor {
     this.attributes = descriptor.attributes
     this.signature = descriptor.signature
     this.#key = peerKey(descriptor.peer)
+    this.#hash = wordHash(this.#key, descriptor.sequence)
   }
 
   static of(descriptor: Descriptor): HeldDescriptor {
@@ -42,6 +44,10 @@ export class HeldDescriptor implements Descriptor {
 
   static key(descriptor: Descriptor): number {
     return #key in descriptor ? (descriptor as HeldDescriptor).#key : peerKey(descriptor.peer)
+  }
+
+  static hash(descriptor: Descriptor): number {
+    return #key in descriptor ? (descriptor as HeldDescriptor).#hash : wordHash(keyOf(descriptor), descriptor.sequence)
   }
 
   static isCheckedBy(descriptor: Descriptor, by: object): boolean {
@@ -74,6 +80,11 @@ export function keyOf(descriptor: Descriptor): number {
   return HeldDescriptor.key(descriptor)
 }
 
+/** `wordHash` of the descriptor, worked out as seldom. */
+export function hashOf(descriptor: Descriptor): number {
+  return HeldDescriptor.hash(descriptor)
+}
+
 /** Whether both are words of one node. Keys first: of most the names need not be fetched from memory. */
 export function isSameNode(one: Descriptor, other: Descriptor): boolean {
   return one === other || (keyOf(one) === keyOf(other) && one.peer === other.peer)
@@ -101,4 +112,15 @@ export function peerKey(peer: PeerId): number {
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
   return hash ^ (hash >>> 16)
+}
+
+/** Stands for a word of a node where two compare what they hold: its key and the sequence number in 32 bits, with sign. Two that differ look alike once in 2^32. */
+export function wordHash(key: number, sequence: number): number {
+  return mix(mix(key ^ 0x5bd1e995, sequence | 0), Math.floor(sequence / 0x1_0000_0000) | 0)
+}
+
+function mix(hash: number, bits: number): number {
+  let mixed = Math.imul(hash ^ bits, 0x85ebca6b)
+  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
+  return mixed ^ (mixed >>> 16)
 }

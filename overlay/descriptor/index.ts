@@ -17,5 +17,5 @@ export {
   type DescriptorFault,
   type DescriptorFields,
 } from './descriptor.ts'
-export { derivedFrom, isSameNode, keyOf, peerKey } from './held.ts'
+export { derivedFrom, hashOf, isSameNode, keyOf, peerKey, wordHash } from './held.ts'
 export { DescriptorOwner } from './owner.ts'

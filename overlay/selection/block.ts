@@ -1,4 +1,4 @@
-import type { Descriptor } from '../descriptor/index.ts'
+import { hashOf, keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { Interned, PeerId } from '../env/index.ts'
 
 /**
@@ -6,22 +6,14 @@ import type { Interned, PeerId } from '../env/index.ts'
  * another block, so that any number of cells can hold the same one.
  */
 export class Block implements Interned {
-  static readonly EMPTY = new Block([], [])
+  static readonly EMPTY = new Block([])
 
   readonly held: readonly Descriptor[]
-  /**
-   * For each of them in turn its place and its hash, as in a `Batch`. Nearly all questions are answered by these two, and to look for them in
-   * the descriptors is to fetch each from memory.
-   */
-  readonly marks: readonly number[]
-  /** The exclusive-or of the hashes. */
+  /** The exclusive-or of their hashes. */
   readonly digest: number
 
-  constructor(held: readonly Descriptor[], marks: readonly number[]) {
+  constructor(held: readonly Descriptor[], digest = held.reduce((sum, member) => sum ^ hashOf(member), 0)) {
     this.held = held
-    this.marks = marks
-    let digest = 0
-    for (let at = 1; at < marks.length; at += 2) digest ^= marks[at]!
     this.digest = digest
   }
 
@@ -29,50 +21,44 @@ export class Block implements Interned {
     return this.held.length
   }
 
-  /** The index of the first member at `place` or after it. */
-  lowerBound(place: number): number {
-    const { marks } = this
-    let at = 0
-    while (at < marks.length && marks[at]! < place) at += 2
-    return at >> 1
-  }
-
-  /** Where the peer stands, or the complement of where it would. */
-  seek(peer: PeerId, place: number): number {
-    let index = this.lowerBound(place)
-    for (; index < this.count && this.marks[2 * index] === place; index++)
-      if (this.held[index]!.peer === peer) return index
+  /** Where the peer stands whose key this is, or the complement of where it would. */
+  seek(peer: PeerId, key: number): number {
+    const { held } = this
+    const place = placeOf(key)
+    let index = 0
+    while (index < held.length && placeOf(keyOf(held[index]!)) < place) index++
+    for (; index < held.length && keyOf(held[index]!) === key; index++) if (held[index]!.peer === peer) return index
     return ~index
   }
 
   /** With one more, who stands at `index`. */
-  with(index: number, descriptor: Descriptor, place: number, hash: number): Block {
-    return new Block(this.held.toSpliced(index, 0, descriptor), this.marks.toSpliced(2 * index, 0, place, hash))
+  with(index: number, descriptor: Descriptor): Block {
+    return new Block(this.held.toSpliced(index, 0, descriptor), this.digest ^ hashOf(descriptor))
   }
 
   /** With a newer word of the one at `index`. */
-  renewed(index: number, descriptor: Descriptor, hash: number): Block {
-    return new Block(this.held.with(index, descriptor), this.marks.with(2 * index + 1, hash))
+  renewed(index: number, descriptor: Descriptor): Block {
+    return new Block(this.held.with(index, descriptor))
   }
 
   without(index: number): Block {
-    return new Block(this.held.toSpliced(index, 1), this.marks.toSpliced(2 * index, 2))
+    return new Block(this.held.toSpliced(index, 1))
   }
 
   /** Those for which `stays` is true; this block where that is everyone. */
   only(stays: (descriptor: Descriptor) => boolean): Block {
-    const [held, marks]: [Descriptor[], number[]] = [[], []]
-    for (const [index, descriptor] of this.held.entries()) {
-      if (!stays(descriptor)) continue
-      held.push(descriptor)
-      marks.push(this.marks[2 * index]!, this.marks[2 * index + 1]!)
-    }
-    // Copies take no more room than they need.
-    return held.length === this.count ? this : new Block(held.slice(), marks.slice())
+    const kept = this.held.filter(stays)
+    // A copy takes no more room than it needs.
+    return kept.length === this.count ? this : new Block(kept.slice())
   }
 
   equals(other: Block): boolean {
     if (this.digest !== other.digest || this.count !== other.count) return false
     return this.held.every((descriptor, index) => descriptor === other.held[index])
   }
+}
+
+/** Where a node with this key stands in a cell: the low half first, since in a home cell the high bits of all keys are the same. */
+export function placeOf(key: number): number {
+  return (key << 16) | (key >>> 16)
 }

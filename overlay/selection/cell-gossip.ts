@@ -1,7 +1,6 @@
-import { keyOf, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
+import { hashOf, keyOf, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { pick, sample, shuffle, type PeerId } from '../env/index.ts'
 import { commonPrefix, prefixMatches, type PopularitySummary } from '../placement/index.ts'
-import { Batch, holdingHash, placeOf } from './batch.ts'
 import { CellSearch } from './cell-search.ts'
 import type { Cell } from './cell.ts'
 import { Grouping } from './grouping.ts'
@@ -116,9 +115,9 @@ export class CellGossip {
   }
 
   /** News here, and for those of the cell who share `within` bits of their places with this node. */
-  pass(descriptor: Descriptor, place: number, hash: number, within: number, env: SelectionEnv): void {
+  pass(descriptor: Descriptor, within: number, env: SelectionEnv): void {
     if (within === NOBODY) return
-    this.#relay.tell(descriptor, place, hash, within)
+    this.#relay.tell(descriptor, within)
     this.#gatheredDepth = Math.min(this.#gatheredDepth, this.grouping.depth)
     this.#schedulePush(env)
   }
@@ -130,19 +129,19 @@ export class CellGossip {
   }
 
   /** News came by an exchange: unless a head tells of it soon, this node's part has missed it. */
-  noteOverheard(descriptor: Descriptor, hash: number, env: SelectionEnv): void {
+  noteOverheard(descriptor: Descriptor, env: SelectionEnv): void {
     const { overdueMs } = this.#options
-    if (this.#hasCaughtUp(env) && this.#relay.expect(descriptor, hash, env.nowMs + overdueMs))
+    if (this.#hasCaughtUp(env) && this.#relay.expect(descriptor, env.nowMs + overdueMs))
       env.wakeAfter(overdueMs, { type: 'overdue', ...this.name })
   }
 
-  noteTold(hash: number): void {
-    this.#relay.noteTold(hash)
+  noteTold(descriptor: Descriptor): void {
+    this.#relay.noteTold(descriptor)
   }
 
   sendOverdue(env: SelectionEnv): void {
-    for (const { hearer, batch, gone, within } of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
-      this.#push(hearer, batch, gone, within, this.#ownPart, env)
+    for (const { hearer, descriptors, gone, within } of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
+      this.#push(hearer, descriptors, gone, within, this.#ownPart, env)
   }
 
   /** Lets a peer compare, and see how new our layout is. */
@@ -196,15 +195,14 @@ export class CellGossip {
     // What was gathered before the cell split may lie outside of it now.
     const part = { key: this.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.grouping.depth) }
     this.#gatheredDepth = Number.POSITIVE_INFINITY
-    for (const { hearer, batch, gone, within } of this.#relay.take(this.#dependencies.own(), turn))
-      this.#push(hearer, batch, gone, within, part, env)
+    for (const { hearer, descriptors, gone, within } of this.#relay.take(this.#dependencies.own(), turn))
+      this.#push(hearer, descriptors, gone, within, part, env)
   }
 
   /** This node says something new of itself. Where that takes it to another cell, the one it was in hears that what it was is gone. */
   announce(descriptor: Descriptor, env: SelectionEnv): void {
     const { grouping } = this
-    if (grouping.keyOf(descriptor) === grouping.ownKey)
-      this.pass(descriptor, placeOf(keyOf(descriptor)), holdingHash(descriptor), EVERYONE, env)
+    if (grouping.keyOf(descriptor) === grouping.ownKey) this.pass(descriptor, EVERYONE, env)
     else this.#takeLeave(descriptor, env)
     if (grouping.putOwn(descriptor, this.#dependencies.cycle(env))) this.#seekAgain(env)
   }
@@ -213,7 +211,7 @@ export class CellGossip {
     const { peer, sequence } = this.#dependencies.own()
     const before = { peer, sequence: sequence - 1 }
     for (const hearer of this.#pickSome(LEAVE_COUNT, env))
-      this.#push(hearer, Batch.of(descriptor), [before], EVERYONE, ANYWHERE, env)
+      this.#push(hearer, [descriptor], [before], EVERYONE, ANYWHERE, env)
   }
 
   // Where one belongs.
@@ -256,7 +254,7 @@ export class CellGossip {
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
     if (eldest === undefined) return
-    this.#push(eldest, Batch.of(this.#dependencies.own()), [], EVERYONE, this.#ownPart, env)
+    this.#push(eldest, [this.#dependencies.own()], [], EVERYONE, this.#ownPart, env)
     this.#sendSummary(eldest, false, env)
   }
 
@@ -270,7 +268,7 @@ export class CellGossip {
 
   #giveNearer(from: PeerId, key: number, env: SelectionEnv): void {
     const nearer = this.grouping.nearer(key, NEARER_COUNT, env.rng).filter(({ peer }) => peer !== from)
-    this.#give(from, Batch.of(this.#dependencies.own(), ...nearer), [], ANYWHERE, env)
+    this.#give(from, [this.#dependencies.own(), ...nearer], [], ANYWHERE, env)
   }
 
   // Levelling what two members hold.
@@ -358,7 +356,8 @@ export class CellGossip {
     if (!this.grouping.encloses(key) || depth < this.grouping.depth) return
     const { ours, theirs } = this.#part(key, depth).compare(buckets, hashes)
     const claims = theirs.flatMap((hash) => gone.get(hash) ?? [])
-    this.#give(from, ours.sample(WANT_COUNT_MAX, env.rng), claims.slice(0, CLAIM_COUNT_MAX), { key, depth }, env)
+    const given = ours.length > WANT_COUNT_MAX ? sample(ours, WANT_COUNT_MAX, env.rng) : ours
+    this.#give(from, given, claims.slice(0, CLAIM_COUNT_MAX), { key, depth }, env)
     const wanted = theirs.filter((hash) => !gone.has(hash))
     if (wanted.length > 0)
       env.send(from, { type: 'want', ...this.name, hashes: sample(wanted, WANT_COUNT_MAX, env.rng) })
@@ -415,7 +414,7 @@ export class CellGossip {
    */
   tellOfLone(lone: Descriptor, env: SelectionEnv): void {
     const { contacts, keyOf, ownKey } = this.grouping
-    const hash = holdingHash(lone)
+    const hash = hashOf(lone)
     if (!isYoung(lone, env.wallMs) || hash === this.#lone?.hash || env.nowMs < (this.#lone?.untilMs ?? 0)) return
     this.#lone = { hash, untilMs: env.nowMs + LONE_REST_MS }
     const hearers =
@@ -487,12 +486,25 @@ export class CellGossip {
     return [...picked]
   }
 
-  #give(to: PeerId, batch: Batch, gone: readonly Claim[], part: CellPart, env: SelectionEnv): void {
-    for (const page of givePages(this.#source(part), batch, gone)) env.send(to, page)
+  #give(
+    to: PeerId,
+    descriptors: readonly Descriptor[],
+    gone: readonly Claim[],
+    part: CellPart,
+    env: SelectionEnv,
+  ): void {
+    for (const page of givePages(this.#source(part), descriptors, gone)) env.send(to, page)
   }
 
-  #push(to: PeerId, batch: Batch, gone: readonly Claim[], within: number, part: CellPart, env: SelectionEnv): void {
-    for (const page of pushPages(this.#source(part), batch, gone, within)) env.send(to, page)
+  #push(
+    to: PeerId,
+    descriptors: readonly Descriptor[],
+    gone: readonly Claim[],
+    within: number,
+    part: CellPart,
+    env: SelectionEnv,
+  ): void {
+    for (const page of pushPages(this.#source(part), descriptors, gone, within)) env.send(to, page)
   }
 
   get #ownPart(): CellPart {

@@ -1,7 +1,6 @@
-import { isNewer, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
+import { hashOf, isNewer, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
 import type { Holder, Interning, PeerId, Rng } from '../env/index.ts'
-import { Batch, holdingHash, placeOf } from './batch.ts'
-import { Block } from './block.ts'
+import { Block, placeOf } from './block.ts'
 import { BUCKET_COUNT } from './messages.ts'
 
 /**
@@ -26,9 +25,9 @@ export class Cell implements Holder {
   }
 
   get(peer: PeerId): Descriptor | undefined {
-    const place = placeOf(peerKey(peer))
-    const block = this.#blocks[bucketOf(place)]!
-    const index = block.seek(peer, place)
+    const key = peerKey(peer)
+    const block = this.#blocks[bucketOf(key)]!
+    const index = block.seek(peer, key)
     return index < 0 ? undefined : block.held[index]
   }
 
@@ -49,35 +48,33 @@ export class Cell implements Holder {
   }
 
   /** Keeps a descriptor unless it is no news. */
-  put(
-    descriptor: Descriptor,
-    place = placeOf(keyOf(descriptor)),
-    hash = holdingHash(descriptor),
-  ): 'new' | 'newer' | 'old' {
-    const bucket = bucketOf(place)
+  put(descriptor: Descriptor): 'new' | 'newer' | 'old' {
+    const key = keyOf(descriptor)
+    const bucket = bucketOf(key)
     const block = this.#blocks[bucket]!
-    const index = block.seek(descriptor.peer, place)
+    const index = block.seek(descriptor.peer, key)
     if (index < 0) {
-      this.#set(bucket, block.with(~index, descriptor, place, hash))
+      this.#set(bucket, block.with(~index, descriptor))
       return 'new'
     }
     if (!isNewer(descriptor, block.held[index])) return 'old'
-    this.#set(bucket, block.renewed(index, descriptor, hash))
+    this.#set(bucket, block.renewed(index, descriptor))
     return 'newer'
   }
 
   /** Whether `put` would say that it is old. */
-  hasHeard(descriptor: Descriptor, place: number): boolean {
-    const block = this.#blocks[bucketOf(place)]!
-    const index = block.seek(descriptor.peer, place)
+  hasHeard(descriptor: Descriptor): boolean {
+    const key = keyOf(descriptor)
+    const block = this.#blocks[bucketOf(key)]!
+    const index = block.seek(descriptor.peer, key)
     return index >= 0 && !isNewer(descriptor, block.held[index])
   }
 
   remove(peer: PeerId): Descriptor | undefined {
-    const place = placeOf(peerKey(peer))
-    const bucket = bucketOf(place)
+    const key = peerKey(peer)
+    const bucket = bucketOf(key)
     const block = this.#blocks[bucket]!
-    const index = block.seek(peer, place)
+    const index = block.seek(peer, key)
     if (index < 0) return undefined
     this.#set(bucket, block.without(index))
     return block.held[index]
@@ -109,9 +106,9 @@ export class Cell implements Holder {
 
   /** How many members stand before the peer, or would. */
   rankOf(peer: PeerId): number {
-    const place = placeOf(peerKey(peer))
-    const own = bucketOf(place)
-    const index = this.#blocks[own]!.seek(peer, place)
+    const key = peerKey(peer)
+    const own = bucketOf(key)
+    const index = this.#blocks[own]!.seek(peer, key)
     let rank = index < 0 ? ~index : index
     for (let bucket = 0; bucket < own; bucket++) rank += this.#blocks[bucket]!.count
     return rank
@@ -147,8 +144,8 @@ export class Cell implements Holder {
 
   /** The same of a part of a bucket: nobody tells news of so few, but some say that they did. */
   #pieceAt(piece: number, bits: number): Descriptor[] {
-    const { held, marks } = this.#blocks[piece >>> (bits - BUCKET_BITS)]!
-    return held.filter((_member, index) => leadingBits(marks[2 * index]!, bits) === piece)
+    const { held } = this.#blocks[piece >>> (bits - BUCKET_BITS)]!
+    return held.filter((member) => leadingBits(placeOf(keyOf(member)), bits) === piece)
   }
 
   // Digests.
@@ -169,27 +166,23 @@ export class Cell implements Holder {
   /** The hash of each member in these buckets. */
   hashesIn(buckets: readonly number[]): number[] {
     const hashes: number[] = []
-    for (const bucket of buckets) {
-      const { marks } = this.#blocks[bucket]!
-      for (let at = 1; at < marks.length; at += 2) hashes.push(marks[at]!)
-    }
+    for (const bucket of buckets) for (const member of this.#blocks[bucket]!.held) hashes.push(hashOf(member))
     return hashes
   }
 
   /** Against the hashes that another holds in these buckets: what is only here, and the hashes that are only there. */
-  compare(buckets: readonly number[], hashes: readonly number[]): { ours: Batch; theirs: number[] } {
+  compare(buckets: readonly number[], hashes: readonly number[]): { ours: Descriptor[]; theirs: number[] } {
     const theirs = new Set(hashes)
-    const ours = new Batch()
-    for (const bucket of new Set(buckets)) addTo(ours, this.#blocks[bucket]!, (hash) => !theirs.delete(hash))
+    const ours: Descriptor[] = []
+    for (const bucket of new Set(buckets))
+      for (const member of this.#blocks[bucket]!.held) if (!theirs.delete(hashOf(member))) ours.push(member)
     return { ours, theirs: [...theirs] }
   }
 
   /** Those whose hashes are wanted. */
-  withHashes(hashes: readonly number[]): Batch {
+  withHashes(hashes: readonly number[]): Descriptor[] {
     const wanted = new Set(hashes)
-    const found = new Batch()
-    for (const block of this.#blocks) addTo(found, block, (hash) => wanted.has(hash))
-    return found
+    return this.descriptors().filter((member) => wanted.has(hashOf(member)))
   }
 
   /** Shows the pool all blocks once more: see `Interning.one`. */
@@ -217,19 +210,11 @@ export class Cell implements Holder {
   }
 }
 
-/** Adds those of a block whose hashes are wanted. */
-function addTo(batch: Batch, { held, marks }: Block, isWanted: (hash: number) => boolean): void {
-  for (let index = 0; index < held.length; index++) {
-    const hash = marks[2 * index + 1]!
-    if (isWanted(hash)) batch.add(held[index]!, marks[2 * index]!, hash)
-  }
-}
-
 const BUCKET_BITS = Math.log2(BUCKET_COUNT)
 const ALL_BUCKETS = ~0
 
-function bucketOf(place: number): number {
-  return leadingBits(place, BUCKET_BITS)
+function bucketOf(key: number): number {
+  return leadingBits(placeOf(key), BUCKET_BITS)
 }
 
 /** Places are whole numbers with sign: the lowest comes first. */

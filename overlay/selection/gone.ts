@@ -1,6 +1,5 @@
-import { keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
+import { keyOf, peerKey, wordHash, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
-import { hashOfHolding } from './batch.ts'
 import type { Claim } from './messages.ts'
 
 /** Nodes remembered as gone; beyond it the one heard of longest ago is forgotten. */
@@ -30,9 +29,9 @@ export class Gone {
   }
 
   /** Whether its node was said to be gone after this word. */
-  has(descriptor: Descriptor, key = keyOf(descriptor)): boolean {
+  has(descriptor: Descriptor): boolean {
     if (this.#keys.length === 0) return false
-    const index = this.#keys.indexOf(key)
+    const index = this.#keys.indexOf(keyOf(descriptor))
     return index >= 0 && this.#sequences[index]! >= descriptor.sequence
   }
 
@@ -41,7 +40,7 @@ export class Gone {
     const claims = new Map<number, Claim>()
     for (const [index, peer] of this.#peers.entries()) {
       const sequence = this.#sequences[index]!
-      claims.set(hashOfHolding(this.#keys[index]!, sequence), { peer, sequence })
+      claims.set(wordHash(this.#keys[index]!, sequence), { peer, sequence })
     }
     return claims
   }

@@ -1,7 +1,6 @@
-import { keyOf, type Descriptor } from '../descriptor/index.ts'
+import type { Descriptor } from '../descriptor/index.ts'
 import type { Interning, PeerId, Rng } from '../env/index.ts'
 import { commonPrefix, prefixMatches } from '../placement/index.ts'
-import { holdingHash, placeOf } from './batch.ts'
 import type { Block } from './block.ts'
 import { Cell } from './cell.ts'
 import { Contacts, SLOT_BITS, SLOT_COUNT } from './contacts.ts'
@@ -122,12 +121,12 @@ export class Grouping {
       this.contacts.put(level, slotOf(key, level), descriptor, heardAt)
       return 'contact'
     }
-    return this.putMember(descriptor, placeOf(keyOf(descriptor)), holdingHash(descriptor), heardAt)
+    return this.putMember(descriptor, heardAt)
   }
 
-  /** Puts one of the cell, whose marks are known. */
-  putMember(descriptor: Descriptor, place: number, hash: number, heardAt: number): Placing {
-    const placing = this.cell.put(descriptor, place, hash)
+  /** Puts one of the cell. */
+  putMember(descriptor: Descriptor, heardAt: number): Placing {
+    const placing = this.cell.put(descriptor)
     if (placing === 'new') this.#split(heardAt)
     return placing
   }

@@ -1,7 +1,6 @@
 import { keyOf, timeFault, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import { groupingKeys } from '../placement/index.ts'
-import { holdingHash, keyAt, placeOf } from './batch.ts'
 import type { CellGossip } from './cell-gossip.ts'
 import type { Cells } from './cells.ts'
 import type { Gone } from './gone.ts'
@@ -32,10 +31,7 @@ interface Hearing {
   readonly isLone?: boolean | undefined
 }
 
-/**
- * How descriptors come in: checked, not of a node that is gone since, and put where they belong. What a simulation spends its time on
- * is fetching descriptors from memory; so they are told apart by their marks as long as that will do.
- */
+/** How descriptors come in: checked, not of a node that is gone since, and put where they belong. */
 export class Intake {
   readonly #cells: Cells
   readonly #gone: Gone
@@ -53,7 +49,7 @@ export class Intake {
 
   /** Takes in a checked descriptor that came another way, and tells nobody. */
   learn(descriptor: Descriptor, tables: readonly Table[], env: SelectionEnv): void {
-    if (!this.#isWelcome(descriptor, keyOf(descriptor))) return
+    if (!this.#isWelcome(descriptor)) return
     const cycle = this.#cycle(env)
     this.#putHome(descriptor, cycle, env)
     for (const { layout, cells } of tables) {
@@ -74,17 +70,15 @@ export class Intake {
     how: Hearing,
     env: SelectionEnv,
   ): number {
-    const { descriptors } = message
     const { ownKey, depth } = cell.grouping
-    const marks = GivePage.marksOf(message, this.#checker, { key: ownKey, depth })
+    const isVouchedFor = GivePage.isVouchedFor(message, this.#checker, { key: ownKey, depth })
     let newsCount = 0
-    for (let index = 0; index < descriptors.length; index++) {
-      const descriptor = descriptors[index]!
+    for (const descriptor of message.descriptors) {
       // As long as the cell has not split under way.
       const isNews =
-        marks === undefined || cell.grouping.depth > depth
-          ? this.#take(descriptor, cell, how, env)
-          : this.#takeMember(descriptor, marks[2 * index]!, marks[2 * index + 1]!, cell, how, env)
+        isVouchedFor && cell.grouping.depth <= depth
+          ? this.#takeMember(descriptor, cell, how, env)
+          : this.#take(descriptor, cell, how, env)
       if (isNews) newsCount++
     }
     return newsCount
@@ -123,45 +117,40 @@ export class Intake {
     if (known === undefined) return false
     const { grouping } = cell
     const key = grouping.keyOf(known)
-    const place = placeOf(keyOf(known))
-    if (grouping.encloses(key)) return this.#takeMember(known, place, holdingHash(known), cell, how, env)
-    if (!this.#isWelcome(known, keyOf(known))) return false
+    if (grouping.encloses(key)) return this.#takeMember(known, cell, how, env)
+    if (!this.#isWelcome(known)) return false
     cell.takeContact(known, key, how.heardAt ?? this.#cycle(env), env)
     if (how.isLone) cell.tellOfLone(known, env)
     return false
   }
 
-  /** The same of one that is checked, of the cell, and whose marks are known: unless it is news it is not even looked at. */
+  /** The same of one that is checked, and of the cell. */
   #takeMember(
     descriptor: Descriptor,
-    place: number,
-    hash: number,
     cell: CellGossip,
     { from, within, heardAt, isPushed }: Hearing,
     env: SelectionEnv,
   ): boolean {
     const { grouping } = cell
-    const { home } = this.#cells
-    const key = keyAt(place)
-    if (grouping.cell.hasHeard(descriptor, place)) {
-      if (isPushed) cell.noteTold(hash)
+    if (grouping.cell.hasHeard(descriptor)) {
+      if (isPushed) cell.noteTold(descriptor)
       // Whoever is to tell others tells them, whether it was news here or not: exchanges bring some of it earlier.
-      if (within !== NOBODY && isYoung(descriptor, env.wallMs)) cell.pass(descriptor, place, hash, within, env)
+      if (within !== NOBODY && isYoung(descriptor, env.wallMs)) cell.pass(descriptor, within, env)
       return false
     }
-    if (!this.#isWelcome(descriptor, key)) return false
-    if (this.#isOwn(descriptor, key, from, env)) return false
+    if (!this.#isWelcome(descriptor)) return false
+    if (this.#isOwn(descriptor, from, env)) return false
     // First passed on, as of the cell that it is news in: putting it may split that.
-    cell.pass(descriptor, place, hash, within, env)
-    if (!isPushed && isYoung(descriptor, env.wallMs)) cell.noteOverheard(descriptor, hash, env)
-    this.#cells.watchingHome(env, () => grouping.putMember(descriptor, place, hash, heardAt ?? this.#cycle(env)))
-    if (home.grouping.encloses(key)) env.emit({ type: 'heard', descriptor, from })
+    cell.pass(descriptor, within, env)
+    if (!isPushed && isYoung(descriptor, env.wallMs)) cell.noteOverheard(descriptor, env)
+    this.#cells.watchingHome(env, () => grouping.putMember(descriptor, heardAt ?? this.#cycle(env)))
+    if (this.#cells.isHome(descriptor)) env.emit({ type: 'heard', descriptor, from })
     return true
   }
 
   /** What stands verified for it; undefined where it is refused, or of this node itself. */
   #checked(descriptor: Descriptor, from: PeerId, env: SelectionEnv): Descriptor | undefined {
-    if (this.#isOwn(descriptor, keyOf(descriptor), from, env)) return undefined
+    if (this.#isOwn(descriptor, from, env)) return undefined
     if (this.#checker.hasChecked(descriptor, env.wallMs)) return descriptor
     const checked = this.#checker.check(descriptor, env)
     if (checked.ok) return checked.descriptor
@@ -170,16 +159,16 @@ export class Intake {
   }
 
   /** Whether it is this node's; the host looks into what others hold for that. Keys first: of most the name need not be fetched. */
-  #isOwn(descriptor: Descriptor, key: number, from: PeerId, env: SelectionEnv): boolean {
-    if (key !== this.#cells.home.grouping.ownKey || descriptor.peer !== env.self) return false
+  #isOwn(descriptor: Descriptor, from: PeerId, env: SelectionEnv): boolean {
+    if (keyOf(descriptor) !== this.#cells.home.grouping.ownKey || descriptor.peer !== env.self) return false
     env.emit({ type: 'heard', descriptor, from })
     return true
   }
 
   /** Nobody has said that its node is gone since; of nodes elsewhere membership knows nothing. */
-  #isWelcome(descriptor: Descriptor, key: number): boolean {
-    if (this.#gone.has(descriptor, key)) return false
-    return !this.#cells.home.grouping.encloses(key) || this.#mayLive(descriptor)
+  #isWelcome(descriptor: Descriptor): boolean {
+    if (this.#gone.has(descriptor)) return false
+    return !this.#cells.isHome(descriptor) || this.#mayLive(descriptor)
   }
 
   #putHome(descriptor: Descriptor, heardAt: number, env: SelectionEnv): void {

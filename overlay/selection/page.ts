@@ -1,6 +1,5 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import { commonPrefix } from '../placement/index.ts'
-import { Batch } from './batch.ts'
+import { prefixMatches } from '../placement/index.ts'
 import {
   CLAIM_COUNT_MAX,
   DESCRIPTOR_COUNT_MAX,
@@ -29,30 +28,25 @@ export class GivePage implements News {
   readonly grouping: number
   readonly descriptors: readonly Descriptor[]
   readonly gone: readonly Claim[]
-  readonly #marks: readonly number[]
   readonly #source: PageSource
 
-  constructor(source: PageSource, batch: Batch, gone: readonly Claim[]) {
+  constructor(source: PageSource, descriptors: readonly Descriptor[], gone: readonly Claim[]) {
     this.layout = source.layout
     this.grouping = source.grouping
-    this.descriptors = batch.descriptors
+    this.descriptors = descriptors
     this.gone = gone
-    this.#marks = batch.marks
     this.#source = source
   }
 
-  /** The marks of its descriptors, two for each, where all of them were checked by the same checker and share `depth` bits with `key`. */
-  static marksOf(
+  /** Whether it is known that all of its descriptors were checked by the same checker, and share `depth` bits with `key`. */
+  static isVouchedFor(
     message: News,
     checkedBy: object,
     { key, depth }: { readonly key: number; readonly depth: number },
-  ): readonly number[] | undefined {
-    if (!(#source in message)) return undefined
-    const page = message as GivePage
-    const source = page.#source
-    if (source.checkedBy !== checkedBy || source.depth < depth || commonPrefix(source.key, key) < depth)
-      return undefined
-    return page.#marks
+  ): boolean {
+    if (!(#source in message)) return false
+    const source = (message as GivePage).#source
+    return source.checkedBy === checkedBy && source.depth >= depth && prefixMatches(source.key, key, depth)
   }
 }
 
@@ -60,37 +54,41 @@ export class PushPage extends GivePage {
   override readonly type = 'push'
   readonly within: number
 
-  constructor(source: PageSource, batch: Batch, gone: readonly Claim[], within: number) {
-    super(source, batch, gone)
+  constructor(source: PageSource, descriptors: readonly Descriptor[], gone: readonly Claim[], within: number) {
+    super(source, descriptors, gone)
     this.within = within
   }
 }
 
 /** The news as so many messages, claims with the first ones. */
-export function givePages(source: PageSource, batch: Batch, gone: readonly Claim[]): SelectionMessage[] {
-  return paged(batch, gone, (some, claims) => new GivePage(source, some, claims) as SelectionMessage)
+export function givePages(
+  source: PageSource,
+  descriptors: readonly Descriptor[],
+  gone: readonly Claim[],
+): SelectionMessage[] {
+  return paged(descriptors, gone, (some, claims) => new GivePage(source, some, claims) as SelectionMessage)
 }
 
 export function pushPages(
   source: PageSource,
-  batch: Batch,
+  descriptors: readonly Descriptor[],
   gone: readonly Claim[],
   within: number,
 ): SelectionMessage[] {
-  return paged(batch, gone, (some, claims) => new PushPage(source, some, claims, within))
+  return paged(descriptors, gone, (some, claims) => new PushPage(source, some, claims, within))
 }
 
 function paged(
-  batch: Batch,
+  descriptors: readonly Descriptor[],
   gone: readonly Claim[],
-  page: (batch: Batch, gone: readonly Claim[]) => SelectionMessage,
+  page: (descriptors: readonly Descriptor[], gone: readonly Claim[]) => SelectionMessage,
 ): SelectionMessage[] {
-  if (batch.count <= DESCRIPTOR_COUNT_MAX && gone.length <= CLAIM_COUNT_MAX)
-    return batch.count + gone.length > 0 ? [page(batch, gone)] : []
-  const count = Math.max(Math.ceil(batch.count / DESCRIPTOR_COUNT_MAX), Math.ceil(gone.length / CLAIM_COUNT_MAX))
+  if (descriptors.length <= DESCRIPTOR_COUNT_MAX && gone.length <= CLAIM_COUNT_MAX)
+    return descriptors.length + gone.length > 0 ? [page(descriptors, gone)] : []
+  const count = Math.max(Math.ceil(descriptors.length / DESCRIPTOR_COUNT_MAX), Math.ceil(gone.length / CLAIM_COUNT_MAX))
   return Array.from({ length: count }, (_, at) =>
     page(
-      batch.part(at * DESCRIPTOR_COUNT_MAX, (at + 1) * DESCRIPTOR_COUNT_MAX),
+      descriptors.slice(at * DESCRIPTOR_COUNT_MAX, (at + 1) * DESCRIPTOR_COUNT_MAX),
       gone.slice(at * CLAIM_COUNT_MAX, (at + 1) * CLAIM_COUNT_MAX),
     ),
   )

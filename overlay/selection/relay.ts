@@ -1,13 +1,12 @@
-import { DESCRIPTOR_LIFE_MS, keyOf, type Descriptor } from '../descriptor/index.ts'
+import { DESCRIPTOR_LIFE_MS, hashOf, keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
-import { Batch } from './batch.ts'
 import type { Cell } from './cell.ts'
 import { EVERYONE, NOBODY, type Claim } from './messages.ts'
 
 /** What a message of news says, to whom it goes, and who is to hear of it from there. */
 export interface Told {
   readonly hearer: PeerId
-  readonly batch: Batch
+  readonly descriptors: readonly Descriptor[]
   readonly gone: readonly Claim[]
   readonly within: number
 }
@@ -38,9 +37,9 @@ export class Relay {
   }
 
   /** What does not fit is left to the exchanges. */
-  tell(descriptor: Descriptor, place: number, hash: number, within: number): void {
-    const { batch } = this.#newsFor(within)
-    if (batch.count < this.#countMax) batch.add(descriptor, place, hash)
+  tell(descriptor: Descriptor, within: number): void {
+    const { descriptors } = this.#newsFor(within)
+    if (descriptors.length < this.#countMax) descriptors.push(descriptor)
   }
 
   tellGone(claim: Claim, within: number): void {
@@ -60,30 +59,30 @@ export class Relay {
   }
 
   /** Waits until `dueMs` to be told of this, and says whether it does: what does not fit is left to the exchanges. */
-  expect(descriptor: Descriptor, hash: number, dueMs: number): boolean {
+  expect(descriptor: Descriptor, dueMs: number): boolean {
     const expected = (this.#expected ??= new Map())
     if (expected.size >= EXPECTED_COUNT_MAX) return false
-    expected.set(hash, { descriptor, dueMs })
+    expected.set(hashOf(descriptor), { descriptor, dueMs })
     return true
   }
 
-  noteTold(hash: number): void {
-    this.#expected?.delete(hash)
+  noteTold(descriptor: Descriptor): void {
+    this.#expected?.delete(hashOf(descriptor))
   }
 
   /** What was waited for in vain and still holds, for all of this node's part. */
   takeOverdue(own: Descriptor, nowMs: number): Told[] {
     const cell = this.#cell
     const overdue: Descriptor[] = []
-    for (const [hash, { descriptor, dueMs }] of this.#expected ?? []) {
+    for (const { descriptor, dueMs } of this.#expected?.values() ?? []) {
       if (dueMs > nowMs) break
-      this.noteTold(hash)
+      this.noteTold(descriptor)
       if (cell.get(descriptor.peer)?.sequence === descriptor.sequence) overdue.push(descriptor)
     }
     if (this.#expected?.size === 0) this.#expected = undefined
     const told: Told[] = []
     if (overdue.length > 0)
-      tellEach(cell.partOf(keyOf(own), cell.partBits), own, { batch: Batch.of(...overdue), gone: [] }, told)
+      tellEach(cell.partOf(keyOf(own), cell.partBits), own, { descriptors: overdue, gone: [] }, told)
     return told
   }
 
@@ -100,9 +99,8 @@ export class Relay {
     }
   }
 
-  #hand({ batch, gone }: News, within: number): void {
-    for (const [index, descriptor] of batch.descriptors.entries())
-      this.tell(descriptor, batch.placeAt(index), batch.hashAt(index), within)
+  #hand({ descriptors, gone }: News, within: number): void {
+    for (const descriptor of descriptors) this.tell(descriptor, within)
     for (const claim of gone) this.tellGone(claim, within)
   }
 
@@ -119,12 +117,12 @@ export function isYoung({ expiresMs }: Descriptor, wallMs: number): boolean {
 }
 
 interface News {
-  readonly batch: Batch
+  readonly descriptors: Descriptor[]
   readonly gone: Claim[]
 }
 
 function nothing(): News {
-  return { batch: new Batch(), gone: [] }
+  return { descriptors: [], gone: [] }
 }
 
 /** Each of these but oneself, who is to tell nobody. */

@@ -1,5 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { derivedFrom, DescriptorChecker, keyOf, mintDescriptor, peerKey } from '../../../overlay/descriptor/index.ts'
+import {
+  derivedFrom,
+  DescriptorChecker,
+  hashOf,
+  isSameNode,
+  keyOf,
+  mintDescriptor,
+  peerKey,
+} from '../../../overlay/descriptor/index.ts'
 import { Simulation, type NodeHost } from '../../../sim/engine/index.ts'
 
 function aNode(): NodeHost {
@@ -33,6 +41,19 @@ describe('what is worked out of a descriptor', () => {
       'signature',
     ])
     expect(keyOf({ ...descriptor })).toBe(keyOf(descriptor))
+    expect(hashOf({ ...descriptor })).toBe(hashOf(descriptor))
+  })
+
+  test('tells words of one node apart, and nodes that have one key', () => {
+    const later = { ...descriptor, sequence: 2 }
+    expect(hashOf(later)).not.toBe(hashOf(descriptor))
+    expect(isSameNode(later, descriptor)).toBe(true)
+    const [one, other] = [
+      { ...descriptor, peer: 'costarring' },
+      { ...descriptor, peer: 'liquid' },
+    ]
+    expect(keyOf(one)).toBe(keyOf(other))
+    expect(isSameNode(one, other)).toBe(false)
   })
 
   test('is kept with what was verified', () => {

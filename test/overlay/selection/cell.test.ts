@@ -109,8 +109,8 @@ describe('a cell', () => {
         const compared = one.compare(buckets, other.hashesIn(buckets))
         const missing = (cell: Cell, from: Cell): Descriptor[] =>
           cell.descriptors().filter(({ peer, sequence }) => from.get(peer)?.sequence !== sequence)
-        expect(new Set(compared.ours.descriptors)).toEqual(new Set(missing(one, other)))
-        expect(new Set(other.withHashes(compared.theirs).descriptors)).toEqual(new Set(missing(other, one)))
+        expect(new Set(compared.ours)).toEqual(new Set(missing(one, other)))
+        expect(new Set(other.withHashes(compared.theirs))).toEqual(new Set(missing(other, one)))
       }),
     )
   })

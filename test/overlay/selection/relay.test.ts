@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { keyOf, mintDescriptor, type Descriptor, type PeerId } from '../../../overlay/index.ts'
-import { Batch, holdingHash } from '../../../overlay/selection/batch.ts'
 import { Cell } from '../../../overlay/selection/cell.ts'
 import { EVERYONE, NOBODY } from '../../../overlay/selection/messages.ts'
 import { Relay, type Told } from '../../../overlay/selection/relay.ts'
@@ -11,7 +10,6 @@ const descriptors = peerIds(400).map((id) =>
   mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
 )
 const NEWS = descriptors[0]!
-const { marks } = Batch.of(NEWS)
 
 /** One member of a cell, that hands on what it hears. */
 class Member {
@@ -37,7 +35,7 @@ function spread(members: readonly Member[], first: Member): Told[] {
   const byId = new Map<PeerId, Member>(members.map((member) => [member.own.peer, member]))
   const told: Told[] = []
   first.hearings = 1
-  first.relay.tell(NEWS, marks[0]!, marks[1]!, EVERYONE)
+  first.relay.tell(NEWS, EVERYONE)
   for (let fresh = [first]; fresh.length > 0;) {
     const next: Member[] = []
     for (const { own, relay } of fresh)
@@ -45,7 +43,7 @@ function spread(members: readonly Member[], first: Member): Told[] {
         const hearer = byId.get(message.hearer)!
         told.push(message)
         if (++hearer.hearings > 1 || message.within === NOBODY) continue
-        hearer.relay.tell(NEWS, marks[0]!, marks[1]!, message.within)
+        hearer.relay.tell(NEWS, message.within)
         next.push(hearer)
       }
     fresh = next
@@ -69,18 +67,15 @@ describe('news', () => {
   test('is sent by nobody to many: the first tells a head for each part, and a head its part', () => {
     const members = cellOf(400)
     const first = members[3]!
-    first.relay.tell(NEWS, marks[0]!, marks[1]!, EVERYONE)
+    first.relay.tell(NEWS, EVERYONE)
     expect(first.relay.take(first.own, 0).length).toBeLessThanOrEqual(32 + 45)
   })
 
   test('of many at once goes out together, and beyond the bound it is left to the exchanges', () => {
     const [member] = cellOf(100) as [Member]
-    for (const descriptor of descriptors.slice(200, 220)) {
-      const batch = Batch.of(descriptor)
-      member.relay.tell(descriptor, batch.placeAt(0), batch.hashAt(0), EVERYONE)
-    }
+    for (const descriptor of descriptors.slice(200, 220)) member.relay.tell(descriptor, EVERYONE)
     const told = member.relay.take(member.own, 0)
-    for (const { batch } of told) expect(batch.count).toBe(16)
+    for (const news of told) expect(news.descriptors).toHaveLength(16)
     expect(member.relay.take(member.own, 0)).toEqual([])
   })
 })
@@ -89,18 +84,18 @@ describe('news that came by an exchange', () => {
   const overheard = descriptors.slice(1, 41)
   function memberExpecting(news: readonly Descriptor[]): Member {
     const member = cellOf(200).at(-1)!
-    for (const [index, one] of news.entries()) member.relay.expect(one, holdingHash(one), 1_000 + index)
+    for (const [index, one] of news.entries()) member.relay.expect(one, 1_000 + index)
     return member
   }
 
   test('is told to the part, once, when no head has told of it in time', () => {
     const { own, relay, cell } = memberExpecting(overheard.slice(0, 3))
-    relay.noteTold(holdingHash(overheard[0]!))
+    relay.noteTold(overheard[0]!)
     expect(relay.takeOverdue(own, 1_000)).toEqual([])
     const told = relay.takeOverdue(own, 1_001)
     const part = cell.partOf(keyOf(own), cell.partBits).filter((one) => one !== own)
     expect(told.map(({ hearer }) => hearer)).toEqual(part.map(({ peer }) => peer))
-    expect(told[0]).toMatchObject({ batch: { descriptors: [overheard[1]] }, within: NOBODY })
+    expect(told[0]).toMatchObject({ descriptors: [overheard[1]], within: NOBODY })
     expect(relay.takeOverdue(own, 1_001)).toEqual([])
   })
 
@@ -112,6 +107,6 @@ describe('news that came by an exchange', () => {
 
   test('is left to the exchanges beyond the bound', () => {
     const { own, relay } = memberExpecting(overheard)
-    expect(relay.takeOverdue(own, 2_000)[0]!.batch.count).toBe(16)
+    expect(relay.takeOverdue(own, 2_000)[0]!.descriptors).toHaveLength(16)
   })
 })
