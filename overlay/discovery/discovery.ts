@@ -171,7 +171,9 @@ class MountedDiscovery implements Discovery {
   readonly #membershipEnv: Env<MembershipMessage, MembershipTimer, MembershipEvent>
   readonly #selectionEnv: Env<SelectionMessage, SelectionTimer, SelectionEvent>
   readonly #guestsEnv: Env<GuestsMessage, GuestsTimer, GuestsEvent>
-  readonly #finder: Finder
+  /** Made for the first query: most nodes of a simulation never have one. */
+  #finder: Finder | undefined
+  readonly #createFinder: () => Finder
   #listeners: Set<(node: NodeInfo) => void> | undefined
   readonly #startedAtMs: number
   #seeds: readonly Contact[]
@@ -257,27 +259,31 @@ class MountedDiscovery implements Discovery {
     this.#answerer = new Answerer({ selection: this.#selection, surroundings, plans, densityOf })
     this.#membershipEnv = host.mount(membershipWire, this.#membership, (event) => this.#onMembership(event))
     this.#selectionEnv = host.mount(selectionWire, this.#selection, (event) => this.#onSelection(event))
-    this.#finder = new Finder(
-      {
-        live,
-        expressions,
-        callEnv: host.serve(liveWire, live),
-        source: new CellSource({
-          selection: this.#selection,
-          densityOf,
-          checker,
-          callEnv: host.serve(questionWire, this.#answerer),
+    const liveEnv = host.serve(liveWire, live)
+    const questionEnv = host.serve(questionWire, this.#answerer)
+    const { search } = options
+    this.#createFinder = () =>
+      new Finder(
+        {
+          live,
+          expressions,
+          callEnv: liveEnv,
+          source: new CellSource({
+            selection: this.#selection,
+            densityOf,
+            checker,
+            callEnv: questionEnv,
+            onAddress,
+            onSilent: (peer) => this.doubt(peer),
+            onRefused: (peer, reason) => this.#onEvent({ type: 'refused', protocol: 'selection', peer, reason }),
+          }),
+          descriptorOf: (peer) => this.#descriptorOf(peer),
           onAddress,
           onSilent: (peer) => this.doubt(peer),
-          onRefused: (peer, reason) => this.#onEvent({ type: 'refused', protocol: 'selection', peer, reason }),
-        }),
-        descriptorOf: (peer) => this.#descriptorOf(peer),
-        onAddress,
-        onSilent: (peer) => this.doubt(peer),
-        onAsked: (plan) => this.#selection.notePopular(plan.askedNames),
-      },
-      options.search,
-    )
+          onAsked: (plan) => this.#selection.notePopular(plan.askedNames),
+        },
+        search,
+      )
     this.#samplingEnv = host.mount(samplingWire, this.#sampling, (event) => this.#onSampling(event))
     this.#guestsEnv = host.mount(guestsWire, this.#guests, (event) => this.#onGuests(event))
   }
@@ -375,7 +381,7 @@ class MountedDiscovery implements Discovery {
   }
 
   find(query: Query, options: FindOptions): Promise<FindResult> {
-    return this.#finder.find(query, options)
+    return (this.#finder ??= this.#createFinder()).find(query, options)
   }
 
   /** What this node is now. Names that nobody expects to be dynamic are announced in the descriptor. */

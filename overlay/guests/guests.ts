@@ -40,9 +40,9 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
   readonly #rateLimit = new RateLimit(RATE)
   #cycleCount = 0
 
-  constructor(dependencies: GuestsDependencies, partOfOptions: Partial<GuestsOptions> = {}) {
+  constructor(dependencies: GuestsDependencies, partOfOptions?: Partial<GuestsOptions>) {
     const { checker, home } = dependencies
-    const options = { ...GUESTS_DEFAULTS, ...partOfOptions }
+    const options = partOfOptions === undefined ? GUESTS_DEFAULTS : { ...GUESTS_DEFAULTS, ...partOfOptions }
     const clock = this.#clock
     const terms = new Terms(options)
     const book = new GuestBook(terms, { countMax: options.guestCountMax, slices: dependencies.slices })

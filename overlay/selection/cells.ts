@@ -8,13 +8,10 @@ import type { SelectionEnv } from './selection.ts'
 export class Cells {
   readonly home: CellGossip
   #all: readonly CellGossip[]
-  /** Of each in turn the layout and the grouping: looked up for every message, and side by side they take one look. */
-  #names: readonly number[]
 
   constructor(home: CellGossip) {
     this.home = home
     this.#all = [home]
-    this.#names = namesOf(this.#all)
   }
 
   /** The home cell first. */
@@ -24,15 +21,11 @@ export class Cells {
 
   /** From now on these, and the home cell. */
   replaceOthers(others: readonly CellGossip[]): void {
-    this.#all = [this.home, ...others]
-    this.#names = namesOf(this.#all)
+    this.#all = [this.home].concat(others)
   }
 
   named({ layout, grouping }: CellName): CellGossip | undefined {
-    const names = this.#names
-    for (let at = 0; at < names.length; at += 2)
-      if (names[at] === layout && names[at + 1] === grouping) return this.#all[at >> 1]
-    return undefined
+    return this.#all.find(({ name }) => name.grouping === grouping && name.layout === layout)
   }
 
   /** Whether a node belongs to the home cell, as far as this one sees. */
@@ -77,8 +70,4 @@ export class Cells {
     if (this.home.grouping.depth !== depth) env.emit({ type: 'rehomed' })
     return result
   }
-}
-
-function namesOf(cells: readonly CellGossip[]): number[] {
-  return cells.flatMap(({ name }) => [name.layout, name.grouping])
 }

@@ -18,6 +18,9 @@ export interface GroupingOptions {
 /** Where a descriptor belongs, and whether that was known. */
 export type Placing = 'new' | 'newer' | 'contact' | 'old'
 
+/** Between two times that a node takes the sibling in: being in a small cell, alone in one, and because others did. */
+type Rests = Partial<Record<'grow' | 'alone' | 'join', Rest>>
+
 /** No key has more bits, and no cell a longer prefix. */
 export const DEPTH_MAX = 32
 
@@ -37,10 +40,8 @@ export class Grouping {
   #depth = 0
   #wholeDepth = 0
   #parted: readonly Descriptor[] = NOBODY
-  /** Between two times that this node takes the sibling in: being in a small cell, alone in one, and because others did. */
-  readonly #growRest: Rest
-  readonly #aloneRest = new Rest(ALONE_REST_CYCLES)
-  readonly #joinRest: Rest
+  /** Made when one begins: most cells never take their sibling in. */
+  #rests: Rests | undefined
 
   constructor(
     own: Descriptor,
@@ -51,8 +52,6 @@ export class Grouping {
     this.keyOf = keyOf
     this.cell = new Cell(blocks)
     this.#options = options
-    this.#growRest = new Rest(options.growRestCycles)
-    this.#joinRest = new Rest(options.growRestCycles)
     this.#ownKey = keyOf(own)
     this.cell.put(own)
   }
@@ -177,10 +176,7 @@ export class Grouping {
    * proved too many before, not for a while; but nobody stays alone in a cell for long, as who was told of one that there is not would.
    */
   grow(cycle: number): boolean {
-    if (!this.isSmall) return false
-    const rest = this.isAlone ? this.#aloneRest : this.#growRest
-    if (rest.isOn(cycle)) return false
-    rest.begin(cycle)
+    if (!this.isSmall || !this.#beginRest(this.isAlone ? 'alone' : 'grow', cycle)) return false
     // Who was told of a cell that there is not would be alone for many levels. A sibling that is too large for one cell ends it: with it the cell splits again.
     let before: number
     do {
@@ -197,11 +193,19 @@ export class Grouping {
    * there until then.
    */
   join(teller: PeerId, cycle: number): boolean {
-    if (this.#depth === 0 || this.#joinRest.isOn(cycle)) return false
-    this.#joinRest.begin(cycle)
+    if (this.#depth === 0 || !this.#beginRest('join', cycle)) return false
     const contacts = this.contacts.lastHeardFirst(this.#depth - 1)
     const guide = contacts.find(({ peer }) => peer === teller) ?? contacts[0]
     this.#takeSiblingIn(cycle, (contact) => contact === guide)
+    return true
+  }
+
+  /** False where it is on already. */
+  #beginRest(kind: keyof Rests, cycle: number): boolean {
+    const rests = (this.#rests ??= {})
+    const rest = (rests[kind] ??= new Rest(kind === 'alone' ? ALONE_REST_CYCLES : this.#options.growRestCycles))
+    if (rest.isOn(cycle)) return false
+    rest.begin(cycle)
     return true
   }
 
@@ -258,9 +262,7 @@ export class Grouping {
   #split(cycle: number): void {
     const { cellCountMax } = this.#options
     while (this.cell.count > cellCountMax && this.#depth < DEPTH_MAX) {
-      this.#growRest.undo(cycle)
-      this.#aloneRest.undo(cycle)
-      this.#joinRest.undo(cycle)
+      for (const rest of Object.values(this.#rests ?? {})) rest.undo(cycle)
       this.#depth++
       this.#parted = this.#release(cycle)
     }

@@ -1,12 +1,13 @@
-import { keyOf, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
+import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
 import type { Env, Interning, PeerId, Protocol, Surroundings } from '../env/index.ts'
-import { groupingKeys, layoutId, type Layout, type LayoutChecker } from '../placement/index.ts'
+import type { Layout, LayoutChecker } from '../placement/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import type { Block } from './block.ts'
 import { CellGossip, type CellGossipDependencies, type KnownCell } from './cell-gossip.ts'
+import { cellKindsOf, HOME, type CellKind } from './cell-kind.ts'
 import { Cells } from './cells.ts'
 import { Gone } from './gone.ts'
-import { Grouping } from './grouping.ts'
+import { Grouping, type GroupingOptions } from './grouping.ts'
 import { Intake } from './intake.ts'
 import { LayoutKeeper, type Table } from './layout-keeper.ts'
 import { NOBODY, type CellName, type SelectionMessage } from './messages.ts'
@@ -77,10 +78,10 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   /** Asking costs us more than the asker. */
   readonly #rateLimit: RateLimit
 
-  constructor(dependencies: SelectionDependencies, options: Partial<SelectionOptions> = {}) {
+  constructor(dependencies: SelectionDependencies, options?: Partial<SelectionOptions>) {
     const { own, checker, mayLive, layouts } = dependencies
     this.#dependencies = dependencies
-    this.#options = { ...SELECTION_DEFAULTS, ...options }
+    this.#options = options === undefined ? SELECTION_DEFAULTS : { ...SELECTION_DEFAULTS, ...options }
     this.#layouts = new LayoutKeeper(layouts, this.#options)
     const cycle = (env: SelectionEnv): number => this.#cycle(env)
     this.#gossip = {
@@ -91,7 +92,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
       awaited: this.#awaited,
       asked: () => this.#layouts.asked(),
     }
-    this.#cells = new Cells(this.#createCell({ layout: 0, grouping: 0 }, keyOf))
+    this.#cells = new Cells(this.#createCell(HOME, this.#boundsFor(1)))
     this.#intake = new Intake({ cells: this.#cells, gone: this.#gone, checker, mayLive, cycle })
     this.#obituaries = new Obituaries(this.#cells, this.#gone, own)
     this.#rateLimit = new RateLimit({ intervalMs: this.#options.exchangeAgainMs / 2, burstCount: 16 })
@@ -188,7 +189,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
 
   start(env: SelectionEnv): void {
     this.#home.start(env)
-    env.wakeAfter(env.rng.below(this.#options.cycleMs), { type: 'cycle' })
+    env.wakeAfter(env.rng.below(this.#options.cycleMs), CYCLE)
   }
 
   wake(timer: SelectionTimer, env: SelectionEnv): void {
@@ -231,7 +232,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 
   #runCycle(env: SelectionEnv): void {
-    env.wakeAfter(this.#options.cycleMs, { type: 'cycle' })
+    env.wakeAfter(this.#options.cycleMs, CYCLE)
     this.#intake.dropExpired(env)
     for (const { grouping } of this.#cells.all) grouping.cell.shareAgain()
     this.#considerLayout(env)
@@ -262,10 +263,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 
   #adopt(layout: Layout, env: SelectionEnv): void {
-    const id = layoutId(layout)
-    const cells = layout.groupings.map((_attributes, index) =>
-      this.#createCell({ layout: id, grouping: index + 1 }, (descriptor) => groupingKeys(layout, descriptor)[index]!),
-    )
+    const bounds = this.#boundsFor(this.#options.groupingCellShare)
+    const cells = cellKindsOf(layout).map((kind) => this.#createCell(kind, bounds))
     const cycle = this.#cycle(env)
     const held = this.#cells.held()
     // One cell after another: each shares its blocks once, when the next begins.
@@ -295,17 +294,15 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
 
   // Small things.
 
-  #createCell(name: CellName, keyOfDescriptor: (descriptor: Descriptor) => number): CellGossip {
-    const { cellCountMax, cellCountMin, groupingCellShare } = this.#options
-    const share = name.grouping === 0 ? 1 : groupingCellShare
+  #createCell({ name, keyOf }: CellKind, bounds: GroupingOptions): CellGossip {
     const { own, blocks } = this.#dependencies
-    const options = {
-      cellCountMax: cellCountMax * share,
-      cellCountMin: cellCountMin * share,
-      growRestCycles: GROW_REST_CYCLES,
-    }
-    const grouping = new Grouping(own(), keyOfDescriptor, options, blocks)
-    return new CellGossip(name, grouping, this.#gossip, this.#options)
+    return new CellGossip(name, new Grouping(own(), keyOf, bounds, blocks), this.#gossip, this.#options)
+  }
+
+  /** Of cells that are this share of a home cell. */
+  #boundsFor(share: number): GroupingOptions {
+    const { cellCountMax, cellCountMin } = this.#options
+    return { cellCountMax: cellCountMax * share, cellCountMin: cellCountMin * share, growRestCycles: GROW_REST_CYCLES }
   }
 
   get #home(): CellGossip {
@@ -325,6 +322,7 @@ function isAnswer(message: SelectionMessage): message is AnswerMessage {
   return type === 'push' || type === 'give' || type === 'contacts' || type === 'found'
 }
 
+const CYCLE: SelectionTimer = { type: 'cycle' }
 /** Tries to draw a hearer for a new layout from the home cell, and from the contacts. */
 const LAYOUT_FANOUT = 3
 /** Cycles before a cell grows again that had to split after it grew. */

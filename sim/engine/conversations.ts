@@ -20,10 +20,11 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
   readonly node: NodeState
   readonly wire: CallWire<unknown, unknown>
   readonly service: Service<unknown, unknown>
+  // Made when they are needed: most nodes of a large grid ask nothing, and answer at once.
   /** Calls made from here and sleeps begun here that have not ended. */
-  readonly open = new Set<Waiting>()
+  open: Set<Waiting> | undefined
   /** Calls from others that are being answered here. */
-  readonly answering = new Set<Call>()
+  answering: Set<Call> | undefined
   readonly #kernel: Kernel
   readonly #life: number
 
@@ -75,7 +76,7 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
 
   /** Rejects what is open here with `CANCELLED`. */
   cancel(): void {
-    for (const waiting of [...this.open])
+    for (const waiting of [...(this.open ?? [])])
       waiting.fail(new RoostError('CANCELLED', 'the node has stopped', { certain: false }))
   }
 }
@@ -83,6 +84,7 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
 /** A promise that hangs on an event to come. */
 export class Waiting {
   readonly env: ServiceEnv
+  readonly #open: Set<Waiting>
   readonly #resolve: (value: unknown) => void
   readonly #reject: (error: RoostError) => void
 
@@ -90,11 +92,11 @@ export class Waiting {
     this.env = env
     this.#resolve = resolve
     this.#reject = reject
-    env.open.add(this)
+    this.#open = (env.open ??= new Set()).add(this)
   }
 
   get isOpen(): boolean {
-    return this.env.open.has(this)
+    return this.#open.has(this)
   }
 
   /** Only the first end counts. */
@@ -107,7 +109,7 @@ export class Waiting {
   }
 
   protected end(): boolean {
-    return this.env.open.delete(this)
+    return this.#open.delete(this)
   }
 }
 
@@ -217,11 +219,11 @@ export class Conversations {
   leave(node: NodeState, { inOrder }: { readonly inOrder: boolean }): void {
     for (const env of node.services) {
       if (env === undefined) continue
-      for (const call of env.answering) this.breakOff({ call, parcel: undefined }, call.env.node, node)
-      this.#kernel.answersOpen -= env.answering.size
-      env.answering.clear()
+      for (const call of env.answering ?? []) this.breakOff({ call, parcel: undefined }, call.env.node, node)
+      this.#kernel.answersOpen -= env.answering?.size ?? 0
+      env.answering?.clear()
       if (inOrder) env.cancel()
-      else env.open.clear()
+      else env.open?.clear()
     }
     this.#kernel.unsettled = true
   }
@@ -234,18 +236,19 @@ export class Conversations {
       return
     }
     const answered = (reply: unknown): void => {
-      if (env.answering.delete(call)) this.#kernel.answersOpen--
+      if (env.answering?.delete(call)) this.#kernel.answersOpen--
       if (env.isAlive) this.#return(node, caller, channel, call, this.#packReply(env, reply))
     }
     const failed = (thrown: unknown): void => {
-      if (env.answering.delete(call)) this.#kernel.answersOpen--
+      if (env.answering?.delete(call)) this.#kernel.answersOpen--
       if (env.isAlive) this.#return(node, caller, channel, call, { error: asRoostError(thrown).toJSON() })
     }
     try {
-      if (env.answering.size >= ANSWERS_OPEN_MAX)
+      if (env.answering && env.answering.size >= ANSWERS_OPEN_MAX)
         throw new RoostError('BUSY', `${node.id} works on ${ANSWERS_OPEN_MAX} requests already`)
       const reply = env.service.answer(caller.id, this.#unpackRequest(env, parcel))
       if (!isPromise(reply)) return answered(reply)
+      env.answering ??= new Set()
       if (!env.answering.has(call)) this.#kernel.answersOpen++
       env.answering.add(call)
       reply.then(answered, failed)

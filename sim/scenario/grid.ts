@@ -95,7 +95,8 @@ export class DiscoveryGrid extends GridNodes {
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
     const { population, keepsDisks = false, infiltration, onStart } = this.#options
     this.#surroundings ??= host.surroundings
-    const kept = host.disk.read('discovery')
+    const kept = keepsDisks ? host.disk.read('discovery') : undefined
+    const { name, attributes } = population.machine(index)
     const discovery = createDiscovery(
       {
         host: infiltration?.hostOf(index, host) ?? host,
@@ -106,9 +107,9 @@ export class DiscoveryGrid extends GridNodes {
         },
       },
       {
-        name: population.machine(index).name,
+        name,
         addresses: this.addressesOf(index),
-        attributes: this.attributesAt(index),
+        attributes,
         seeds: kept === undefined ? drawSeeds() : [],
         kept,
         membership: DAEMON_PATIENCE,
