@@ -1,5 +1,5 @@
 import { checkAttributes, equalAttributes, type Attributes } from '../attributes/index.ts'
-import { DescriptorChecker, DescriptorOwner, type Descriptor } from '../descriptor/index.ts'
+import { DescriptorChecker, DescriptorOwner, type Columns, type Descriptor } from '../descriptor/index.ts'
 import type { Env, Interning, PeerId, Plain, ProtocolHost, Surroundings } from '../env/index.ts'
 import {
   Guests,
@@ -91,6 +91,7 @@ export interface DiscoveryOptions {
   readonly plans?: PlanCache
   readonly blocks?: Interning<Block>
   readonly slices?: Interning<Slice>
+  readonly columns?: Columns
   readonly commons?: SamplingCommons
 }
 
@@ -216,6 +217,7 @@ class MountedDiscovery implements Discovery {
         checker,
         onAddress: dependencies.onAddress,
         mayWatch: (peer) => this.#selection.cells.isHomePeer(peer),
+        columns: options.columns,
       },
       { spreadsNewcomers: false, ...options.membership },
     )
@@ -226,6 +228,7 @@ class MountedDiscovery implements Discovery {
         mayLive: (descriptor) => this.#membership.mayLive(descriptor),
         layouts: options.layouts ?? new LayoutChecker(),
         blocks: options.blocks,
+        columns: options.columns,
       },
       options.selection,
     )
@@ -249,6 +252,7 @@ class MountedDiscovery implements Discovery {
         home: new Home(this.#selection.cells.home),
         strangers: () => [...this.#seeds, ...this.#past],
         slices: options.slices,
+        columns: options.columns,
       },
       options.guests,
     )

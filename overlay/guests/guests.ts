@@ -1,4 +1,4 @@
-import { peerKey, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
+import { peerKey, type Columns, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import type { Env, Interning, PeerId, Protocol, Rng, Surroundings } from '../env/index.ts'
 import { RateLimit, type Contact } from '../sampling/index.ts'
 import { Checks } from './checks.ts'
@@ -49,7 +49,7 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
     const checks = new Checks(options)
     const onFair = (): void => this.#visiting.beginAnew()
     const fairView = new FairView({ home, book, terms, clock, checks, onFair }, options)
-    const known = new Known(home, book, fairView)
+    const known = new Known(home, book, fairView, dependencies.columns)
     const cycle = (): number => this.#cycleCount
     const onOwnGuest = (visit: HeldVisit, env: GuestsEnv): void => this.#hosting.takeOwn(visit, env)
     this.#home = home
@@ -219,6 +219,7 @@ export interface GuestsDependencies {
   readonly strangers: () => Iterable<Contact>
   /** What members know of guests, shared with other nodes of this process. */
   readonly slices?: Interning<Slice> | undefined
+  readonly columns?: Columns | undefined
 }
 
 export interface GuestsState {

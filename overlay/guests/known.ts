@@ -1,4 +1,4 @@
-import { keyOf, type Descriptor } from '../descriptor/index.ts'
+import { keyOf, type Columns, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import { commonPrefix } from '../placement/index.ts'
 import { Contacts, slotOf } from '../selection/index.ts'
@@ -16,12 +16,13 @@ export class Known {
   readonly #home: HomeCell
   readonly #book: GuestBook
   readonly #fairView: FairView
-  readonly #past = new Contacts()
+  readonly #past: Contacts
 
-  constructor(home: HomeCell, book: GuestBook, fairView: FairView) {
+  constructor(home: HomeCell, book: GuestBook, fairView: FairView, columns?: Columns) {
     this.#home = home
     this.#book = book
     this.#fairView = fairView
+    this.#past = new Contacts(columns)
   }
 
   /** A guest that came in this cycle. */

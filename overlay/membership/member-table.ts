@@ -1,4 +1,4 @@
-import { keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
+import { keyOf, peerKey, plainColumns, type Column, type Descriptor } from '../descriptor/index.ts'
 import { sample, type PeerId, type Rng } from '../env/index.ts'
 import { isGone, type Member, type MemberState } from './member.ts'
 import { PeerIndex, ROW_COUNT_MAX } from './peer-index.ts'
@@ -7,7 +7,7 @@ import { PeerIndex, ROW_COUNT_MAX } from './peer-index.ts'
  * What a node thinks of the others, each with a descriptor. The gone stay in it for a while, so that old word of them does not bring
  * them back.
  *
- * A simulation holds tens of millions of rows, so one takes about 20 bytes: the reference to the descriptor, a word for state and time,
+ * A simulation holds tens of millions of rows, so one takes about 12 bytes there: the descriptor's number, a word for state and time,
  * and its share of the index. What a caller sees of a member is made when it asks. Rows stand in three stretches: the living who
  * have been probed in this round, the living who have not, the gone. So whom to probe next, whom to tell and which of the dead to
  * call is each one draw, and nobody keeps an order of its own.
@@ -16,7 +16,7 @@ export class MemberTable {
   readonly #countMax: number
   #capacity = 0
   /** Rows 0 to `#count - 1`; those beyond are empty. */
-  #descriptors: Descriptor[] = []
+  readonly #descriptors: Column
   /** By row: since when in eighths of a second, and in the two lowest bits the state. */
   #notes = new Uint32Array(0)
   readonly #index = new PeerIndex()
@@ -27,7 +27,8 @@ export class MemberTable {
   /** Sequence numbers that are later than the descriptor's. */
   #laterSequences: Map<PeerId, number> | undefined
 
-  constructor(options: { readonly countMax: number }) {
+  constructor(options: { readonly countMax: number }, columns = plainColumns) {
+    this.#descriptors = columns()
     this.#countMax = Math.min(options.countMax, ROW_COUNT_MAX)
   }
 
@@ -72,7 +73,7 @@ export class MemberTable {
   /** Whether the peer is alive or suspected under just this sequence number. */
   isLivingAs(peer: PeerId, sequence: number): boolean {
     const row = this.#rowNamed(peer)
-    return row >= 0 && row < this.#livingCount && this.#descriptors[row]!.sequence === sequence
+    return row >= 0 && row < this.#livingCount && this.#descriptors.at(row)!.sequence === sequence
   }
 
   /** Whether this sequence number is later than all that is known of the peer. */
@@ -98,7 +99,7 @@ export class MemberTable {
     let row = this.#rowOf(descriptor)
     const before = row < 0 ? undefined : stateOf(this.#notes[row]!)
     if (row < 0) row = this.#append(descriptor)
-    this.#descriptors[row] = descriptor
+    this.#descriptors.set(row, descriptor)
     if (before !== state) this.#notes[row] = noteOf(state, nowMs)
     if (before === 'dead') this.#deadCount--
     if (state === 'dead') this.#deadCount++
@@ -119,7 +120,7 @@ export class MemberTable {
     const last = this.#count - 1
     this.#swap(row, last)
     this.#index.remove(last, this.#descriptors)
-    this.#descriptors[last] = undefined as unknown as Descriptor
+    this.#descriptors.set(last, undefined)
     this.#count = last
     if (this.#count < this.#capacity * SHRINK_BELOW && this.#capacity > CAPACITY_MIN) this.#resize()
     return true
@@ -134,7 +135,7 @@ export class MemberTable {
     if (this.#probedCount === this.#livingCount) this.#probedCount = 0
     const row = this.#probedCount + rng.below(this.#livingCount - this.#probedCount)
     this.#swap(row, this.#probedCount)
-    return this.#descriptors[this.#probedCount++]!.peer
+    return this.#descriptors.at(this.#probedCount++)!.peer
   }
 
   /** Different living ones at random, up to `count`; fewer where few are `wanted`. */
@@ -144,7 +145,7 @@ export class MemberTable {
     const peers: PeerId[] = []
     for (let draws = count * DRAWS_PER_PEER; draws > 0 && peers.length < count; draws--) {
       const row = rng.below(living)
-      const { peer } = this.#descriptors[row]!
+      const { peer } = this.#descriptors.at(row)!
       if (!peers.includes(peer) && wanted(peer, stateOf(this.#notes[row]!))) peers.push(peer)
     }
     return peers
@@ -155,7 +156,7 @@ export class MemberTable {
     if (this.#deadCount === 0) return undefined
     let row = this.#livingCount + rng.below(this.goneCount)
     while (stateOf(this.#notes[row]!) !== 'dead') row = row + 1 === this.#count ? this.#livingCount : row + 1
-    return this.#descriptors[row]!.peer
+    return this.#descriptors.at(row)!.peer
   }
 
   /** Who of the gone is so since `untilMs` or longer, and the time since which the next of them is: never, where there is none. */
@@ -164,7 +165,7 @@ export class MemberTable {
     let nextSinceMs = Number.POSITIVE_INFINITY
     for (let row = this.#livingCount; row < this.#count; row++) {
       const sinceMs = sinceMsOf(this.#notes[row]!)
-      if (sinceMs <= untilMs) peers.push(this.#descriptors[row]!.peer)
+      if (sinceMs <= untilMs) peers.push(this.#descriptors.at(row)!.peer)
       else nextSinceMs = Math.min(nextSinceMs, sinceMs)
     }
     return { peers, nextSinceMs }
@@ -175,7 +176,7 @@ export class MemberTable {
     let longest = this.#livingCount
     for (let row = longest + 1; row < this.#count; row++)
       if (sinceMsOf(this.#notes[row]!) < sinceMsOf(this.#notes[longest]!)) longest = row
-    return longest < this.#count ? this.#descriptors[longest]!.peer : undefined
+    return longest < this.#count ? this.#descriptors.at(longest)!.peer : undefined
   }
 
   #rowOf(descriptor: Descriptor): number {
@@ -189,14 +190,14 @@ export class MemberTable {
   #livingPeers(wanted: (peer: PeerId, state: MemberState) => boolean): PeerId[] {
     const peers: PeerId[] = []
     for (let row = 0; row < this.#livingCount; row++) {
-      const { peer } = this.#descriptors[row]!
+      const { peer } = this.#descriptors.at(row)!
       if (wanted(peer, stateOf(this.#notes[row]!))) peers.push(peer)
     }
     return peers
   }
 
   #memberAt(row: number): Member {
-    const descriptor = this.#descriptors[row]!
+    const descriptor = this.#descriptors.at(row)!
     const note = this.#notes[row]!
     return {
       peer: descriptor.peer,
@@ -208,7 +209,7 @@ export class MemberTable {
   }
 
   #sequenceAt(row: number): number {
-    const { peer, sequence } = this.#descriptors[row]!
+    const { peer, sequence } = this.#descriptors.at(row)!
     return this.#laterSequences?.get(peer) ?? sequence
   }
 
@@ -216,7 +217,7 @@ export class MemberTable {
   #append(descriptor: Descriptor): number {
     const row = this.#count
     if (row === this.#capacity) this.#resize()
-    this.#descriptors[row] = descriptor
+    this.#descriptors.set(row, descriptor)
     this.#index.add(descriptor, row)
     this.#count++
     return row
@@ -240,11 +241,11 @@ export class MemberTable {
 
   #swap(row: number, other: number): void {
     if (row === other) return
-    const one = this.#descriptors[row]!
-    const two = this.#descriptors[other]!
+    const one = this.#descriptors.at(row)!
+    const two = this.#descriptors.at(other)!
     this.#index.swap(one, row, two, other)
-    this.#descriptors[row] = two
-    this.#descriptors[other] = one
+    this.#descriptors.set(row, two)
+    this.#descriptors.set(other, one)
     const note = this.#notes[row]!
     this.#notes[row] = this.#notes[other]!
     this.#notes[other] = note
@@ -252,13 +253,11 @@ export class MemberTable {
 
   #resize(): void {
     this.#capacity = Math.min(Math.max(CAPACITY_MIN, Math.ceil(this.#count * GROWTH)), this.#countMax)
-    const descriptors = new Array<Descriptor>(this.#capacity)
-    for (let row = 0; row < this.#count; row++) descriptors[row] = this.#descriptors[row]!
-    this.#descriptors = descriptors
+    this.#descriptors.resize(this.#capacity)
     const notes = new Uint32Array(this.#capacity)
     notes.set(this.#notes.subarray(0, this.#count))
     this.#notes = notes
-    this.#index.rebuild(descriptors, this.#count, this.#capacity)
+    this.#index.rebuild(this.#descriptors, this.#count)
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
+import type { Columns, Descriptor, DescriptorChecker } from '../descriptor/index.ts'
 import type { PeerId, Protocol } from '../env/index.ts'
 import type { MembershipEnv, MembershipEvent, MembershipTimer } from './env.ts'
 import { Graveyard } from './graveyard.ts'
@@ -48,7 +48,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   constructor(dependencies: MembershipDependencies, options?: Partial<MembershipOptions>) {
     this.#dependencies = dependencies
     this.#options = options === undefined ? MEMBERSHIP_DEFAULTS : { ...MEMBERSHIP_DEFAULTS, ...options }
-    this.#table = new MemberTable({ countMax: this.#options.memberCountMax })
+    this.#table = new MemberTable({ countMax: this.#options.memberCountMax }, dependencies.columns)
     this.#suspicions = new Suspicions(this.#options)
     this.#spreading = new Spreading(this.#table, this.#suspicions, this.#options)
     this.#probing = new Probing(this.#table, this.#spreading, dependencies.own, this.#options)
@@ -356,4 +356,5 @@ export interface MembershipDependencies {
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   /** Whether a peer that is not in the table is to be watched from now on. It is judged by its name, before it says more. All are, by default. */
   readonly mayWatch?: (peer: PeerId) => boolean
+  readonly columns?: Columns | undefined
 }

@@ -1,4 +1,4 @@
-import { keyOf, type Descriptor } from '../descriptor/index.ts'
+import { keyOf, type Column, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 
 /** Slots for each row; at most two of three are taken, so that a search looks at two or three. */
@@ -12,19 +12,20 @@ export class PeerIndex {
   /** The row and one; 0 is empty. */
   #slots = new Uint16Array(0)
 
-  /** Starts anew with the first `count` rows, with room for `capacity`, at least 1 and at most `ROW_COUNT_MAX`. */
-  rebuild(rows: readonly Descriptor[], count: number, capacity: number): void {
-    this.#slots = new Uint16Array(Math.ceil(capacity * SLOTS_PER_ROW))
-    for (let row = 0; row < count; row++) this.add(rows[row]!, row)
+  /** Starts anew with the first `count` rows, with room for all of them: at least 1 and at most `ROW_COUNT_MAX`. */
+  rebuild(rows: Column, count: number): void {
+    this.#slots = new Uint16Array(Math.ceil(rows.length * SLOTS_PER_ROW))
+    for (let row = 0; row < count; row++) this.add(rows.at(row)!, row)
   }
 
   /** The row among these of the peer, whose `peerKey` this is; or -1. */
-  rowOf(peer: PeerId, key: number, rows: readonly Descriptor[]): number {
+  rowOf(peer: PeerId, key: number, rows: Column): number {
     const slots = this.#slots
     if (slots.length === 0) return -1
     for (let slot = this.#home(key); slots[slot] !== 0; slot = this.#after(slot)) {
       const row = slots[slot]! - 1
-      if (keyOf(rows[row]!) === key && rows[row]!.peer === peer) return row
+      const held = rows.at(row)!
+      if (keyOf(held) === key && held.peer === peer) return row
     }
     return -1
   }
@@ -44,12 +45,12 @@ export class PeerIndex {
   }
 
   /** Takes the peer in this row out. The rows must still hold whom the index has there. */
-  remove(row: number, rows: readonly Descriptor[]): void {
+  remove(row: number, rows: Column): void {
     const slots = this.#slots
-    let hole = this.#slotOf(rows[row]!, row)
+    let hole = this.#slotOf(rows.at(row)!, row)
     // Whoever was displaced over the hole moves back into it: a search stops at the first empty slot.
     for (let slot = this.#after(hole); slots[slot] !== 0; slot = this.#after(slot)) {
-      const home = this.#home(keyOf(rows[slots[slot]! - 1]!))
+      const home = this.#home(keyOf(rows.at(slots[slot]! - 1)!))
       if (this.#distance(home, slot) < this.#distance(hole, slot)) continue
       slots[hole] = slots[slot]!
       hole = slot

@@ -1,4 +1,13 @@
-import { isNewer, isSameNode, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
+import {
+  descriptorsIn,
+  isNewer,
+  isSameNode,
+  keyOf,
+  peerKey,
+  plainColumns,
+  type Column,
+  type Descriptor,
+} from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 
 /** Nodes in a sample: enough to tell 64 ranks roughly apart, at 2 KiB a node that keeps one. */
@@ -11,8 +20,12 @@ export const SAMPLE_COUNT_MAX = 256
  */
 export class Sample {
   /** Empty until there is one. */
-  #places: (Descriptor | undefined)[] = []
+  readonly #places: Column
   #count = 0
+
+  constructor(columns = plainColumns) {
+    this.#places = columns()
+  }
 
   get count(): number {
     return this.#count
@@ -20,23 +33,23 @@ export class Sample {
 
   add(descriptor: Descriptor): void {
     const place = placeOf(keyOf(descriptor))
-    const held = this.#places[place]
+    const held = this.#places.at(place)
     if (held !== undefined && isSameNode(held, descriptor) && isNewer(held, descriptor)) return
     if (held === undefined) this.#count++
-    if (this.#places.length === 0) this.#places = Array.from({ length: SAMPLE_COUNT_MAX })
-    this.#places[place] = descriptor
+    if (this.#places.length === 0) this.#places.resize(SAMPLE_COUNT_MAX)
+    this.#places.set(place, descriptor)
   }
 
   forget(peer: PeerId): void {
     const place = placeOf(peerKey(peer))
-    if (this.#places[place]?.peer !== peer) return
-    this.#places[place] = undefined
+    if (this.#places.at(place)?.peer !== peer) return
+    this.#places.set(place, undefined)
     this.#count--
   }
 
   /** In the order of their places, whatever the order in which they were met. */
   descriptors(): readonly Descriptor[] {
-    return this.#places.filter((descriptor) => descriptor !== undefined)
+    return descriptorsIn(this.#places)
   }
 }
 

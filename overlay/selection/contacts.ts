@@ -1,4 +1,4 @@
-import { isNewer, isSameNode, type Descriptor } from '../descriptor/index.ts'
+import { descriptorsIn, isNewer, isSameNode, plainColumns, type Column, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId, Rng } from '../env/index.ts'
 
 /** Slots at one level: the three bits of a key that follow the one in which it differs from ours. */
@@ -26,10 +26,14 @@ const ALL_SLOTS: Slots = { first: 0, slotCount: SLOT_COUNT }
  * live, by its own word or by report; of three for a slot the two heard of last stay.
  */
 export class Contacts {
-  #held: (Descriptor | undefined)[] = []
+  readonly #held: Column
   /** Cycles since `#firstCycle`, in two bytes: a simulation holds a hundred million. */
   #heardAt = new Uint16Array(0)
   #firstCycle = -CYCLES_KEPT
+
+  constructor(columns = plainColumns) {
+    this.#held = columns()
+  }
 
   /** Levels below this one have slots. */
   get levelCount(): number {
@@ -37,13 +41,11 @@ export class Contacts {
   }
 
   get count(): number {
-    let count = 0
-    for (const descriptor of this.#held) if (descriptor !== undefined) count++
-    return count
+    return this.descriptors().length
   }
 
-  *descriptors(): Generator<Descriptor> {
-    for (const descriptor of this.#held) if (descriptor !== undefined) yield descriptor
+  descriptors(): Descriptor[] {
+    return descriptorsIn(this.#held)
   }
 
   put(level: number, slot: number, descriptor: Descriptor, cycle: number): void {
@@ -52,12 +54,12 @@ export class Contacts {
     const heardAt = Math.max(cycle - this.#firstCycle, 0)
     const start = level * LEVEL_SIZE + slot * SLOT_SIZE
     const index = this.#indexFor(start, descriptor)
-    const known = this.#held[index]
+    const known = this.#held.at(index)
     if (known !== undefined && isSameNode(known, descriptor)) {
-      if (isNewer(descriptor, known)) this.#held[index] = descriptor
+      if (isNewer(descriptor, known)) this.#held.set(index, descriptor)
       this.#heardAt[index] = Math.max(this.#heardAt[index]!, heardAt)
     } else if (known === undefined || this.#heardAt[index]! <= heardAt) {
-      this.#held[index] = descriptor
+      this.#held.set(index, descriptor)
       this.#heardAt[index] = heardAt
     }
   }
@@ -65,28 +67,28 @@ export class Contacts {
   /** Those in one slot, the one heard of last first. */
   slot(level: number, slot: number): Descriptor[] {
     const start = level * LEVEL_SIZE + slot * SLOT_SIZE
-    const [one, other] = [this.#held[start], this.#held[start + 1]]
+    const [one, other] = [this.#held.at(start), this.#held.at(start + 1)]
     if (one === undefined || other === undefined) return [one ?? other].filter((held) => held !== undefined)
     return this.#heardAt[start]! >= this.#heardAt[start + 1]! ? [one, other] : [other, one]
   }
 
   /** All at one level. */
   level(level: number): Descriptor[] {
-    return this.#held.slice(level * LEVEL_SIZE, (level + 1) * LEVEL_SIZE).filter((held) => held !== undefined)
+    return descriptorsIn(this.#held, level * LEVEL_SIZE, (level + 1) * LEVEL_SIZE)
   }
 
   /** The same, or those of some slots side by side, by when they were last known to live. */
   lastHeardFirst(level: number, { first, slotCount }: Slots = ALL_SLOTS): Descriptor[] {
     return Array.from({ length: slotCount * SLOT_SIZE }, (_, at) => level * LEVEL_SIZE + first * SLOT_SIZE + at)
-      .filter((index) => this.#held[index] !== undefined)
+      .filter((index) => this.#held.at(index) !== undefined)
       .sort((one, other) => this.#heardAt[other]! - this.#heardAt[one]!)
-      .map((index) => this.#held[index]!)
+      .map((index) => this.#held.at(index)!)
   }
 
   remove(level: number, peer: PeerId): boolean {
     for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++) {
-      if (this.#held[index]?.peer !== peer) continue
-      this.#held[index] = undefined
+      if (this.#held.at(index)?.peer !== peer) continue
+      this.#held.set(index, undefined)
       return true
     }
     return false
@@ -95,7 +97,7 @@ export class Contacts {
   /** Any; undefined where none was hit in a few tries. */
   pick(rng: Rng): Descriptor | undefined {
     for (let tries = 0; tries < PICK_TRIES && this.#held.length > 0; tries++) {
-      const descriptor = this.#held[rng.below(this.#held.length)]
+      const descriptor = this.#held.at(rng.below(this.#held.length))
       if (descriptor !== undefined) return descriptor
     }
     return undefined
@@ -110,7 +112,7 @@ export class Contacts {
     const start = rng.below(length)
     for (let step = 0; step < length && descriptors.length < count; step++) {
       const index = (start + step * STRIDE) % length
-      const descriptor = this.#held[index]
+      const descriptor = this.#held.at(index)
       if (descriptor === undefined || this.#cycleAt(index) < sinceCycle) continue
       descriptors.push(descriptor)
       heardAt.push(this.#cycleAt(index))
@@ -136,7 +138,7 @@ export class Contacts {
     for (let level = this.levelCount - 1; level >= 0 && heard.descriptors.length < count; level--) {
       const index = levels & (1 << level) ? this.#firstAt(level, sinceCycle) : -1
       if (index < 0) continue
-      heard.descriptors.push(this.#held[index]!)
+      heard.descriptors.push(this.#held.at(index)!)
       heard.heardAt.push(this.#cycleAt(index))
     }
     return heard
@@ -144,18 +146,18 @@ export class Contacts {
 
   /** Everyone from this level on. */
   from(level: number): Descriptor[] {
-    return this.#held.slice(level * LEVEL_SIZE).filter((held) => held !== undefined)
+    return descriptorsIn(this.#held, level * LEVEL_SIZE)
   }
 
   /** Up to `count` contacts, from the deepest levels that have any. */
   nearest(count: number): Descriptor[] {
-    return this.from(0).slice(-count)
+    return this.descriptors().slice(-count)
   }
 
   /** They go, and are returned: the cell grew to take them in. */
   takeFrom(level: number): Descriptor[] {
     const taken = this.from(level)
-    this.#held = this.#held.slice(0, level * LEVEL_SIZE)
+    this.#held.resize(Math.min(level, this.levelCount) * LEVEL_SIZE)
     this.#heardAt = this.#heardAt.slice(0, this.#held.length)
     return taken
   }
@@ -174,23 +176,22 @@ export class Contacts {
     const heardAt = new Uint16Array(levelCount * LEVEL_SIZE)
     heardAt.set(this.#heardAt)
     this.#heardAt = heardAt
-    // An array that grows by itself takes room to grow further.
-    this.#held = this.#held.concat(new Array<undefined>(heardAt.length - this.#held.length).fill(undefined))
+    this.#held.resize(heardAt.length)
   }
 
   /** Where the first of a level stands that was heard of since then; -1 where none does. */
   #firstAt(level: number, sinceCycle: number): number {
     for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++)
-      if (this.#held[index] !== undefined && this.#cycleAt(index) >= sinceCycle) return index
+      if (this.#held.at(index) !== undefined && this.#cycleAt(index) >= sinceCycle) return index
     return -1
   }
 
   #indexFor(start: number, descriptor: Descriptor): number {
     let oldest = start
     for (let index = start; index < start + SLOT_SIZE; index++) {
-      const held = this.#held[index]
+      const held = this.#held.at(index)
       if (held !== undefined && isSameNode(held, descriptor)) return index
-      if (this.#held[oldest] === undefined) continue
+      if (this.#held.at(oldest) === undefined) continue
       if (held === undefined || this.#heardAt[index]! < this.#heardAt[oldest]!) oldest = index
     }
     return oldest

@@ -1,4 +1,4 @@
-import type { Descriptor } from '../descriptor/index.ts'
+import type { Columns, Descriptor } from '../descriptor/index.ts'
 import type { Interning, PeerId, Rng } from '../env/index.ts'
 import { commonPrefix, prefixMatches } from '../placement/index.ts'
 import type { Block } from './block.ts'
@@ -13,6 +13,12 @@ export interface GroupingOptions {
   readonly cellCountMin: number
   /** After a cell had to split again, so long (in cycles) before it may grow again; doubled each time. */
   readonly growRestCycles: number
+}
+
+/** How the nodes of one process hold their cells and contacts in less memory. */
+export interface SharedRoom {
+  readonly blocks?: Interning<Block> | undefined
+  readonly columns?: Columns | undefined
 }
 
 /** Where a descriptor belongs, and whether that was known. */
@@ -34,7 +40,7 @@ export class Grouping {
   /** Of a descriptor, in this grouping. */
   readonly keyOf: (descriptor: Descriptor) => number
   readonly cell: Cell
-  readonly contacts = new Contacts()
+  readonly contacts: Contacts
   readonly #options: GroupingOptions
   #ownKey: number
   #depth = 0
@@ -47,10 +53,11 @@ export class Grouping {
     own: Descriptor,
     keyOf: (descriptor: Descriptor) => number,
     options: GroupingOptions,
-    blocks?: Interning<Block>,
+    { blocks, columns }: SharedRoom = {},
   ) {
     this.keyOf = keyOf
     this.cell = new Cell(blocks)
+    this.contacts = new Contacts(columns)
     this.#options = options
     this.#ownKey = keyOf(own)
     this.cell.put(own)

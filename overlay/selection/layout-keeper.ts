@@ -1,4 +1,4 @@
-import type { Descriptor } from '../descriptor/index.ts'
+import type { Columns, Descriptor } from '../descriptor/index.ts'
 import type { Surroundings } from '../env/index.ts'
 import {
   driftOf,
@@ -36,14 +36,15 @@ export type Verdict =
 export class LayoutKeeper {
   readonly #checker: LayoutChecker
   readonly #options: SelectionOptions
-  readonly #sample = new Sample()
+  readonly #sample: Sample
   readonly #popularity = new Popularity()
   /** The newest first. */
   #tables: readonly Table[] = []
 
-  constructor(checker: LayoutChecker, options: SelectionOptions) {
+  constructor(checker: LayoutChecker, options: SelectionOptions, columns?: Columns) {
     this.#checker = checker
     this.#options = options
+    this.#sample = new Sample(columns)
   }
 
   get tables(): readonly Table[] {

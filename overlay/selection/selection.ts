@@ -1,28 +1,25 @@
 import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
-import type { Env, Interning, PeerId, Protocol, Surroundings } from '../env/index.ts'
+import type { Env, PeerId, Protocol, Surroundings } from '../env/index.ts'
 import type { Layout, LayoutChecker } from '../placement/index.ts'
 import { RateLimit } from '../sampling/index.ts'
-import type { Block } from './block.ts'
 import { CellGossip, type CellGossipDependencies, type KnownCell } from './cell-gossip.ts'
 import { cellKindsOf, HOME, type CellKind } from './cell-kind.ts'
 import { Cells } from './cells.ts'
 import { Gone } from './gone.ts'
-import { Grouping, type GroupingOptions } from './grouping.ts'
+import { Grouping, type GroupingOptions, type SharedRoom } from './grouping.ts'
 import { Intake } from './intake.ts'
 import { LayoutKeeper, type Table } from './layout-keeper.ts'
 import { NOBODY, type CellName, type SelectionMessage } from './messages.ts'
 import { Obituaries } from './obituaries.ts'
 import { SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
 
-export interface SelectionDependencies {
+export interface SelectionDependencies extends SharedRoom {
   /** This node's newest descriptor. */
   readonly own: () => Descriptor
   readonly checker: DescriptorChecker
   /** Whether membership has nothing against this word of the node. */
   readonly mayLive: (descriptor: Descriptor) => boolean
   readonly layouts: LayoutChecker
-  /** What cells hold, shared with other nodes of this process. */
-  readonly blocks?: Interning<Block> | undefined
 }
 
 /** What a node knows of a grid that it has long been in. */
@@ -82,7 +79,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     const { own, checker, mayLive, layouts } = dependencies
     this.#dependencies = dependencies
     this.#options = options === undefined ? SELECTION_DEFAULTS : { ...SELECTION_DEFAULTS, ...options }
-    this.#layouts = new LayoutKeeper(layouts, this.#options)
+    this.#layouts = new LayoutKeeper(layouts, this.#options, dependencies.columns)
     const cycle = (env: SelectionEnv): number => this.#cycle(env)
     this.#gossip = {
       own,
@@ -295,8 +292,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   // Small things.
 
   #createCell({ name, keyOf }: CellKind, bounds: GroupingOptions): CellGossip {
-    const { own, blocks } = this.#dependencies
-    return new CellGossip(name, new Grouping(own(), keyOf, bounds, blocks), this.#gossip, this.#options)
+    const grouping = new Grouping(this.#dependencies.own(), keyOf, bounds, this.#dependencies)
+    return new CellGossip(name, grouping, this.#gossip, this.#options)
   }
 
   /** Of cells that are this share of a home cell. */

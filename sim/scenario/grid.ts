@@ -13,6 +13,7 @@ import { collectByHeapSize, type NodeHost, type Simulation } from '../engine/ind
 import type { AttackedViews } from '../metrics/index.ts'
 import type { Population } from '../population/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
+import { numberedColumns } from './numbered-columns.ts'
 
 export interface GridOptions {
   readonly population: Population
@@ -35,6 +36,7 @@ export class DiscoveryGrid extends GridNodes {
     expressions: new ExpressionCache(),
     plans: new PlanCache(),
     blocks: new Interning<Block>(),
+    columns: numberedColumns(),
     slices: new Interning<Slice>(),
   }
   /** Not where some lie: what nodes of one commons tell each other passes no host. */

@@ -1,0 +1,47 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { descriptorsIn, mintDescriptor, type Columns, type Descriptor } from '../../overlay/descriptor/index.ts'
+import { HandEnv, peerIds } from '../overlay/descriptor/hand-env.ts'
+
+const minted = peerIds(300).map((id) =>
+  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
+)
+/** A copy has the hash of its original, and is another. */
+const descriptors = minted.flatMap((descriptor) => [descriptor, { ...descriptor }])
+
+const step = fc.oneof(
+  fc.record({ length: fc.nat(9) }),
+  fc.record({ row: fc.nat(8), descriptor: fc.option(fc.constantFrom(...descriptors), { nil: undefined }) }),
+)
+
+/** The promises of `Column`: a daemon's keep them, and a simulation's. */
+export function columnSuite(makeColumns: () => Columns): void {
+  test('law: a column holds what a list would, however it is set and resized', () => {
+    const columns = makeColumns()
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 40 }), (steps) => {
+        const column = columns()
+        const list: (Descriptor | undefined)[] = []
+        for (const next of steps) {
+          if ('length' in next) column.resize((list.length = next.length))
+          else if (next.row < list.length) column.set(next.row, (list[next.row] = next.descriptor))
+          expect(column.length).toBe(list.length)
+          for (let row = 0; row <= list.length; row++) expect(column.at(row)).toBe(list[row])
+        }
+        expect(descriptorsIn(column, 1, 6)).toEqual(list.slice(1, 6).filter(Boolean))
+      }),
+    )
+  })
+
+  test('columns of one maker give back the very descriptors that each was given', () => {
+    const columns = makeColumns()
+    const filled = [descriptors, descriptors.toReversed()].map((given) => {
+      const column = columns()
+      column.resize(given.length)
+      for (const [row, descriptor] of given.entries()) column.set(row, descriptor)
+      return { given, column }
+    })
+    for (const { given, column } of filled)
+      for (const [row, descriptor] of given.entries()) expect(column.at(row)).toBe(descriptor)
+  })
+}
