@@ -10,9 +10,17 @@ export function collectByHeapSize(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
 }
 
-/** For nodes that leave little garbage. Left to itself V8 lets it gather until it is three times what lives. */
-export function collectEarly(): void {
-  setFlagsFromString('--heap-growing-percent=20')
+/**
+ * How much garbage may gather, as a share of what lives. Left to itself V8 lets it become three times as much; with less than a fifth it
+ * would do little but collect.
+ */
+const GARBAGE_SHARE_MIN = 0.2
+const GARBAGE_SHARE_MAX = 1.5
+
+/** Collects when garbage has come to this share of what lives, or to the nearest that makes sense; without one as early as does. */
+export function collectEarly(garbageShare = GARBAGE_SHARE_MIN): void {
+  const share = Math.min(Math.max(garbageShare, GARBAGE_SHARE_MIN), GARBAGE_SHARE_MAX)
+  setFlagsFromString(`--heap-growing-percent=${Math.round(100 * share)}`)
 }
 
 /**

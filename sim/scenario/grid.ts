@@ -9,7 +9,7 @@ import { LayoutChecker } from '../../overlay/placement/index.ts'
 import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
 import { PlanCache, type Block } from '../../overlay/selection/index.ts'
 import type { Infiltration } from '../adversary/index.ts'
-import { collectByHeapSize, type NodeHost, type Simulation } from '../engine/index.ts'
+import { collectByHeapSize, collectEarly, type NodeHost, type Simulation } from '../engine/index.ts'
 import type { AttackedViews } from '../metrics/index.ts'
 import type { Population } from '../population/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
@@ -75,6 +75,12 @@ export class DiscoveryGrid extends GridNodes {
     return this.#surroundings!
   }
 
+  override add(): number {
+    const index = super.add()
+    if (this.nodesCount % TUNED_EVERY === 0) collectEarly(HEAP_NODES_COUNT / this.upCount - 1)
+    return index
+  }
+
   /** What a life held in memory is gone with it. */
   override crash(index: number): void {
     super.crash(index)
@@ -130,6 +136,10 @@ export class DiscoveryGrid extends GridNodes {
   }
 }
 
+/** Garbage may take the room of the nodes that a grid lacks of so many: a small one is seldom collected, and 100,000 stay within 6 GB. */
+const HEAP_NODES_COUNT = 125_000
+/** Nodes that join until that is worked out anew. */
+const TUNED_EVERY = 1_000
 const CHECKED_COUNT_MAX = 1 << 20
 /** Whoever ever joins counts. Room that is not used costs nothing. */
 const NODES_COUNT_MAX = 1 << 19
