@@ -1,5 +1,5 @@
-import { spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawn } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest'
@@ -7,6 +7,7 @@ import * as codec from '../../node/codec/index.ts'
 import { runSimCommand } from '../../sim/index.ts'
 import { SCENARIOS } from '../../sim/scenario/index.ts'
 
+const launcher = join(import.meta.dirname, '../../roost')
 const folder = mkdtempSync(join(tmpdir(), 'roost-sim-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 afterEach(() => vi.restoreAllMocks())
@@ -156,8 +157,6 @@ test('list names every scenario with what it can be told', async () => {
 })
 
 test('ctrl-c ends a run with 130 and nothing on stdout', async () => {
-  const launcher = join(import.meta.dirname, '../../roost')
-  expect(existsSync(launcher)).toBe(true)
   const child = spawn(launcher, ['sim', 'run', 'sampling', '--nodes', '2000', '--cycles', '100000', '--seed', '1'])
   let [stdout, stderr] = ['', '']
   child.stdout.on('data', (text) => (stdout += String(text)))
@@ -172,4 +171,17 @@ test('ctrl-c ends a run with 130 and nothing on stdout', async () => {
   expect(await status).toBe(130)
   expect(stderr).toContain('interrupted')
   expect(stdout).toBe('')
+})
+
+test('a simulation has a heap of 16 GiB, unless NODE_OPTIONS names another', () => {
+  const teller = file(
+    'heap.cjs',
+    "console.log('%d', require('node:v8').getHeapStatistics().heap_size_limit); process.exit()",
+  )
+  const heapGib = (options: string): number => {
+    const env = { ...process.env, NODE_OPTIONS: `--require ${teller} ${options}` }
+    return Math.floor(Number(execFileSync(launcher, ['sim', 'list'], { env, encoding: 'utf8' })) / 2 ** 30)
+  }
+  expect(heapGib('')).toBe(16)
+  expect(heapGib('--max-old-space-size=3072')).toBe(3)
 })
