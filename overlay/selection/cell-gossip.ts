@@ -18,7 +18,7 @@ import {
 } from './messages.ts'
 import type { SelectionOptions } from './options.ts'
 import { givePages, pushPages, type PageSource } from './page.ts'
-import { isYoung, Relay } from './relay.ts'
+import { isYoung, Relay, type Told } from './relay.ts'
 import type { SelectionEnv } from './selection.ts'
 
 type MessageOf<Type extends SelectionMessage['type']> = SelectionMessage & { readonly type: Type }
@@ -140,8 +140,8 @@ export class CellGossip {
   }
 
   sendOverdue(env: SelectionEnv): void {
-    for (const { hearer, descriptors, gone, within } of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
-      this.#push(hearer, descriptors, gone, within, this.#ownPart, env)
+    for (const told of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
+      this.#push(told, this.#ownPart, env)
   }
 
   /** Lets a peer compare, and see how new our layout is. */
@@ -195,8 +195,7 @@ export class CellGossip {
     // What was gathered before the cell split may lie outside of it now.
     const part = { key: this.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.grouping.depth) }
     this.#gatheredDepth = Number.POSITIVE_INFINITY
-    for (const { hearer, descriptors, gone, within } of this.#relay.take(this.#dependencies.own(), turn))
-      this.#push(hearer, descriptors, gone, within, part, env)
+    for (const told of this.#relay.take(this.#dependencies.own(), turn)) this.#push(told, part, env)
   }
 
   /** This node says something new of itself. Where that takes it to another cell, the one it was in hears that what it was is gone. */
@@ -210,8 +209,8 @@ export class CellGossip {
   #takeLeave(descriptor: Descriptor, env: SelectionEnv): void {
     const { peer, sequence } = this.#dependencies.own()
     const before = { peer, sequence: sequence - 1 }
-    for (const hearer of this.#pickSome(LEAVE_COUNT, env))
-      this.#push(hearer, [descriptor], [before], EVERYONE, ANYWHERE, env)
+    const hearers = this.#pickSome(LEAVE_COUNT, env)
+    this.#push({ hearers, descriptors: [descriptor], gone: [before], within: EVERYONE }, ANYWHERE, env)
   }
 
   // Where one belongs.
@@ -254,7 +253,8 @@ export class CellGossip {
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
     if (eldest === undefined) return
-    this.#push(eldest, [this.#dependencies.own()], [], EVERYONE, this.#ownPart, env)
+    const descriptors = [this.#dependencies.own()]
+    this.#push({ hearers: [eldest], descriptors, gone: [], within: EVERYONE }, this.#ownPart, env)
     this.#sendSummary(eldest, false, env)
   }
 
@@ -496,15 +496,9 @@ export class CellGossip {
     for (const page of givePages(this.#source(part), descriptors, gone)) env.send(to, page)
   }
 
-  #push(
-    to: PeerId,
-    descriptors: readonly Descriptor[],
-    gone: readonly Claim[],
-    within: number,
-    part: CellPart,
-    env: SelectionEnv,
-  ): void {
-    for (const page of pushPages(this.#source(part), descriptors, gone, within)) env.send(to, page)
+  #push({ hearers, descriptors, gone, within }: Told, part: CellPart, env: SelectionEnv): void {
+    const pages = pushPages(this.#source(part), descriptors, gone, within)
+    for (const hearer of hearers) for (const page of pages) env.send(hearer, page)
   }
 
   get #ownPart(): CellPart {

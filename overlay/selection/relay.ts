@@ -5,7 +5,7 @@ import { EVERYONE, NOBODY, type Claim } from './messages.ts'
 
 /** What a message of news says, to whom it goes, and who is to hear of it from there. */
 export interface Told {
-  readonly hearer: PeerId
+  readonly hearers: readonly PeerId[]
   readonly descriptors: readonly Descriptor[]
   readonly gone: readonly Claim[]
   readonly within: number
@@ -50,8 +50,8 @@ export class Relay {
   /** All that is to be sent now. Members take turns as heads, by the number of the turn that it is. */
   take(own: Descriptor, turn: number): Told[] {
     const told: Told[] = []
-    if (this.#first !== undefined) this.#tellHeads(own, this.#first, turn, told)
-    if (this.#handed !== undefined) tellEach(this.#cell.partOf(keyOf(own), this.#within), own, this.#handed, told)
+    if (this.#first !== undefined) told.push(this.#toHeads(own, this.#first, turn))
+    if (this.#handed !== undefined) told.push(toEach(this.#cell.partOf(keyOf(own), this.#within), own, this.#handed))
     this.#first = undefined
     this.#handed = undefined
     this.#within = NOBODY
@@ -80,23 +80,23 @@ export class Relay {
       if (cell.get(descriptor.peer)?.sequence === descriptor.sequence) overdue.push(descriptor)
     }
     if (this.#expected?.size === 0) this.#expected = undefined
-    const told: Told[] = []
-    if (overdue.length > 0)
-      tellEach(cell.partOf(keyOf(own), cell.partBits), own, { descriptors: overdue, gone: [] }, told)
-    return told
+    if (overdue.length === 0) return []
+    return [toEach(cell.partOf(keyOf(own), cell.partBits), own, { descriptors: overdue, gone: [] })]
   }
 
-  #tellHeads(own: Descriptor, news: News, turn: number, told: Told[]): void {
+  #toHeads(own: Descriptor, news: News, turn: number): Told {
     const cell = this.#cell
-    if (cell.count <= DIRECT_COUNT) return tellEach(cell.descriptors(), own, news, told)
+    if (cell.count <= DIRECT_COUNT) return toEach(cell.descriptors(), own, news)
     const within = cell.partBits
+    const hearers: PeerId[] = []
     for (let part = 0; part < 1 << within; part++) {
       const members = cell.partAt(part, within)
       const head = members[turn % members.length]
       if (head === undefined) continue
       if (head.peer === own.peer) this.#hand(news, within)
-      else told.push({ hearer: head.peer, ...news, within })
+      else hearers.push(head.peer)
     }
+    return { hearers, ...news, within }
   }
 
   #hand({ descriptors, gone }: News, within: number): void {
@@ -126,8 +126,8 @@ function nothing(): News {
 }
 
 /** Each of these but oneself, who is to tell nobody. */
-function tellEach(hearers: readonly Descriptor[], own: Descriptor, news: News, told: Told[]): void {
-  for (const { peer } of hearers) if (peer !== own.peer) told.push({ hearer: peer, ...news, within: NOBODY })
+function toEach(members: readonly Descriptor[], own: Descriptor, news: News): Told {
+  return { hearers: members.map(({ peer }) => peer).filter((peer) => peer !== own.peer), ...news, within: NOBODY }
 }
 
 /** In a cell as small as that, whoever has news tells everyone. */

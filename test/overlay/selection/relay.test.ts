@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { keyOf, mintDescriptor, type Descriptor, type PeerId } from '../../../overlay/index.ts'
 import { Cell } from '../../../overlay/selection/cell.ts'
 import { EVERYONE, NOBODY } from '../../../overlay/selection/messages.ts'
-import { Relay, type Told } from '../../../overlay/selection/relay.ts'
+import { Relay } from '../../../overlay/selection/relay.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const descriptors = peerIds(400).map((id) =>
@@ -30,25 +30,26 @@ function cellOf(count: number): Member[] {
   return all.map((own) => new Member(own, all))
 }
 
-/** Tells one member, lets everyone hand on what they hear until nothing is left, and gives all that was sent. */
-function spread(members: readonly Member[], first: Member): Told[] {
+/** Tells one member, lets everyone hand on what they hear until nothing is left, and counts the messages. */
+function spread(members: readonly Member[], first: Member): number {
   const byId = new Map<PeerId, Member>(members.map((member) => [member.own.peer, member]))
-  const told: Told[] = []
+  let sentCount = 0
   first.hearings = 1
   first.relay.tell(NEWS, EVERYONE)
   for (let fresh = [first]; fresh.length > 0;) {
     const next: Member[] = []
     for (const { own, relay } of fresh)
-      for (const message of relay.take(own, 7)) {
-        const hearer = byId.get(message.hearer)!
-        told.push(message)
-        if (++hearer.hearings > 1 || message.within === NOBODY) continue
-        hearer.relay.tell(NEWS, message.within)
-        next.push(hearer)
-      }
+      for (const { hearers, within } of relay.take(own, 7))
+        for (const peer of hearers) {
+          const hearer = byId.get(peer)!
+          sentCount++
+          if (++hearer.hearings > 1 || within === NOBODY) continue
+          hearer.relay.tell(NEWS, within)
+          next.push(hearer)
+        }
     fresh = next
   }
-  return told
+  return sentCount
 }
 
 describe('news', () => {
@@ -56,9 +57,9 @@ describe('news', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 300 }), fc.nat(), (count, at) => {
         const members = cellOf(count)
-        const told = spread(members, members[at % count]!)
+        const sentCount = spread(members, members[at % count]!)
         expect(members.filter(({ hearings }) => hearings === 0)).toEqual([])
-        expect(told.length).toBeLessThanOrEqual(count + 32)
+        expect(sentCount).toBeLessThanOrEqual(count + 32)
       }),
       { numRuns: 30 },
     )
@@ -68,7 +69,7 @@ describe('news', () => {
     const members = cellOf(400)
     const first = members[3]!
     first.relay.tell(NEWS, EVERYONE)
-    expect(first.relay.take(first.own, 0).length).toBeLessThanOrEqual(32 + 45)
+    expect(first.relay.take(first.own, 0).flatMap(({ hearers }) => hearers).length).toBeLessThanOrEqual(32 + 45)
   })
 
   test('of many at once goes out together, and beyond the bound it is left to the exchanges', () => {
@@ -94,7 +95,7 @@ describe('news that came by an exchange', () => {
     expect(relay.takeOverdue(own, 1_000)).toEqual([])
     const told = relay.takeOverdue(own, 1_001)
     const part = cell.partOf(keyOf(own), cell.partBits).filter((one) => one !== own)
-    expect(told.map(({ hearer }) => hearer)).toEqual(part.map(({ peer }) => peer))
+    expect(told.flatMap(({ hearers }) => hearers)).toEqual(part.map(({ peer }) => peer))
     expect(told[0]).toMatchObject({ descriptors: [overheard[1]], within: NOBODY })
     expect(relay.takeOverdue(own, 1_001)).toEqual([])
   })
