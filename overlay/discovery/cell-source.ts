@@ -21,6 +21,7 @@ import {
 } from '../selection/index.ts'
 import { Distrust } from './distrust.ts'
 import { Errands, type Errand } from './errands.ts'
+import { bestAnswer } from './hedging.ts'
 import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
 
 export interface CellSourceDependencies {
@@ -272,23 +273,16 @@ class CellSeeking implements Seeking {
     this.#askOn(lastStep)
   }
 
-  /**
-   * An answer of those who are next for an errand, and are added to `tried`. Late in a search two are asked, since one may be silent: then the first
-   * who is there counts, before one who only knows the way.
-   */
+  /** An answer of those who are next for an errand, and are added to `tried`. Late in a search two are asked, since one may be silent. */
   async #askSome(errand: Errand, tried: PeerId[], step: number): Promise<AnswerOf | 'nobody' | undefined> {
-    const asking: Promise<AnswerOf>[] = []
+    const asking: Promise<AnswerOf | undefined>[] = []
     while (asking.length < (step >= HEDGED_STEP ? 2 : 1)) {
       const contact = this.#contactFor(errand, tried)
       if (contact === undefined) break
       tried.push(contact.peer)
-      asking.push(this.#ask(contact, errand, step).then((answered) => answered ?? Promise.reject()))
+      asking.push(this.#ask(contact, errand, step))
     }
-    if (asking.length === 0) return 'nobody'
-    const isThere = ({ answer }: AnswerOf): boolean => !answer.referrals.some((one) => isSameRegion(one, errand))
-    return Promise.any(asking.map((asked) => asked.then((one) => (isThere(one) ? one : Promise.reject()))))
-      .catch(() => Promise.any(asking))
-      .catch(() => undefined)
+    return asking.length === 0 ? 'nobody' : bestAnswer(asking)
   }
 
   /** Nobody speaks for a region. Whoever was named for it may match all the same. */
