@@ -13,6 +13,7 @@ import type { ProtocolEnv } from './protocol-env.ts'
 import { EventQueue } from './queue.ts'
 import { Roster } from './roster.ts'
 import * as layout from './rows.ts'
+import { unstow } from './stowage.ts'
 import { Trace, typeWord } from './trace.ts'
 
 const { KIND } = layout
@@ -227,7 +228,7 @@ export class Kernel {
     const { crowd, protocols, desks } = this.channels[channel]!
     const isSeated = crowd !== undefined && crowd.has(target)
     const env = isSeated ? crowd.enter(target) : desks[target]
-    let message = payload
+    let message = unstow(payload)
     if (env === undefined) {
       this.counts.refused++
       return

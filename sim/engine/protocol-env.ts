@@ -7,6 +7,7 @@ import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
 import type { Parcel, Passage } from './passage.ts'
 import * as layout from './rows.ts'
+import { stow } from './stowage.ts'
 
 const { KIND } = layout
 
@@ -83,7 +84,7 @@ export class ProtocolEnv extends Chance implements Env<unknown, unknown, unknown
       return
     }
     kernel.measure(this.#channel, payload)
-    if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, payload)
+    if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, stow(payload))
     else {
       kernel.counts.sent++
       kernel.counts.lost++

@@ -11,6 +11,14 @@ export function collectByHeapSize(): void {
 }
 
 /**
+ * Has every object begin young. What V8 expects to last it makes among the old ones at once, in their widest holes; what is moved there later
+ * goes into the narrowest that fits.
+ */
+export function fillNarrowHolesFirst(): void {
+  setFlagsFromString('--no-allocation-site-pretenuring')
+}
+
+/**
  * How much garbage may gather, as a share of what lives. Left to itself V8 lets it become three times as much; with less than a fifth it
  * would do little but collect.
  */

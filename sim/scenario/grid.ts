@@ -9,7 +9,13 @@ import { LayoutChecker } from '../../overlay/placement/index.ts'
 import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
 import { PlanCache, type Block } from '../../overlay/selection/index.ts'
 import type { Infiltration } from '../adversary/index.ts'
-import { collectByHeapSize, collectEarly, type NodeHost, type Simulation } from '../engine/index.ts'
+import {
+  collectByHeapSize,
+  collectEarly,
+  fillNarrowHolesFirst,
+  type NodeHost,
+  type Simulation,
+} from '../engine/index.ts'
 import type { AttackedViews } from '../metrics/index.ts'
 import type { Population } from '../population/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
@@ -52,6 +58,7 @@ export class DiscoveryGrid extends GridNodes {
     if (!options.infiltration)
       this.#commons = new SamplingCommons({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
     collectByHeapSize()
+    fillNarrowHolesFirst()
   }
 
   get views(): AttackedViews {
@@ -137,7 +144,7 @@ export class DiscoveryGrid extends GridNodes {
 }
 
 /** Garbage may take the room of the nodes that a grid lacks of so many: a small one is seldom collected, and 100,000 that are established stay within 6 GB. */
-const HEAP_NODES_COUNT = 125_000
+const HEAP_NODES_COUNT = 115_000
 /** Nodes that join until that is worked out anew. */
 const TUNED_EVERY = 1_000
 const CHECKED_COUNT_MAX = 1 << 20

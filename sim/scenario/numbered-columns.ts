@@ -14,12 +14,14 @@ export function numberedColumns(): Columns {
 const NUMBER_COUNT_MAX = 2 ** 26
 const NOBODY = 0
 const SLOTS_START = 64
+/** A longer column lies outside the heap, among whose holes it would find none that is large enough. */
+const HEAP_ROWS_MAX = 192
 
 class NumberedColumn implements Column {
   length = 0
   readonly #register: Register
-  /** Two rows in each: a typed array would cost some 300 bytes beside its rows, and most columns have a hundred. */
-  #pairs: number[] = []
+  /** Two rows in each: a typed array would cost some 300 bytes beside its rows, and many columns have a hundred. */
+  #pairs: number[] | Float64Array = []
 
   constructor(register: Register) {
     this.#register = register
@@ -37,7 +39,8 @@ class NumberedColumn implements Column {
   resize(length: number): void {
     // The first row that goes may share its pair with one that stays.
     if (length < this.length) this.set(length, undefined)
-    const pairs = new Array<number>(Math.ceil(length / 2))
+    const pairCount = Math.ceil(length / 2)
+    const pairs = length > HEAP_ROWS_MAX ? new Float64Array(pairCount) : new Array<number>(pairCount)
     for (let at = 0; at < pairs.length; at++) pairs[at] = at < this.#pairs.length ? this.#pairs[at]! : NOBODY
     this.#pairs = pairs
     this.length = length

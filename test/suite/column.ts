@@ -33,6 +33,18 @@ export function columnSuite(makeColumns: () => Columns): void {
     )
   })
 
+  test('a column keeps its rows while it grows long and becomes short again', () => {
+    const column = makeColumns()()
+    for (const [row, descriptor] of minted.entries()) {
+      column.resize(row + 1)
+      column.set(row, descriptor)
+    }
+    expect(descriptorsIn(column, 0, column.length)).toEqual(minted)
+    column.resize(5)
+    column.resize(minted.length)
+    expect(descriptorsIn(column, 0, column.length)).toEqual(minted.slice(0, 5))
+  })
+
   test('columns of one maker give back the very descriptors that each was given', () => {
     const columns = makeColumns()
     const filled = [descriptors, descriptors.toReversed()].map((given) => {
