@@ -2,7 +2,8 @@
 //
 // One grid is asked for fifty machines and for all, by 200 queries that are made up and by those of a file: a large grid takes too long to make one
 // for each. Baseline: the bars that selection is held to, which are printed beside the figures.
-// `--population`, `--start`, `--queries FILE.jsonl`, `--nodes`, `--cycles` and `--seed` are those of `roost sim run churn`.
+// `--population`, `--start`, `--queries FILE.jsonl`, `--nodes`, `--cycles` and `--seed` are those of `roost sim run churn`. `--times 5` has each query for fifty asked
+// by five nodes, since the 99th percentile of 200 hangs on three of them; `--but-all` leaves out those for all, which take longest.
 
 import { parseArgs } from 'node:util'
 import { Simulation } from '../sim/engine/index.ts'
@@ -27,6 +28,8 @@ const { values } = parseArgs({
     start: { type: 'string', default: 'established' },
     queries: { type: 'string' },
     cycles: { type: 'string', default: '4' },
+    times: { type: 'string', default: '1' },
+    'but-all': { type: 'boolean' },
     seed: { type: 'string', default: '1' },
   },
 })
@@ -46,8 +49,9 @@ const { settings, network } = readSettings(
   { seed, nodesCount },
 )
 const ofFile = queries === undefined ? [] : readQuestions(readInput('--queries', queries), queries, WANTED)
-const forSome = [...ofFile, ...settings.questions!]
-const forAll = forSome.map((question) => ({ ...question, count: WANT_ALL }))
+const asked = [...ofFile, ...settings.questions!]
+const forSome = Array.from({ length: Number(values.times) }, () => asked).flat()
+const forAll = values['but-all'] ? [] : asked.map((question) => ({ ...question, count: WANT_ALL }))
 const run = await DiscoveryRun.begin({
   simulation: new Simulation({ seed, ...network }),
   nodesCount,
@@ -63,7 +67,7 @@ await run.play({
 })
 
 tell(`${WANTED} wanted (bars: satisfied .999, wrong 0, steps p99 ${STEP_COUNT_MAX})`, forSome)
-tell('all wanted (bars: settled recall .999, wrong 0)', forAll)
+if (forAll.length > 0) tell('all wanted (bars: settled recall .999, wrong 0)', forAll)
 const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
 console.log(`${((userCPUTime + systemCPUTime) / 1e6).toFixed(0)} s of CPU, ${(maxRSS / 2 ** 20).toFixed(2)} GiB`)
 
