@@ -312,9 +312,10 @@ export class CellGossip {
         this.#knownDepth = grouping.depth
       else if (!isOtherHalf && depth > grouping.depth && !knowsBoth) this.#turnToOtherHalf(env)
       grouping.noteApart(key, depth)
+      if (!this.isReady(env.nowMs)) grouping.noteWithin(key, depth)
       if (buckets.length <= LEVEL_COUNT) grouping.noteLevel(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
-      this.#giveContacts(from, env, message.vacant)
+      this.#giveContacts(from, env, message.vacant, this.#isNewcomer(from, env))
     } else if (depth < grouping.depth && prefixMatches(grouping.ownKey, key, depth)) {
       this.#sendSummary(from, true, env)
       // The rest of its cell lies at the levels between the two depths, and it may know nobody there.
@@ -378,18 +379,23 @@ export class CellGossip {
 
   /**
    * Some by chance, and one for each level at which the other has not heard of anybody lately. It would answer as if nobody were there, or name the dead;
-   * and a level with a single node, as real machines leave them, is seldom drawn.
+   * and a level with a single node, as real machines leave them, is seldom drawn. Old word is for newcomers alone, who have none: others may have found that node dead.
    */
-  #giveContacts(to: PeerId, env: SelectionEnv, vacant = 0): void {
+  #giveContacts(to: PeerId, env: SelectionEnv, vacant = 0, isNewcomer = false): void {
     const { contacts } = this.grouping
     if (contacts.levelCount === 0) return
     const sinceCycle = this.#freshSince(env)
     const { contactCount } = this.#options
     const some = contacts.pickFresh(contactCount, sinceCycle, env.rng)
-    const lacking = contacts.oneOfEach(vacant, DESCRIPTOR_COUNT_MAX - contactCount, sinceCycle)
+    const lacking = contacts.oneOfEach(vacant, DESCRIPTOR_COUNT_MAX - contactCount, isNewcomer ? -Infinity : sinceCycle)
     const descriptors = [...some.descriptors, ...lacking.descriptors]
     const ages = [...some.heardAt, ...lacking.heardAt].map((heardAt) => this.#ageOf(heardAt, env))
     if (descriptors.length > 0) env.send(to, { type: 'contacts', ...this.name, descriptors, ages })
+  }
+
+  #isNewcomer(peer: PeerId, env: SelectionEnv): boolean {
+    const member = this.grouping.cell.get(peer)
+    return member !== undefined && isYoung(member, env.wallMs)
   }
 
   /**

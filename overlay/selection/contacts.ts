@@ -78,11 +78,14 @@ export class Contacts {
   }
 
   /** The same, or those of some slots side by side, by when they were last known to live. */
-  lastHeardFirst(level: number, { first, slotCount }: Slots = ALL_SLOTS): Descriptor[] {
+  lastHeardFirst(level: number, slots?: Slots): Descriptor[] {
+    return this.#byLastHeard(level, slots).map((index) => this.#held.at(index)!)
+  }
+
+  #byLastHeard(level: number, { first, slotCount }: Slots = ALL_SLOTS): number[] {
     return Array.from({ length: slotCount * SLOT_SIZE }, (_, at) => level * LEVEL_SIZE + first * SLOT_SIZE + at)
       .filter((index) => this.#held.at(index) !== undefined)
       .sort((one, other) => this.#heardAt[other]! - this.#heardAt[one]!)
-      .map((index) => this.#held.at(index)!)
   }
 
   remove(level: number, peer: PeerId): boolean {
@@ -122,7 +125,9 @@ export class Contacts {
 
   /** Whether nobody stands at a level, or nobody who was heard of since `sinceCycle`. */
   isVacant(level: number, sinceCycle = -Infinity): boolean {
-    return this.#firstAt(level, sinceCycle) < 0
+    for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++)
+      if (this.#held.at(index) !== undefined && this.#cycleAt(index) >= sinceCycle) return false
+    return true
   }
 
   /** The levels below `depth` that are so, a bit for each, the lowest for level 0. */
@@ -132,12 +137,12 @@ export class Contacts {
     return vacant
   }
 
-  /** One for each of these levels that has any who was heard of since `sinceCycle`, up to `count`, the nearest first. */
+  /** For each of these levels the one heard of last, if that was since `sinceCycle`; up to `count`, the nearest first. */
   oneOfEach(levels: number, count: number, sinceCycle: number): Heard {
     const heard: Heard = { descriptors: [], heardAt: [] }
     for (let level = this.levelCount - 1; level >= 0 && heard.descriptors.length < count; level--) {
-      const index = levels & (1 << level) ? this.#firstAt(level, sinceCycle) : -1
-      if (index < 0) continue
+      if ((levels & (1 << level)) === 0 || this.isVacant(level, sinceCycle)) continue
+      const index = this.#byLastHeard(level)[0]!
       heard.descriptors.push(this.#held.at(index)!)
       heard.heardAt.push(this.#cycleAt(index))
     }
@@ -177,13 +182,6 @@ export class Contacts {
     heardAt.set(this.#heardAt)
     this.#heardAt = heardAt
     this.#held.resize(heardAt.length)
-  }
-
-  /** Where the first of a level stands that was heard of since then; -1 where none does. */
-  #firstAt(level: number, sinceCycle: number): number {
-    for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++)
-      if (this.#held.at(index) !== undefined && this.#cycleAt(index) >= sinceCycle) return index
-    return -1
   }
 
   #indexFor(start: number, descriptor: Descriptor): number {

@@ -110,8 +110,17 @@ export class Grouping {
    */
   noteApart(key: number, depth: number): void {
     const level = commonPrefix(key, this.#ownKey)
-    if (depth <= level || level < this.wholeDepth) return
-    const together = this.cell.descriptors().filter((member) => prefixMatches(this.keyOf(member), key, level))
+    if (depth > level) this.#noteSplit(level)
+  }
+
+  /** The same where that cell holds this node. For a newcomer that is all it has been told of, however much more it takes for its cell. */
+  noteWithin(key: number, depth: number): void {
+    if (prefixMatches(key, this.#ownKey, depth)) this.#noteSplit(depth - 1)
+  }
+
+  #noteSplit(level: number): void {
+    if (level < this.wholeDepth) return
+    const together = this.cell.descriptors().filter((member) => prefixMatches(this.keyOf(member), this.#ownKey, level))
     if (together.length >= this.#options.cellCountMin) this.#wholeDepth = level + 1
   }
 

@@ -124,6 +124,41 @@ test('who takes the cell for coarser is given somebody of each part of it that l
   expect(given).toEqual(expect.arrayContaining(between))
 })
 
+describe('who hears from a finer cell that holds it', () => {
+  function wholeDepthAfter(depth: number, nowMs: number): number {
+    const { env, grouping, gossip } = newcomerAmong(ownHalf.slice(0, 20))
+    const cell = { key: keyOf(own), depth, digests: new Cell().summary() }
+    env.nowMs = nowMs
+    gossip.onSummary(ownHalf[0]!.peer, { type: 'summary', ...HOME, ...NO_LAYOUT, ...cell }, env)
+    return grouping.wholeDepth
+  }
+
+  test('speaks for no more than that, if it is a newcomer', () => {
+    expect(wholeDepthAfter(DEPTH + 2, 0)).toBe(DEPTH + 2)
+    expect(wholeDepthAfter(DEPTH + 2, SELECTION_DEFAULTS.readyMs)).toBe(DEPTH)
+  })
+
+  test('does not believe in one that too few are known to be around', () => {
+    expect(wholeDepthAfter(32, 0)).toBe(DEPTH)
+  })
+})
+
+test('of a level that nobody was heard of lately a newcomer is given the last, with its age, and an old member none', () => {
+  const [older, last] = others.filter((other) => bitsOf(other) === 1) as [Descriptor, Descriptor]
+  const givenAfter = (upMs: number): SelectionMessage[] => {
+    const { env, grouping, gossip } = newcomerAmong(ownHalf)
+    grouping.put(older, keyOf(older), -12)
+    grouping.put(last, keyOf(last), -10)
+    env.wallMs += upMs
+    const from = ownHalf[0]!
+    const cell = { key: keyOf(from), depth: DEPTH, digests: grouping.cell.summary(), vacant: 0b10 }
+    gossip.onSummary(from.peer, { type: 'summary', ...HOME, ...NO_LAYOUT, ...cell }, env)
+    return env.takeSent().map(({ message }) => message)
+  }
+  expect(givenAfter(0)).toEqual([{ type: 'contacts', ...HOME, descriptors: [last], ages: [10] }])
+  expect(givenAfter(61_000)).toEqual([])
+})
+
 describe('the first who is heard of at a level', () => {
   const [first, second] = others.filter((other) => bitsOf(other) === 1) as [Descriptor, Descriptor]
   const [nearer, further] = [2, 0].map((level) => others.find((one) => bitsOf(one) === level)!) as [
