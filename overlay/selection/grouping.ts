@@ -83,7 +83,7 @@ export class Grouping {
 
   /**
    * How many bits those share with this node of whom it knows everyone: one more than the cell has while a half that it took in is being
-   * learned or keeps to itself, and one more still where that has happened twice.
+   * learned or keeps to itself, one more still where that has happened twice, and any number more in a newcomer whose neighbours are finer.
    */
   get wholeDepth(): number {
     return Math.max(this.#wholeDepth, this.#depth)
