@@ -1,5 +1,5 @@
 export { DescriptorChecker, VERIFIED_COUNT_MAX, type CheckResult } from './checker.ts'
-export { descriptorsIn, plainColumns, type Column, type Columns } from './column.ts'
+export { descriptorsIn, plainColumns, type Column, type Columns, type NoteBytes } from './column.ts'
 export {
   ADDRESS_CHARS_MAX,
   ADDRESS_COUNT_MAX,

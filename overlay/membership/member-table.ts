@@ -14,11 +14,8 @@ import { PeerIndex, ROW_COUNT_MAX } from './peer-index.ts'
  */
 export class MemberTable {
   readonly #countMax: number
-  #capacity = 0
-  /** Rows 0 to `#count - 1`; those beyond are empty. */
-  readonly #descriptors: Column
-  /** By row: since when in eighths of a second, and in the two lowest bits the state. */
-  #notes = new Uint32Array(0)
+  /** Rows 0 to `#count - 1`; those beyond are empty. Noted of each: since when in eighths of a second, and in the two lowest bits the state. */
+  readonly #rows: Column
   readonly #index = new PeerIndex()
   #count = 0
   #livingCount = 0
@@ -28,7 +25,7 @@ export class MemberTable {
   #laterSequences: Map<PeerId, number> | undefined
 
   constructor(options: { readonly countMax: number }, columns = plainColumns) {
-    this.#descriptors = columns()
+    this.#rows = columns(4)
     this.#countMax = Math.min(options.countMax, ROW_COUNT_MAX)
   }
 
@@ -73,7 +70,7 @@ export class MemberTable {
   /** Whether the peer is alive or suspected under just this sequence number. */
   isLivingAs(peer: PeerId, sequence: number): boolean {
     const row = this.#rowNamed(peer)
-    return row >= 0 && row < this.#livingCount && this.#descriptors.at(row)!.sequence === sequence
+    return row >= 0 && row < this.#livingCount && this.#rows.at(row)!.sequence === sequence
   }
 
   /** Whether this sequence number is later than all that is known of the peer. */
@@ -97,10 +94,10 @@ export class MemberTable {
     nowMs: number,
   ): { readonly member: Member; readonly before: MemberState | undefined } {
     let row = this.#rowOf(descriptor)
-    const before = row < 0 ? undefined : stateOf(this.#notes[row]!)
+    const before = row < 0 ? undefined : stateOf(this.#rows.noteAt(row))
     if (row < 0) row = this.#append(descriptor)
-    this.#descriptors.set(row, descriptor)
-    if (before !== state) this.#notes[row] = noteOf(state, nowMs)
+    this.#rows.set(row, descriptor)
+    if (before !== state) this.#rows.setNote(row, noteOf(state, nowMs))
     if (before === 'dead') this.#deadCount--
     if (state === 'dead') this.#deadCount++
     if (sequence !== descriptor.sequence) (this.#laterSequences ??= new Map()).set(descriptor.peer, sequence)
@@ -114,15 +111,15 @@ export class MemberTable {
   remove(peer: PeerId): boolean {
     let row = this.#rowNamed(peer)
     if (row < 0) return false
-    if (stateOf(this.#notes[row]!) === 'dead') this.#deadCount--
+    if (stateOf(this.#rows.noteAt(row)) === 'dead') this.#deadCount--
     this.#laterSequences?.delete(peer)
     if (row < this.#livingCount) row = this.#lower(row)
     const last = this.#count - 1
     this.#swap(row, last)
-    this.#index.remove(last, this.#descriptors)
-    this.#descriptors.set(last, undefined)
+    this.#index.remove(last, this.#rows)
+    this.#rows.set(last, undefined)
     this.#count = last
-    if (this.#count < this.#capacity * SHRINK_BELOW && this.#capacity > CAPACITY_MIN) this.#resize()
+    if (this.#count < this.#rows.length * SHRINK_BELOW && this.#rows.length > CAPACITY_MIN) this.#resize()
     return true
   }
 
@@ -135,7 +132,7 @@ export class MemberTable {
     if (this.#probedCount === this.#livingCount) this.#probedCount = 0
     const row = this.#probedCount + rng.below(this.#livingCount - this.#probedCount)
     this.#swap(row, this.#probedCount)
-    return this.#descriptors.at(this.#probedCount++)!.peer
+    return this.#rows.at(this.#probedCount++)!.peer
   }
 
   /** Different living ones at random, up to `count`; fewer where few are `wanted`. */
@@ -145,8 +142,8 @@ export class MemberTable {
     const peers: PeerId[] = []
     for (let draws = count * DRAWS_PER_PEER; draws > 0 && peers.length < count; draws--) {
       const row = rng.below(living)
-      const { peer } = this.#descriptors.at(row)!
-      if (!peers.includes(peer) && wanted(peer, stateOf(this.#notes[row]!))) peers.push(peer)
+      const { peer } = this.#rows.at(row)!
+      if (!peers.includes(peer) && wanted(peer, stateOf(this.#rows.noteAt(row)))) peers.push(peer)
     }
     return peers
   }
@@ -155,8 +152,8 @@ export class MemberTable {
   drawDead(rng: Rng): PeerId | undefined {
     if (this.#deadCount === 0) return undefined
     let row = this.#livingCount + rng.below(this.goneCount)
-    while (stateOf(this.#notes[row]!) !== 'dead') row = row + 1 === this.#count ? this.#livingCount : row + 1
-    return this.#descriptors.at(row)!.peer
+    while (stateOf(this.#rows.noteAt(row)) !== 'dead') row = row + 1 === this.#count ? this.#livingCount : row + 1
+    return this.#rows.at(row)!.peer
   }
 
   /** Who of the gone is so since `untilMs` or longer, and the time since which the next of them is: never, where there is none. */
@@ -164,8 +161,8 @@ export class MemberTable {
     const peers: PeerId[] = []
     let nextSinceMs = Number.POSITIVE_INFINITY
     for (let row = this.#livingCount; row < this.#count; row++) {
-      const sinceMs = sinceMsOf(this.#notes[row]!)
-      if (sinceMs <= untilMs) peers.push(this.#descriptors.at(row)!.peer)
+      const sinceMs = sinceMsOf(this.#rows.noteAt(row))
+      if (sinceMs <= untilMs) peers.push(this.#rows.at(row)!.peer)
       else nextSinceMs = Math.min(nextSinceMs, sinceMs)
     }
     return { peers, nextSinceMs }
@@ -175,30 +172,30 @@ export class MemberTable {
   longestGone(): PeerId | undefined {
     let longest = this.#livingCount
     for (let row = longest + 1; row < this.#count; row++)
-      if (sinceMsOf(this.#notes[row]!) < sinceMsOf(this.#notes[longest]!)) longest = row
-    return longest < this.#count ? this.#descriptors.at(longest)!.peer : undefined
+      if (sinceMsOf(this.#rows.noteAt(row)) < sinceMsOf(this.#rows.noteAt(longest))) longest = row
+    return longest < this.#count ? this.#rows.at(longest)!.peer : undefined
   }
 
   #rowOf(descriptor: Descriptor): number {
-    return this.#index.rowOf(descriptor.peer, keyOf(descriptor), this.#descriptors)
+    return this.#index.rowOf(descriptor.peer, keyOf(descriptor), this.#rows)
   }
 
   #rowNamed(peer: PeerId): number {
-    return this.#index.rowOf(peer, peerKey(peer), this.#descriptors)
+    return this.#index.rowOf(peer, peerKey(peer), this.#rows)
   }
 
   #livingPeers(wanted: (peer: PeerId, state: MemberState) => boolean): PeerId[] {
     const peers: PeerId[] = []
     for (let row = 0; row < this.#livingCount; row++) {
-      const { peer } = this.#descriptors.at(row)!
-      if (wanted(peer, stateOf(this.#notes[row]!))) peers.push(peer)
+      const { peer } = this.#rows.at(row)!
+      if (wanted(peer, stateOf(this.#rows.noteAt(row)))) peers.push(peer)
     }
     return peers
   }
 
   #memberAt(row: number): Member {
-    const descriptor = this.#descriptors.at(row)!
-    const note = this.#notes[row]!
+    const descriptor = this.#rows.at(row)!
+    const note = this.#rows.noteAt(row)
     return {
       peer: descriptor.peer,
       state: stateOf(note),
@@ -209,15 +206,15 @@ export class MemberTable {
   }
 
   #sequenceAt(row: number): number {
-    const { peer, sequence } = this.#descriptors.at(row)!
+    const { peer, sequence } = this.#rows.at(row)!
     return this.#laterSequences?.get(peer) ?? sequence
   }
 
   /** A row at the end, among the gone for now. */
   #append(descriptor: Descriptor): number {
     const row = this.#count
-    if (row === this.#capacity) this.#resize()
-    this.#descriptors.set(row, descriptor)
+    if (row === this.#rows.length) this.#resize()
+    this.#rows.set(row, descriptor)
     this.#index.add(descriptor, row)
     this.#count++
     return row
@@ -241,23 +238,19 @@ export class MemberTable {
 
   #swap(row: number, other: number): void {
     if (row === other) return
-    const one = this.#descriptors.at(row)!
-    const two = this.#descriptors.at(other)!
+    const one = this.#rows.at(row)!
+    const two = this.#rows.at(other)!
     this.#index.swap(one, row, two, other)
-    this.#descriptors.set(row, two)
-    this.#descriptors.set(other, one)
-    const note = this.#notes[row]!
-    this.#notes[row] = this.#notes[other]!
-    this.#notes[other] = note
+    this.#rows.set(row, two)
+    this.#rows.set(other, one)
+    const note = this.#rows.noteAt(row)
+    this.#rows.setNote(row, this.#rows.noteAt(other))
+    this.#rows.setNote(other, note)
   }
 
   #resize(): void {
-    this.#capacity = Math.min(Math.max(CAPACITY_MIN, Math.ceil(this.#count * GROWTH)), this.#countMax)
-    this.#descriptors.resize(this.#capacity)
-    const notes = new Uint32Array(this.#capacity)
-    notes.set(this.#notes.subarray(0, this.#count))
-    this.#notes = notes
-    this.#index.rebuild(this.#descriptors, this.#count)
+    this.#rows.resize(Math.min(Math.max(CAPACITY_MIN, Math.ceil(this.#count * GROWTH)), this.#countMax))
+    this.#index.rebuild(this.#rows, this.#count)
   }
 }
 

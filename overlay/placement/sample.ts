@@ -24,7 +24,7 @@ export class Sample {
   #count = 0
 
   constructor(columns = plainColumns) {
-    this.#places = columns()
+    this.#places = columns(0)
   }
 
   get count(): number {

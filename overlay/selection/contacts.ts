@@ -26,13 +26,12 @@ const ALL_SLOTS: Slots = { first: 0, slotCount: SLOT_COUNT }
  * live, by its own word or by report; of three for a slot the two heard of last stay.
  */
 export class Contacts {
+  /** Noted of each is when it was heard of: cycles since `#firstCycle`, in two bytes, for a simulation holds a hundred million. */
   readonly #held: Column
-  /** Cycles since `#firstCycle`, in two bytes: a simulation holds a hundred million. */
-  #heardAt = new Uint16Array(0)
   #firstCycle = -CYCLES_KEPT
 
   constructor(columns = plainColumns) {
-    this.#held = columns()
+    this.#held = columns(2)
   }
 
   /** Levels below this one have slots. */
@@ -49,7 +48,7 @@ export class Contacts {
   }
 
   put(level: number, slot: number, descriptor: Descriptor, cycle: number): void {
-    if (this.levelCount <= level) this.#deepen(level + 1)
+    if (this.levelCount <= level) this.#held.resize((level + 1) * LEVEL_SIZE)
     if (cycle - this.#firstCycle > CYCLES_MAX) this.#countFrom(cycle - CYCLES_KEPT)
     const heardAt = Math.max(cycle - this.#firstCycle, 0)
     const start = level * LEVEL_SIZE + slot * SLOT_SIZE
@@ -57,10 +56,10 @@ export class Contacts {
     const known = this.#held.at(index)
     if (known !== undefined && isSameNode(known, descriptor)) {
       if (isNewer(descriptor, known)) this.#held.set(index, descriptor)
-      this.#heardAt[index] = Math.max(this.#heardAt[index]!, heardAt)
-    } else if (known === undefined || this.#heardAt[index]! <= heardAt) {
+      this.#held.setNote(index, Math.max(this.#held.noteAt(index), heardAt))
+    } else if (known === undefined || this.#held.noteAt(index) <= heardAt) {
       this.#held.set(index, descriptor)
-      this.#heardAt[index] = heardAt
+      this.#held.setNote(index, heardAt)
     }
   }
 
@@ -69,7 +68,7 @@ export class Contacts {
     const start = level * LEVEL_SIZE + slot * SLOT_SIZE
     const [one, other] = [this.#held.at(start), this.#held.at(start + 1)]
     if (one === undefined || other === undefined) return [one ?? other].filter((held) => held !== undefined)
-    return this.#heardAt[start]! >= this.#heardAt[start + 1]! ? [one, other] : [other, one]
+    return this.#held.noteAt(start) >= this.#held.noteAt(start + 1) ? [one, other] : [other, one]
   }
 
   /** All at one level. */
@@ -85,7 +84,7 @@ export class Contacts {
   #byLastHeard(level: number, { first, slotCount }: Slots = ALL_SLOTS): number[] {
     return Array.from({ length: slotCount * SLOT_SIZE }, (_, at) => level * LEVEL_SIZE + first * SLOT_SIZE + at)
       .filter((index) => this.#held.at(index) !== undefined)
-      .sort((one, other) => this.#heardAt[other]! - this.#heardAt[one]!)
+      .sort((one, other) => this.#held.noteAt(other) - this.#held.noteAt(one))
   }
 
   remove(level: number, peer: PeerId): boolean {
@@ -163,25 +162,18 @@ export class Contacts {
   takeFrom(level: number): Descriptor[] {
     const taken = this.from(level)
     this.#held.resize(Math.min(level, this.levelCount) * LEVEL_SIZE)
-    this.#heardAt = this.#heardAt.slice(0, this.#held.length)
     return taken
   }
 
   #cycleAt(index: number): number {
-    return this.#firstCycle + this.#heardAt[index]!
+    return this.#firstCycle + this.#held.noteAt(index)
   }
 
   /** Whoever was last heard of before this cycle counts as heard of in it. */
   #countFrom(cycle: number): void {
-    this.#heardAt = this.#heardAt.map((heardAt) => Math.max(this.#firstCycle + heardAt - cycle, 0))
+    for (let index = 0; index < this.#held.length; index++)
+      this.#held.setNote(index, Math.max(this.#cycleAt(index) - cycle, 0))
     this.#firstCycle = cycle
-  }
-
-  #deepen(levelCount: number): void {
-    const heardAt = new Uint16Array(levelCount * LEVEL_SIZE)
-    heardAt.set(this.#heardAt)
-    this.#heardAt = heardAt
-    this.#held.resize(heardAt.length)
   }
 
   #indexFor(start: number, descriptor: Descriptor): number {
@@ -190,7 +182,7 @@ export class Contacts {
       const held = this.#held.at(index)
       if (held !== undefined && isSameNode(held, descriptor)) return index
       if (this.#held.at(oldest) === undefined) continue
-      if (held === undefined || this.#heardAt[index]! < this.#heardAt[oldest]!) oldest = index
+      if (held === undefined || this.#held.noteAt(index) < this.#held.noteAt(oldest)) oldest = index
     }
     return oldest
   }

@@ -1,54 +1,67 @@
 import assert from 'node:assert'
-import { hashOf, type Column, type Columns, type Descriptor } from '../../overlay/descriptor/index.ts'
+import { hashOf, type Column, type Columns, type Descriptor, type NoteBytes } from '../../overlay/descriptor/index.ts'
 
 /**
- * Columns that hold numbers in the place of descriptors, in four bytes where a reference takes eight. A node has 1,500 rows of contacts, members and
+ * Columns that hold numbers in the place of descriptors, in three bytes where a reference takes eight. A node has 1,500 rows of contacts, members and
  * samples that it shares with nobody, and the garbage collector has none of these to follow. A descriptor that ever stood in one stays until the run ends.
  */
 export function numberedColumns(): Columns {
   const register = new Register()
-  return () => new NumberedColumn(register)
+  return (noteBytes) => new NumberedColumn(register, noteBytes)
 }
 
-/** Two numbers below this fit the 53 bits of a double. As many descriptors would take 100 GB. */
-const NUMBER_COUNT_MAX = 2 ** 26
+const NUMBER_BYTES = 3
+/** As many descriptors would not fit the heap of `roost sim`. */
+const NUMBER_COUNT_MAX = 2 ** (8 * NUMBER_BYTES)
 const NOBODY = 0
 const SLOTS_START = 64
-/** A longer column lies outside the heap, among whose holes it would find none that is large enough. */
-const HEAP_ROWS_MAX = 192
+const NO_ROWS = new DataView(new ArrayBuffer(0))
 
 class NumberedColumn implements Column {
   length = 0
   readonly #register: Register
-  /** Two rows in each: a typed array would cost some 300 bytes beside its rows, and many columns have a hundred. */
-  #pairs: number[] | Float64Array = []
+  readonly #noteBytes: NoteBytes
+  /** Number and note of each row. All in one buffer, since each costs some 350 bytes beside what it holds, and many columns have a hundred rows. */
+  #rows = NO_ROWS
 
-  constructor(register: Register) {
+  constructor(register: Register, noteBytes: NoteBytes) {
     this.#register = register
+    this.#noteBytes = noteBytes
   }
 
   at(row: number): Descriptor | undefined {
-    return row < this.length ? this.#register.descriptors[this.#numberAt(row)] : undefined
+    if (row >= this.length) return undefined
+    const start = this.#startOf(row)
+    return this.#register.descriptors[(this.#rows.getUint16(start) << 8) | this.#rows.getUint8(start + 2)]
   }
 
   set(row: number, descriptor: Descriptor | undefined): void {
     const number = descriptor === undefined ? NOBODY : this.#register.numberOf(descriptor)
-    this.#pairs[row >> 1]! += (number - this.#numberAt(row)) * (row & 1 ? NUMBER_COUNT_MAX : 1)
+    const start = this.#startOf(row)
+    this.#rows.setUint16(start, number >> 8)
+    this.#rows.setUint8(start + 2, number)
+  }
+
+  noteAt(row: number): number {
+    const start = this.#startOf(row) + NUMBER_BYTES
+    return this.#noteBytes === 2 ? this.#rows.getUint16(start) : this.#rows.getUint32(start)
+  }
+
+  setNote(row: number, note: number): void {
+    const start = this.#startOf(row) + NUMBER_BYTES
+    if (this.#noteBytes === 2) this.#rows.setUint16(start, note)
+    else this.#rows.setUint32(start, note)
   }
 
   resize(length: number): void {
-    // The first row that goes may share its pair with one that stays.
-    if (length < this.length) this.set(length, undefined)
-    const pairCount = Math.ceil(length / 2)
-    const pairs = length > HEAP_ROWS_MAX ? new Float64Array(pairCount) : new Array<number>(pairCount)
-    for (let at = 0; at < pairs.length; at++) pairs[at] = at < this.#pairs.length ? this.#pairs[at]! : NOBODY
-    this.#pairs = pairs
+    const bytes = new Uint8Array(new ArrayBuffer(this.#startOf(length)))
+    bytes.set(new Uint8Array(this.#rows.buffer).subarray(0, bytes.length))
+    this.#rows = new DataView(bytes.buffer)
     this.length = length
   }
 
-  #numberAt(row: number): number {
-    const pair = this.#pairs[row >> 1]!
-    return (row & 1 ? pair / NUMBER_COUNT_MAX : pair) & (NUMBER_COUNT_MAX - 1)
+  #startOf(row: number): number {
+    return row * (NUMBER_BYTES + this.#noteBytes)
   }
 }
 

@@ -20,7 +20,7 @@ export function columnSuite(makeColumns: () => Columns): void {
     const columns = makeColumns()
     fc.assert(
       fc.property(fc.array(step, { minLength: 40 }), (steps) => {
-        const column = columns()
+        const column = columns(0)
         const list: (Descriptor | undefined)[] = []
         for (const next of steps) {
           if ('length' in next) column.resize((list.length = next.length))
@@ -34,7 +34,7 @@ export function columnSuite(makeColumns: () => Columns): void {
   })
 
   test('a column keeps its rows while it grows long and becomes short again', () => {
-    const column = makeColumns()()
+    const column = makeColumns()(0)
     for (const [row, descriptor] of minted.entries()) {
       column.resize(row + 1)
       column.set(row, descriptor)
@@ -45,10 +45,34 @@ export function columnSuite(makeColumns: () => Columns): void {
     expect(descriptorsIn(column, 0, column.length)).toEqual(minted.slice(0, 5))
   })
 
+  test.each([2, 4] as const)('notes of %i bytes stay whoever stands in their rows, and go with these', (noteBytes) => {
+    const column = makeColumns()(noteBytes)
+    const notes = [256 ** noteBytes - 1, 258, 256 ** noteBytes - 2]
+    const noted = (): number[] => notes.map((_, row) => column.noteAt(row))
+    column.resize(notes.length)
+    column.set(1, minted[1])
+    for (const [row, note] of notes.entries()) column.setNote(row, note)
+    column.set(2, minted[2])
+    column.set(0, undefined)
+    expect(descriptorsIn(column)).toEqual(minted.slice(1, 3))
+    expect(noted()).toEqual(notes)
+    column.resize(2)
+    column.resize(3)
+    expect(noted()).toEqual(notes.with(2, 0))
+  })
+
+  test('a column tells apart more descriptors than two bytes can number', () => {
+    const many = Array.from({ length: 70_000 }, (_, sequence) => ({ ...minted[0]!, sequence }))
+    const column = makeColumns()(0)
+    column.resize(many.length)
+    for (const [row, descriptor] of many.entries()) column.set(row, descriptor)
+    expect(many.findIndex((descriptor, row) => column.at(row) !== descriptor)).toBe(-1)
+  })
+
   test('columns of one maker give back the very descriptors that each was given', () => {
     const columns = makeColumns()
     const filled = [descriptors, descriptors.toReversed()].map((given) => {
-      const column = columns()
+      const column = columns(0)
       column.resize(given.length)
       for (const [row, descriptor] of given.entries()) column.set(row, descriptor)
       return { given, column }
