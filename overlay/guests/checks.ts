@@ -10,8 +10,8 @@ import type { GuestsOptions } from './options.ts'
  */
 export class Checks {
   readonly #options: GuestsOptions
-  /** When each of those in the view gave its last word. */
-  readonly #heardAtMs = new Map<PeerId, number>()
+  /** Those of the view who have given a word, the one who did last at the end. */
+  readonly #heard: PeerId[] = []
   readonly #silentSinceMs = new Map<PeerId, number>()
   readonly #open = new Map<number, { readonly descriptor: Descriptor; readonly isSecond: boolean }>()
   #round = 0
@@ -40,14 +40,13 @@ export class Checks {
 
   /** Once a cycle: asks some of the view. */
   run(view: readonly Descriptor[], env: GuestsEnv): void {
-    const inView = new Set(view.map(({ peer }) => peer))
-    for (const peer of this.#heardAtMs.keys()) if (!inView.has(peer)) this.#heardAtMs.delete(peer)
+    const inView = new Map(view.map((descriptor) => [descriptor.peer, descriptor]))
+    for (const peer of this.#heard.filter((heard) => !inView.has(heard))) this.#forgetWordOf(peer)
     const { checkCountMax } = this.#options
-    const unheard = view.filter(({ peer }) => !this.#heardAtMs.has(peer)).slice(0, checkCountMax)
-    const others = view
-      .filter(({ peer }) => this.#heardAtMs.has(peer))
-      .sort((one, other) => this.#heardAtMs.get(one.peer)! - this.#heardAtMs.get(other.peer)!)
+    const unheard = view.filter(({ peer }) => !this.#heard.includes(peer)).slice(0, checkCountMax)
+    const others = this.#heard
       .slice(0, this.#silentLatelyCount > 0 ? checkCountMax : 1)
+      .map((peer) => inView.get(peer)!)
     this.#silentLatelyCount = Math.floor(this.#silentLatelyCount / 2)
     const underWay = new Set([...this.#open.values()].map(({ descriptor }) => descriptor.peer))
     for (const descriptor of [...unheard, ...others])
@@ -55,11 +54,12 @@ export class Checks {
   }
 
   /** The peer's word, if it was asked for; gives what it was asked as. */
-  onAlive(from: PeerId, round: number, nowMs: number): Descriptor | undefined {
+  onAlive(from: PeerId, round: number): Descriptor | undefined {
     const asked = this.#open.get(round)
     if (asked?.descriptor.peer !== from) return undefined
     this.#open.delete(round)
-    this.#heardAtMs.set(from, nowMs)
+    this.#forgetWordOf(from)
+    this.#heard.push(from)
     return asked.descriptor
   }
 
@@ -73,10 +73,15 @@ export class Checks {
       this.#ask(descriptor, true, env)
       return undefined
     }
-    this.#heardAtMs.delete(descriptor.peer)
+    this.#forgetWordOf(descriptor.peer)
     this.#silentLatelyCount += ALARM_CYCLES
     this.noteGone(descriptor.peer, env.nowMs)
     return descriptor.peer
+  }
+
+  #forgetWordOf(peer: PeerId): void {
+    const index = this.#heard.indexOf(peer)
+    if (index >= 0) this.#heard.splice(index, 1)
   }
 
   #ask(descriptor: Descriptor, isSecond: boolean, env: GuestsEnv): void {

@@ -6,21 +6,28 @@ import type { PeerId, Surroundings } from '../env/index.ts'
  */
 export class GridClock {
   /** The newest last: whose word, and how far from our own clock it was. */
-  readonly #words: { readonly peer: PeerId; readonly aheadMs: number }[] = []
+  readonly #peers: PeerId[] = []
+  readonly #aheadsMs: number[] = []
   #aheadMs = 0
 
   /** A peer that we chose to ask said what its clock shows. */
   note(peer: PeerId, theirWallMs: number, { wallMs }: Surroundings): void {
-    const known = this.#words.findIndex((word) => word.peer === peer)
-    if (known >= 0) this.#words.splice(known, 1)
-    else if (this.#words.length >= WORD_COUNT_MAX) this.#words.shift()
-    this.#words.push({ peer, aheadMs: theirWallMs - wallMs })
-    const sorted = this.#words.map(({ aheadMs }) => aheadMs).sort((one, other) => one - other)
+    const known = this.#peers.indexOf(peer)
+    if (known >= 0) this.#forget(known)
+    else if (this.#peers.length >= WORD_COUNT_MAX) this.#forget(0)
+    this.#peers.push(peer)
+    this.#aheadsMs.push(theirWallMs - wallMs)
+    const sorted = this.#aheadsMs.toSorted((one, other) => one - other)
     this.#aheadMs = sorted.length < WORD_COUNT_MIN ? 0 : sorted[sorted.length >> 1]!
   }
 
   wallMs(surroundings: Surroundings): number {
     return surroundings.wallMs + this.#aheadMs
+  }
+
+  #forget(index: number): void {
+    this.#peers.splice(index, 1)
+    this.#aheadsMs.splice(index, 1)
   }
 }
 

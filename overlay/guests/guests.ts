@@ -142,7 +142,7 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
       case 'check':
         return env.send(from, { type: 'alive', round: message.round })
       case 'alive': {
-        const descriptor = this.#checks.onAlive(from, message.round, env.nowMs)
+        const descriptor = this.#checks.onAlive(from, message.round)
         if (descriptor !== undefined) env.emit({ type: 'alive', descriptor })
       }
     }
