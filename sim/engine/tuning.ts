@@ -19,10 +19,10 @@ export function fillNarrowHolesFirst(): void {
 }
 
 /**
- * How much garbage may gather, as a share of what lives. Left to itself V8 lets it become three times as much; with less than a fifth it
+ * How much garbage may gather, as a share of what lives. Left to itself V8 lets it become three times as much; with less than a seventh it
  * would do little but collect.
  */
-const GARBAGE_SHARE_MIN = 0.2
+const GARBAGE_SHARE_MIN = 0.15
 const GARBAGE_SHARE_MAX = 1.5
 
 /** Collects when garbage has come to this share of what lives, or to the nearest that makes sense; without one as early as does. */

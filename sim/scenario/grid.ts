@@ -144,7 +144,7 @@ export class DiscoveryGrid extends GridNodes {
 }
 
 /** Garbage may take the room of the nodes that a grid lacks of so many: a small one is seldom collected, and 100,000 that are established stay within 6 GB. */
-const HEAP_NODES_COUNT = 115_000
+const HEAP_NODES_COUNT = 110_000
 /** Nodes that join until that is worked out anew. */
 const TUNED_EVERY = 1_000
 const CHECKED_COUNT_MAX = 1 << 20
