@@ -20,6 +20,7 @@ export {
   type SnapshotMeta,
   type Voter,
 } from './entry.ts'
+export { weigh } from './plain.ts'
 export type { GroupAsker, Groups, GroupState } from './groups.ts'
 export type { ReplicaEvent, ReplicaTimer } from './events.ts'
 export { MemoryDisk, type DiskTime } from './memory-storage.ts'

@@ -33,8 +33,9 @@ export async function list(
   else if (found.type !== 'directory') entries.push({ name: nameOf(place), ...found })
   else for await (const entry of grid.list(place)) entries.push(entry)
   output.document({ entries })
-  if (!long) for (const { name } of entries) output.line(name)
-  else if (entries.length > 0) output.table(await Promise.all(entries.map((entry) => row(grid, place, entry))), COLUMNS)
+  if (entries.length === 0) return
+  if (long) output.table(await Promise.all(entries.map((entry) => row(grid, place, entry))), COLUMNS)
+  else output.line(entries.map(({ name }) => name).join('\n'))
 }
 
 const COLUMNS = ['mode', 'links', 'owner', 'group', 'size', 'modified', 'name']

@@ -1,5 +1,6 @@
 import {
   RoostError,
+  weigh,
   type ApplyContext,
   type Given,
   type PeerId,
@@ -13,7 +14,7 @@ import { ACCESS_COUNT_MAX, changedAccess, GROUP, inherited, type MemberRights } 
 import { demandAttested } from './attested.ts'
 import { ChangedMaps } from './changed-maps.ts'
 import { FileMaps } from './file-maps.ts'
-import { findBelow } from './finding.ts'
+import { findBelow, PAGE_WEIGHT_MAX } from './finding.ts'
 import type { Health } from './health.ts'
 import { Lending } from './lending.ts'
 import { LOCK_END } from './lock-ranges.ts'
@@ -42,8 +43,6 @@ import { makingRequest, policyRequest, policyRequestsOf, type Governed } from '.
 import { Vouching } from './vouching.ts'
 import { ROOT, Tree, type FoundSpot, type Spot } from './tree.ts'
 
-/** Entries of one answer: with the longest names it still weighs less than a reply may. */
-export const PAGE_COUNT_MAX = 100
 /** Extents that are looked at for one answer. */
 const SEEN_COUNT_MAX = 10_000
 
@@ -774,9 +773,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #list(tree: Tree, { inode, path }: FoundSpot, after: string): CatalogReply {
     if (tree.inode(inode).type !== 'directory') throw posixError('ENOTDIR', path)
     const entries: { name: string; entry: Entry }[] = []
+    let weight = 0
     for (const [name, number] of tree.entriesAfter(inode, after)) {
-      if (entries.length === PAGE_COUNT_MAX) return { type: 'entries', entries, isWhole: false }
-      entries.push({ name, entry: this.#listed(number, tree) })
+      const listed = { name, entry: this.#listed(number, tree) }
+      weight += weigh(listed)
+      if (weight > PAGE_WEIGHT_MAX) return { type: 'entries', entries, isWhole: false }
+      entries.push(listed)
     }
     return { type: 'entries', entries, isWhole: true }
   }

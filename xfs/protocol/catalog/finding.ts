@@ -16,8 +16,9 @@ import type { Tree } from './tree.ts'
  */
 const SEEN_COUNT_MAX = 2_000
 const STEPS_MAX = 2 * EVALUATION_STEPS_MAX
-/** What an answer may weigh, and what one thing weighs in it beside its path, at most. */
-const FOUND_WEIGHT_MAX = 60_000
+/** What the things in one answer may weigh, found or listed. */
+export const PAGE_WEIGHT_MAX = 60_000
+/** What one weighs beside its path, at most. */
 const ENTRY_WEIGHT = 450
 
 export interface FindQuestion {
@@ -63,7 +64,7 @@ export function findBelow(
   for (const { path, name, inode: number, isClosed } of walk(tree, { directory, after }, around)) {
     const pathWeight = ENTRY_WEIGHT + 3 * path.length
     const isFull = seenCount === SEEN_COUNT_MAX || stepsLeft < EVALUATION_STEPS_MAX
-    if (isFull || weight + pathWeight > FOUND_WEIGHT_MAX) return { found, closedCount, next: last }
+    if (isFull || weight + pathWeight > PAGE_WEIGHT_MAX) return { found, closedCount, next: last }
     const named = { inode: tree.inode(number), path: `${above}/${path}`, name, owner: around.ownerOf(number) }
     const scope = scopeOfInode(named)
     if (isTrue(evaluate(expression, { my: scope, target: scope }, context))) {

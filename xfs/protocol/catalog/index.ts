@@ -1,4 +1,4 @@
-export { Catalog, PAGE_COUNT_MAX, type CatalogKeeper } from './catalog.ts'
+export { Catalog, type CatalogKeeper } from './catalog.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPlace } from './file-maps.ts'
 export { healthShape, REPLACED_COUNT_MAX, type Health } from './health.ts'

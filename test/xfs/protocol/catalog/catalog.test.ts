@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { Given } from '../../../../overlay/index.ts'
-import { BLOCK_EXTENTS_COUNT, PAGE_COUNT_MAX, type CatalogReply, type Word } from '../../../../xfs/protocol/index.ts'
+import { COMMAND_WEIGHT_MAX, weigh, type Given } from '../../../../overlay/index.ts'
+import { BLOCK_EXTENTS_COUNT, type CatalogReply, type Word } from '../../../../xfs/protocol/index.ts'
 import { RETIRED_MS, UPLOAD_MS } from '../../../../xfs/protocol/catalog/file-maps.ts'
 import { VOUCHED_MS } from '../../../../xfs/protocol/catalog/vouching.ts'
 import { foundIn, KeptCatalog, MIB, OTHER, OWNER, STORE, wordOf } from './keeper.ts'
@@ -192,15 +192,16 @@ test('an object that too few stores have makes no file', () => {
   expect(() => kept.write('/f', 1)).toThrow(fails('USAGE'))
 })
 
-test('a directory is listed page by page, in the order of names, and one page with the longest names is no more than an answer may be', () => {
+test.each([4, 255])('names of %i bytes are listed in their order, in pages that fill an answer', (length) => {
   const kept = new KeptCatalog()
-  const names = Array.from({ length: 2 * PAGE_COUNT_MAX + 1 }, (_, at) => String(at).padStart(4, '0').padEnd(255, 'n'))
+  const names = Array.from({ length: 500 }, (_, at) => String(at).padStart(4, '0').padEnd(length, 'n'))
   for (const name of names.toReversed()) kept.write(`/${name}`, 1)
   const listed: string[] = []
   for (let after = '', isWhole = false; !isWhole; after = listed.at(-1)!) {
     const page = kept.ask({ type: 'list', ...at('/'), after })
     if (page.type !== 'entries') throw new Error(page.type)
-    expect(JSON.stringify(page).length).toBeLessThan(60_000)
+    expect(weigh(page)).toBeLessThan(COMMAND_WEIGHT_MAX)
+    if (!page.isWhole) expect(weigh(page)).toBeGreaterThan(0.9 * COMMAND_WEIGHT_MAX)
     listed.push(...page.entries.map(({ name }) => name))
     isWhole = page.isWhole
   }
