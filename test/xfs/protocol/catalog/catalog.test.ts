@@ -200,6 +200,7 @@ test.each([4, 255])('names of %i bytes are listed in their order, in pages that 
   for (let after = '', isWhole = false; !isWhole; after = listed.at(-1)!) {
     const page = kept.ask({ type: 'list', ...at('/'), after })
     if (page.type !== 'entries') throw new Error(page.type)
+    expect(JSON.stringify(page).length).toBeLessThan(60_000)
     expect(weigh(page)).toBeLessThan(COMMAND_WEIGHT_MAX)
     if (!page.isWhole) expect(weigh(page)).toBeGreaterThan(0.9 * COMMAND_WEIGHT_MAX)
     listed.push(...page.entries.map(({ name }) => name))
