@@ -17,7 +17,7 @@ export interface Column {
 /** How long a column's notes are; 0 where it has none. */
 export type NoteBytes = 0 | 2 | 4
 
-/** Where a node's tables get their columns, without rows at first. A simulation has its own, which take less than half the room. */
+/** Where a node's tables get their columns, without rows at first. A simulation has its own, which take about half the room. */
 export type Columns = (noteBytes: NoteBytes) => Column
 
 export const plainColumns: Columns = () => new PlainColumn()

@@ -64,7 +64,7 @@ export function table<Value>(
     if (!isRecord(entries)) throw malformed(path, 'a table')
     const keys = Object.keys(entries)
     if (keys.length > limits.countMax) throw malformed(path, `at most ${limits.countMax} entries`)
-    // Of `Object.create(null)` V8 makes a hash table, five times as large for the attributes of a machine.
+    // Of `Object.create(null)` V8 makes a hash table, four times as large for the attributes of a machine.
     const result: Record<string, Value> = Object.setPrototypeOf({}, null)
     for (const key of keys) {
       if (key.length > limits.keyCharsMax) throw malformed(path, `keys of at most ${limits.keyCharsMax} characters`)

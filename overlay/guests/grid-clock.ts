@@ -5,7 +5,7 @@ import type { PeerId, Surroundings } from '../env/index.ts'
  * that its home cell chose these others, and not they themselves, keeps liars few among them, and a median does not care for few.
  */
 export class GridClock {
-  /** The newest last: whose word, and how far from our own clock it was. */
+  /** The newest last: whose word, and how far from our own clock it was. In two lists, which spares each simulated node an object a word. */
   readonly #peers: PeerId[] = []
   readonly #aheadsMs: number[] = []
   #aheadMs = 0
