@@ -63,6 +63,8 @@ export class CellGossip {
   #gainedCount = 0
   /** Until this node has found where it belongs. */
   #search: CellSearch | undefined
+  /** From when this node has asked a member to tell everyone of it, until it is told of itself. */
+  #isUnheardOf = false
   /** The contact that was asked for a word last. */
   #asking: Descriptor | undefined
   #exchangeCount = 0
@@ -139,7 +141,13 @@ export class CellGossip {
     this.#relay.noteTold(descriptor)
   }
 
+  onPushed(descriptors: readonly Descriptor[], env: SelectionEnv): void {
+    this.#isUnheardOf &&= !descriptors.some(({ peer }) => peer === env.self)
+  }
+
   sendOverdue(env: SelectionEnv): void {
+    if (this.#isUnheardOf) this.#introduceBy(this.#pickSome(TELLER_COUNT, env), env)
+    this.#isUnheardOf = false
     for (const told of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
       this.#push(told, this.#ownPart, env)
   }
@@ -152,8 +160,8 @@ export class CellGossip {
   exchange(env: SelectionEnv): void {
     if (this.#search !== undefined) {
       env.wakeAfter(this.#options.seekMs, this.#exchangeTimer)
-      this.#search.beginRound()
-      return this.#seekOn(this.#search, env)
+      for (let left = this.#search.beginRound(); left > 0 && this.#search; left--) this.#seekOn(this.#search, env)
+      return
     }
     const isBehind = this.#gainedCount > this.grouping.cell.count * BEHIND_SHARE
     const { exchangeMs, groupingExchangeMs, exchangeAgainMs } = this.#options
@@ -209,7 +217,7 @@ export class CellGossip {
   #takeLeave(descriptor: Descriptor, env: SelectionEnv): void {
     const { peer, sequence } = this.#dependencies.own()
     const before = { peer, sequence: sequence - 1 }
-    const hearers = this.#pickSome(LEAVE_COUNT, env)
+    const hearers = this.#pickSome(TELLER_COUNT, env)
     this.#push({ hearers, descriptors: [descriptor], gone: [before], within: EVERYONE }, ANYWHERE, env)
   }
 
@@ -246,16 +254,21 @@ export class CellGossip {
     if (this.#search?.noteFound(from, message)) this.#seekOn(this.#search, env)
   }
 
-  /** One member is to tell everyone of this node, and this node of everyone. */
+  /** One member is to tell everyone of this node, and this node of everyone. It may die first: then this node is not told of itself either. */
   #settle({ depth, eldest }: CellSearch, env: SelectionEnv): void {
     this.#search = undefined
     this.#readyAtMs = env.nowMs + this.#options.readyMs
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
     if (eldest === undefined) return
-    const descriptors = [this.#dependencies.own()]
-    this.#push({ hearers: [eldest], descriptors, gone: [], within: EVERYONE }, this.#ownPart, env)
+    this.#introduceBy([eldest], env)
     this.#sendSummary(eldest, false, env)
+    this.#isUnheardOf = isYoung(this.#dependencies.own(), env.wallMs)
+    if (this.#isUnheardOf) env.wakeAfter(this.#options.overdueMs, { type: 'overdue', ...this.name })
+  }
+
+  #introduceBy(hearers: readonly PeerId[], env: SelectionEnv): void {
+    this.#push({ hearers, descriptors: [this.#dependencies.own()], gone: [], within: EVERYONE }, this.#ownPart, env)
   }
 
   /** An exchange brought so much news, or, while we seek, somebody who is elsewhere has named nearer nodes. */
@@ -545,7 +558,7 @@ const LEVEL_COUNT = 2
 const RUMOUR_COUNT = 3
 /** Between two lone nodes that it tells of: anybody can say that it is one, and have many cells send. */
 const LONE_REST_MS = 1_000
-/** Whom a node tells when it leaves its cell. */
-const LEAVE_COUNT = 2
+/** Members who are to tell everyone that a node leaves its cell, or has come where the first did not. */
+const TELLER_COUNT = 2
 /** A node's share of the other half, when it splits its cell, is so many at most. */
 const SPLIT_TOLD_COUNT_MAX = 4

@@ -6,7 +6,7 @@ import type { SelectionMessage } from './messages.ts'
 
 /**
  * One search of a node for the cell that it belongs to: whom to ask next, and when enough have said that they are in it. It goes from contact to nearer
- * contact, as a lookup of Kademlia does (Maymounkov and Mazieres 2002, section 2.3), in rounds: a node that is gone costs one. Where the nearest all say that they are
+ * contact, as a lookup of Kademlia does (Maymounkov and Mazieres 2002, section 2.3), in rounds: one node at a time, and several once an answer is missing. Where the nearest all say that they are
  * elsewhere, the node is alone in its cell.
  */
 export class CellSearch {
@@ -16,8 +16,10 @@ export class CellSearch {
   /** Who says to be in the cell, and how fine they find it. */
   readonly #foundBy = new Map<PeerId, number>()
   #foundRoundCount = 0
-  /** Who was asked last, until it answers. */
-  #awaited: Descriptor | undefined
+  /** Who was asked in this round, and has not answered. */
+  readonly #awaited = new Map<PeerId, Descriptor>()
+  /** The last who had not when their round was over. They may be asked again, but are not waited for. */
+  #silent: readonly PeerId[] = []
   /** The most bits that this node shares with one who is elsewhere, and how many have answered since and were no nearer. */
   #elsewhereBits = -1
   #vainCount = 0
@@ -43,37 +45,45 @@ export class CellSearch {
     return [...this.#foundBy.keys()].sort((one, other) => expiryOf(one) - expiryOf(other))[0]
   }
 
-  beginRound(): void {
+  /** Says how many are to be asked at once. */
+  beginRound(): number {
+    const atOnceCount = this.#awaited.size > 0 ? AT_ONCE_COUNT : 1
+    this.#silent = [...this.#silent, ...this.#awaited.keys()].slice(-ASKED_COUNT_MAX)
+    this.#awaited.clear()
     if (this.#foundBy.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) this.#isOver = true
     // Who has said nothing is not asked again as long as there are others: it may be gone, and nobody stands nearer.
     else if (this.#asked.length >= ASKED_COUNT_MAX || this.#nearestUnasked() === undefined)
       this.#asked = [...this.#foundBy.keys()]
+    return atOnceCount
   }
 
   /** Who is to be asked now, and counts as asked from now on; undefined where nobody is left for this round. */
   takeNext(): PeerId | undefined {
     const next = this.#asked.length < ASKED_COUNT_MAX ? this.#nearestUnasked() : undefined
     if (next === undefined) return undefined
-    this.#awaited = next
+    this.#awaited.set(next.peer, next)
     this.#asked.push(next.peer)
     return next.peer
   }
 
   /** Somebody has named nearer nodes, being elsewhere itself. */
   noteElsewhere(peer: PeerId): void {
-    if (peer !== this.#awaited?.peer) return
-    const bits = this.#bitsOf(this.#awaited)
-    this.#awaited = undefined
+    const asked = this.#awaited.get(peer)
+    if (asked === undefined) return
+    this.#awaited.delete(peer)
+    const bits = this.#bitsOf(asked)
     this.#vainCount = bits > this.#elsewhereBits ? 0 : this.#vainCount + 1
     this.#elsewhereBits = Math.max(this.#elsewhereBits, bits)
     if (this.#foundBy.size > 0 || this.#vainCount < VAIN_COUNT) return
-    const next = this.#nearestUnasked()
-    this.#isOver = next === undefined || this.#bitsOf(next) <= this.#elsewhereBits
+    const awaited = [...this.#awaited.values()].filter((one) => !this.#silent.includes(one.peer))
+    const unheard = [this.#nearestUnasked(), ...awaited]
+    this.#isOver = unheard.every((one) => one === undefined || this.#bitsOf(one) <= this.#elsewhereBits)
   }
 
   /** Somebody says to be in the cell. Says whether that one was asked: the word of others does not count. */
   noteFound(peer: PeerId, { depth, isSeeking }: SelectionMessage & { readonly type: 'found' }): boolean {
     if (!this.#asked.includes(peer)) return false
+    this.#awaited.delete(peer)
     this.#foundBy.set(peer, depth)
     // To who is seeking itself any grid seems one cell at first. On its word alone this node would never ask its true neighbours, nor they hear of it.
     const isLastWord = depth === 0 && (!isSeeking || this.#hasHeardAll())
@@ -107,7 +117,9 @@ export class CellSearch {
 }
 
 /** Nodes asked before any is asked again. */
-const ASKED_COUNT_MAX = 16
+const ASKED_COUNT_MAX = 32
+/** Kademlia's alpha. Alone, each node that is gone would cost a round. */
+const AT_ONCE_COUNT = 3
 /** Members that a node wants to hear of its cell, and for how many more rounds it waits once it has heard one. */
 const FOUND_COUNT = 5
 const FOUND_ROUND_COUNT = 2

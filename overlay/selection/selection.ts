@@ -225,6 +225,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     const newsCount = this.#intake.takeNews(message, cell, { from, within, isPushed: message.type === 'push' }, env)
     for (const claim of message.gone) this.#obituaries.take(claim, cell, within, env)
     if (message.type === 'give') cell.onGiven(from, newsCount, env)
+    else cell.onPushed(message.descriptors, env)
     if (newsCount > 0) cell.tellOfSplit(env)
   }
 

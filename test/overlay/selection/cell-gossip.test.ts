@@ -198,8 +198,8 @@ describe('who hears that those it asks are elsewhere', () => {
     const { env, gossip } = seeker
     for (let round = 0; round < roundCount; round++) {
       gossip.exchange(env)
-      for (let [sent] = env.takeSent(); answering.some(({ peer }) => peer === sent?.to); [sent] = env.takeSent())
-        gossip.onGiven(sent!.to, 0, env)
+      for (let sent = env.takeSent(); sent.length > 0; sent = env.takeSent())
+        for (const { to } of sent) if (answering.some(({ peer }) => peer === to)) gossip.onGiven(to, 0, env)
     }
     return seeker
   }

@@ -26,6 +26,11 @@ class Grid {
     this.#options = options
   }
 
+  nearestTo(id: PeerId, count: number): Descriptor[] {
+    const bitsOf = (one: Descriptor): number => commonPrefix(keyOf(one), peerKey(id))
+    return this.descriptors.toSorted((one, other) => bitsOf(other) - bitsOf(one)).slice(0, count)
+  }
+
   join(seeds: readonly Descriptor[], id = this.simulation.drawId()): Selection {
     this.simulation.addNode({
       id,
@@ -85,14 +90,25 @@ test('where heads are dead, their parts are told of who joins before all have co
   expect(ignorantCount).toBe(0)
 })
 
-test('who seeks its cell and hears nothing from the nearest asks the next', async () => {
+test('everybody is told of who joins, though the member that was to tell them dies first', async () => {
+  const cell = await cellOf(100)
+  const id = cell.simulation.drawId()
+  const seeds = cell.nearestTo(id, 3)
+  const newcomer = cell.join(seeds, id)
+  await cell.simulation.until(() => newcomer.cells.home.isSettled, 5_000)
+  cell.simulation.crash(seeds[0]!.peer)
+  await cell.simulation.run(3_000)
+  const ignorant = cell.descriptors.filter((_, at) => !cell.selections[at]!.members().some(({ peer }) => peer === id))
+  expect(ignorant).toHaveLength(0)
+})
+
+test('who seeks its cell and hears nothing from the nearest asks several of the next at once', async () => {
   const cell = await cellOf(50)
   const id = cell.simulation.drawId()
-  const bitsOf = (one: Descriptor): number => commonPrefix(keyOf(one), peerKey(id))
-  const seeds = cell.descriptors.toSorted((one, other) => bitsOf(other) - bitsOf(one)).slice(0, 3)
-  for (const { peer } of seeds.slice(0, 2)) cell.simulation.crash(peer)
+  const seeds = cell.nearestTo(id, 10)
+  for (const { peer } of seeds.slice(0, 6)) cell.simulation.crash(peer)
   const newcomer = cell.join(seeds, id)
-  await cell.simulation.run(5_000)
+  await cell.simulation.run(4_500)
   expect(newcomer.cells.home.isSettled).toBe(true)
 })
 
