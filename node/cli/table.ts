@@ -1,47 +1,33 @@
 import { createRequire } from 'node:module'
-import type Table from 'cli-table3'
+import type stringWidth from 'string-width'
 import { printable } from './printable.ts'
 
 export type Cell = string | number
 
-/** No line is drawn anywhere; two spaces stand between columns. */
-const NO_BORDERS = {
-  top: '',
-  'top-mid': '',
-  'top-left': '',
-  'top-right': '',
-  bottom: '',
-  'bottom-mid': '',
-  'bottom-left': '',
-  'bottom-right': '',
-  left: '',
-  'left-mid': '',
-  mid: '',
-  'mid-mid': '',
-  right: '',
-  'right-mid': '',
-  middle: '  ',
+/** Rows under upper-case headers, as wide as their content, numbers to the right. No line is drawn; two spaces stand between columns. */
+export function formatTable(rows: readonly Readonly<Record<string, Cell>>[], columns: readonly string[]): string {
+  const padded = columns.map((column) => {
+    const texts = [column.toUpperCase(), ...rows.map((row) => cellText(row[column]))]
+    const widths = texts.map(widthOf)
+    const widest = widths.reduce((most, width) => Math.max(most, width))
+    const isNumeric = rows.every((row) => typeof row[column] === 'number')
+    return texts.map((text, line) => {
+      const gap = ' '.repeat(widest - widths[line]!)
+      return isNumeric ? gap + text : text + gap
+    })
+  })
+  const lines = Array.from({ length: 1 + rows.length }, (_, line) => padded.map((texts) => texts[line]).join('  '))
+  return lines.map((line) => line.trimEnd()).join('\n')
 }
 
-/**
- * Rows under upper-case headers, as wide as their content, numbers to the right. cli-table3 knows how wide characters are
- * on a terminal; it is loaded with the first table, for most commands never need it.
- */
-export function formatTable(rows: readonly Readonly<Record<string, Cell>>[], columns: readonly string[]): string {
-  const TableClass = createRequire(import.meta.url)('cli-table3') as typeof Table
-  const isNumeric = (column: string): boolean => rows.length > 0 && rows.every((row) => typeof row[column] === 'number')
-  const table = new TableClass({
-    chars: NO_BORDERS,
-    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
-    head: columns.map((column) => column.toUpperCase()),
-    colAligns: columns.map((column) => (isNumeric(column) ? 'right' : 'left')),
-  })
-  for (const row of rows) table.push(columns.map((column) => cellText(row[column])))
-  return table
-    .toString()
-    .split('\n')
-    .map((line) => line.trimEnd())
-    .join('\n')
+/** Loaded with the first text that is not ASCII, which most commands never meet. */
+let measure: typeof stringWidth | undefined
+
+/** In columns of a terminal. */
+function widthOf(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length
+  measure ??= (createRequire(import.meta.url)('string-width') as { default: typeof stringWidth }).default
+  return measure(text)
 }
 
 /** A missing value shows as `-`, so that columns can be counted by programs too. */

@@ -46,6 +46,12 @@ describe('tables', () => {
     expect(lines.split('\n')).toEqual(['NAME    STATE', '計算機  alive', 'plain   dead'])
   })
 
+  test('may have more rows than a function has arguments', () => {
+    const rows = Array.from({ length: 200_000 }, (_, size) => ({ size }))
+    const lines = formatTable(rows, ['size']).split('\n')
+    expect([lines[1], lines.at(-1)]).toEqual(['     0', '199999'])
+  })
+
   test('show a dash where there is nothing, and one line where there were several', () => {
     expect(formatTable([{ a: '', b: 'x\ny' }], ['a', 'b', 'c']).split('\n')[1]).toBe('-  x y  -')
   })
