@@ -94,6 +94,7 @@ async function small(grid: BenchGrid): Promise<void> {
     writeFileSync(join(from, `file-${number}`), randomBytes(SMALL_BYTES))
   row('small files, put (bar 60,000)', [await timeMs(() => roost(grid, 'fs', 'put', '-r', from, 'bench:/'))], 'ms')
   row('listed (bar 1,000)', await rounds(() => timeMs(() => roost(grid, 'fs', 'ls', 'bench:/small'))), 'ms')
+  row('the same with -l', await rounds(() => timeMs(() => roost(grid, 'fs', 'ls', '-l', 'bench:/small'))), 'ms')
 }
 
 /** Directories are made over HTTP, on connections that stay open: at the daemon that has made the volume and leads its catalog, and at one that passes them on. */

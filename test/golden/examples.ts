@@ -590,6 +590,7 @@ const catalogQueries: Examples<CatalogQuery> = {
   fate: { type: 'fate', id: object.volume },
   look: { type: 'look', by: peer, place: filePlace, isLink: true },
   list: { type: 'list', by: peer, place: filePlace, after: 'a' },
+  names: { type: 'names', by: peer, place: filePlace, after: 'a' },
   find: { type: 'find', by: peer, place: filePlace, where: 'size > 1GiB', after: 'a/b' },
   open: { type: 'open', by: peer, place: filePlace },
   block: { type: 'block', map: 5, key: mapKey, block: 1 },
@@ -659,6 +660,7 @@ const catalogReplies: Examples<CatalogReply> = {
       defaults: { mode: 0o750, members: { [other]: 4 } },
     },
   },
+  names: { type: 'names', names: ['b'], isWhole: true },
   entries: { type: 'entries', entries: [{ name: 'b', entry: fileEntry }], isWhole: true },
   found: { type: 'found', found: [{ path: 'a/b', entry: fileEntry }], closedCount: 1, next: 'a/c' },
   snapshots: {

@@ -1,7 +1,15 @@
 import { encode, rfc8949EncodeOptions } from 'cborg'
 import { asRoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import type { FileChange, FileEntries, FoundFiles, FileEntry, FilePieces, NameChange } from '../service/index.ts'
+import type {
+  FileChange,
+  FileEntries,
+  FoundFiles,
+  FileEntry,
+  FileNames,
+  FilePieces,
+  NameChange,
+} from '../service/index.ts'
 import { BATCH_COUNT_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../sealing/index.ts'
 import type { GridPath, PhysicalName } from './grid-path.ts'
@@ -47,6 +55,17 @@ export class GridFiles {
       yield* entries
       if (isWhole) return
       after = entries.at(-1)!.name
+    }
+  }
+
+  /** The names alone, a page at a time. */
+  async *names({ volume, path }: GridPath): AsyncGenerator<readonly string[], void, void> {
+    for (let after = ''; ;) {
+      const query = new URLSearchParams({ path, after })
+      const { names, isWhole } = await this.#json<FileNames>(volume, `/volumes/${volume}/names?${query}`)
+      if (names.length > 0) yield names
+      if (isWhole) return
+      after = names.at(-1)!
     }
   }
 

@@ -31,7 +31,8 @@ export async function list(
   if (places.length > 1)
     for (const one of places) entries.push({ name: one.path.slice(1), ...(await grid.look(one, { isLink: true })) })
   else if (found.type !== 'directory') entries.push({ name: nameOf(place), ...found })
-  else for await (const entry of grid.list(place)) entries.push(entry)
+  else if (long || output.json) for await (const entry of grid.list(place)) entries.push(entry)
+  else for await (const names of grid.names(place)) output.line(names.join('\n'))
   output.document({ entries })
   if (entries.length === 0) return
   if (long) output.table(await Promise.all(entries.map((entry) => row(grid, place, entry))), COLUMNS)

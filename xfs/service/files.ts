@@ -1,5 +1,5 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
   OBJECT_BYTES_MAX,
@@ -19,6 +19,7 @@ import type {
   FileChange,
   FileEntries,
   FileEntry,
+  FileNames,
   FilePieces,
   FoundFiles,
   NameChange,
@@ -81,6 +82,18 @@ export class Files {
   async list(name: string, path: string, { member, after }: { member: Member; after: string }): Promise<FileEntries> {
     const { entries, isWhole } = await this.#use(name, member).ask('entries', { type: 'list', place: { path }, after })
     return { entries: entries.map(({ name: entryName, entry }) => ({ name: entryName, ...told(entry) })), isWhole }
+  }
+
+  async names(name: string, path: string, { member, after }: { member: Member; after: string }): Promise<FileNames> {
+    try {
+      const { names, isWhole } = await this.#use(name, member).ask('names', { type: 'names', place: { path }, after })
+      return { names: [...names], isWhole }
+    } catch (thrown) {
+      // A catalog of an earlier version does not know the question.
+      if (asRoostError(thrown).code !== 'MESSAGE_MALFORMED') throw thrown
+      const { entries, isWhole } = await this.list(name, path, { member, after })
+      return { names: entries.map((entry) => entry.name), isWhole }
+    }
   }
 
   async find(

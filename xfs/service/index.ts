@@ -4,6 +4,7 @@ export type {
   FileChange,
   FileEntries,
   FileEntry,
+  FileNames,
   FilePieces,
   FoundFiles,
   NameChange,

@@ -17,6 +17,7 @@ import {
   foundSchema,
   healthSchema,
   listQuerySchema,
+  namesSchema,
   lookQuerySchema,
   newVolumeSchema,
   storesSchema,
@@ -77,6 +78,14 @@ const routes = {
     description: SIGNED,
     request: { params: volumeParamsSchema, query: listQuerySchema },
     responses: json(entriesSchema, 'A page'),
+  }),
+  names: createRoute({
+    method: 'get',
+    path: '/volumes/{volume}/names',
+    summary: 'Only the names in a directory, which is much quicker',
+    description: SIGNED,
+    request: { params: volumeParamsSchema, query: listQuerySchema },
+    responses: json(namesSchema, 'A page'),
   }),
   find: createRoute({
     method: 'get',
@@ -204,6 +213,11 @@ export function fileRoutes({ files, parts, members }: Answering) {
       const { volume } = context.req.valid('param')
       const { path, after = '' } = context.req.valid('query')
       return context.json(await files.list(volume, path, { member: members.memberOf(volume, context), after }), 200)
+    })
+    .openapi(routes.names, async (context) => {
+      const { volume } = context.req.valid('param')
+      const { path, after = '' } = context.req.valid('query')
+      return context.json(await files.names(volume, path, { member: members.memberOf(volume, context), after }), 200)
     })
     .openapi(routes.find, async (context) => {
       const { volume } = context.req.valid('param')

@@ -121,6 +121,7 @@ export const entriesSchema = z.object({
   entries: z.array(z.object({ name: text, ...entryFields })),
   isWhole: z.boolean().openapi({ description: 'Whether there are no more after these.' }),
 })
+export const namesSchema = z.object({ names: z.array(text), isWhole: entriesSchema.shape.isWhole })
 
 export const findQuerySchema = z.object({
   path,
@@ -232,6 +233,7 @@ export type VolumeReport = z.infer<typeof volumeSchema>
 export type NewVolume = z.infer<typeof newVolumeSchema>
 export type FileEntry = z.infer<typeof entrySchema>
 export type FileEntries = z.infer<typeof entriesSchema>
+export type FileNames = z.infer<typeof namesSchema>
 export type FoundFiles = z.infer<typeof foundSchema>
 export type FileChange = z.infer<typeof changeSchema>
 export type NameChange = z.infer<typeof batchSchema>['changes'][number]

@@ -1,6 +1,5 @@
 import {
   RoostError,
-  weigh,
   type ApplyContext,
   type Given,
   type PeerId,
@@ -14,9 +13,10 @@ import { ACCESS_COUNT_MAX, changedAccess, GROUP, inherited, type MemberRights } 
 import { demandAttested } from './attested.ts'
 import { ChangedMaps } from './changed-maps.ts'
 import { FileMaps } from './file-maps.ts'
-import { findBelow, PAGE_WEIGHT_MAX } from './finding.ts'
+import { findBelow } from './finding.ts'
 import type { Health } from './health.ts'
 import { Lending } from './lending.ts'
+import { pageOf } from './listing.ts'
 import { LOCK_END } from './lock-ranges.ts'
 import { Locks, type LockHolder } from './locks.ts'
 import { MemberGroups } from './member-groups.ts'
@@ -750,7 +750,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   /** What a member wants to know, by way of a node. */
   #readFor(
-    query: Extract<CatalogQuery, { type: 'look' | 'list' | 'find' | 'open' | 'locks' }>,
+    query: Extract<CatalogQuery, { type: 'look' | 'list' | 'names' | 'find' | 'open' | 'locks' }>,
     peer: PeerId,
   ): CatalogReply {
     this.#demandAllowed('fs.read', query.by, peer)
@@ -762,6 +762,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     tree.demand('read', spot.inode, by, spot.path)
     if (query.type === 'find') return this.#find(tree, spot, query, by)
     if (query.type === 'locks') return this.#locksOf(tree, spot)
+    if (query.type === 'names') return this.#names(tree, spot, query.after)
     return query.type === 'list' ? this.#list(tree, spot, query.after) : this.#open(tree, spot)
   }
 
@@ -770,17 +771,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.snapshots.lead(place) ?? { tree: this.tree, place }
   }
 
-  #list(tree: Tree, { inode, path }: FoundSpot, after: string): CatalogReply {
-    if (tree.inode(inode).type !== 'directory') throw posixError('ENOTDIR', path)
-    const entries: { name: string; entry: Entry }[] = []
-    let weight = 0
-    for (const [name, number] of tree.entriesAfter(inode, after)) {
-      const listed = { name, entry: this.#listed(number, tree) }
-      weight += weigh(listed)
-      if (weight > PAGE_WEIGHT_MAX) return { type: 'entries', entries, isWhole: false }
-      entries.push(listed)
-    }
-    return { type: 'entries', entries, isWhole: true }
+  #list(tree: Tree, spot: FoundSpot, after: string): CatalogReply {
+    const { items, isWhole } = pageOf(tree, spot, after, (name, inode) => ({ name, entry: this.#listed(inode, tree) }))
+    return { type: 'entries', entries: items, isWhole }
+  }
+
+  #names(tree: Tree, spot: FoundSpot, after: string): CatalogReply {
+    const { items, isWhole } = pageOf(tree, spot, after, (name) => name)
+    return { type: 'names', names: items, isWhole }
   }
 
   #find(

@@ -261,6 +261,8 @@ export const catalogQuery = shape.union({
   look: shape.record({ by: shape.peerId, place, isLink: shape.boolean }),
   /** Entries of a directory after this name, in the order of names, with what they are. */
   list: shape.record({ by: shape.peerId, place, after: text }),
+  /** The same without what is known of each, of which an answer holds twenty times as many. */
+  names: shape.record({ by: shape.peerId, place, after: text }),
   /** What is below a directory and fits an expression, behind a path that the answer before gave. */
   find: shape.record({
     by: shape.peerId,
@@ -329,6 +331,7 @@ export const catalogReply = shape.union({
   /** `next` is where more of them are. */
   held: shape.record({ hashes: shape.list(hash, HELD_COUNT_MAX), next: shape.optional(text) }),
   entry: shape.record({ entry }),
+  names: shape.record({ names: shape.list(text, 16_384), isWhole: shape.boolean }),
   entries: shape.record({
     entries: shape.list(shape.record({ name: text, entry }), 1_024),
     isWhole: shape.boolean,

@@ -192,6 +192,19 @@ test('an object that too few stores have makes no file', () => {
   expect(() => kept.write('/f', 1)).toThrow(fails('USAGE'))
 })
 
+test('names alone come in pages too, of a directory that one may read', () => {
+  const kept = new KeptCatalog()
+  const names = Array.from({ length: 300 }, (_, at) => String(at).padStart(255, '0'))
+  for (const name of names) kept.write(`/${name}`, 1)
+  expect(['', names[229]!].map((after) => kept.ask({ type: 'names', ...at('/'), after }))).toEqual([
+    { type: 'names', names: names.slice(0, 230), isWhole: false },
+    { type: 'names', names: names.slice(230), isWhole: true },
+  ])
+  expect(() => kept.ask({ type: 'names', ...at(`/${names[0]}`), after: '' })).toThrow(fails('ENOTDIR'))
+  kept.tell({ type: 'make-directory', ...at('/own'), mode: 0o711 })
+  expect(() => kept.ask({ type: 'names', ...at('/own'), after: '', by: OTHER })).toThrow(fails('EACCES'))
+})
+
 test.each([4, 255])('names of %i bytes are listed in their order, in pages that fill an answer', (length) => {
   const kept = new KeptCatalog()
   const names = Array.from({ length: 500 }, (_, at) => String(at).padStart(4, '0').padEnd(length, 'n'))
