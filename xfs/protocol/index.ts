@@ -19,6 +19,7 @@ export {
   OBJECT_BYTES_MAX,
   parseAcknowledgement,
   SEAL_BYTES,
+  SMALL_OBJECT_BYTES_MAX,
   STORED_BYTES_MAX,
   volumeNameOf,
   type Acknowledgement,
@@ -26,4 +27,4 @@ export {
   type VolumeId,
 } from './objects.ts'
 export { placesFor, type StoreOffer } from './placement.ts'
-export { AtOnce, InTurn, several } from './turns/index.ts'
+export { AtOnce, Batches, InTurn, several } from './turns/index.ts'

@@ -15,6 +15,8 @@ export const OBJECT_BYTES_MAX = 1_048_576
 export const SEAL_BYTES = 48
 /** An object as it lies in stores, and travels. */
 export const STORED_BYTES_MAX = OBJECT_BYTES_MAX + SEAL_BYTES
+/** One that costs more to send and to keep than its bytes do. Many such are under way at once, and travel together. */
+export const SMALL_OBJECT_BYTES_MAX = 16_384
 
 const VOLUME = /^[a-z0-9][a-z0-9-]{0,63}$/
 const HASH = /^[0-9a-f]{64}$/

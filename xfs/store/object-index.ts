@@ -1,6 +1,6 @@
 import { Level } from 'level'
 import { diskFault } from '../../overlay/index.ts'
-import { InTurn, type ObjectName, type VolumeId } from '../protocol/index.ts'
+import { Batches, InTurn, type ObjectName, type VolumeId } from '../protocol/index.ts'
 import type { PackId } from './layout.ts'
 
 /** Where an object is, and what is known of it. Times are Unix time. */
@@ -28,6 +28,8 @@ export type Change = readonly [name: ObjectName, entry: ObjectEntry | undefined]
 const MEMORY = { writeBufferSize: 1_048_576, cacheSize: 2_097_152 }
 
 const DUE_COUNT_MAX = 1_000
+/** To hand a lookup to LevelDB's thread costs more than the lookup; and objects that came together so go on together, into one pack. */
+const LOOKUPS = { atOnceCount: 4, countMax: 256 }
 
 /** Stands behind all letters and digits. */
 const BEHIND = '~'
@@ -39,6 +41,7 @@ const BEHIND = '~'
 export class ObjectIndex {
   readonly #level: Level<string, string>
   readonly #turns = new InTurn()
+  readonly #lookups = new Batches({ ...LOOKUPS, run: (keys: readonly string[]) => this.#level.getMany([...keys]) })
   #isTorn = false
   #objectsCount = 0
 
@@ -59,7 +62,7 @@ export class ObjectIndex {
   }
 
   async get(name: ObjectName): Promise<ObjectEntry | undefined> {
-    return parseObject(await this.#level.get(keyOf(name)))
+    return parseObject(await this.#lookups.add(keyOf(name)))
   }
 
   /**

@@ -1,11 +1,13 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { asRoostError, type PeerId } from '../../overlay/index.ts'
-import { AtOnce } from '../protocol/index.ts'
+import { asRoostError, errorFromRecord, type PeerId } from '../../overlay/index.ts'
+import { AtOnce, type ObjectRequest } from '../protocol/index.ts'
+import { isSmallPut } from './batch.ts'
 import { Connection } from './connection.ts'
 import type { Frame } from './frame.ts'
 import { GRANT_MS } from './grants.ts'
 import { hostsOf } from './hosts.ts'
-import type { Invitation } from './message.ts'
+import { writeRequest, type Invitation } from './message.ts'
+import { SmallPuts } from './small-puts.ts'
 import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS } from './terms.ts'
 
 /** How long a connection is used: the key that opened it is good for half of its time at least, and then the peer ends it. */
@@ -15,6 +17,7 @@ const SHUT_MS = 300_000
 
 interface Channel {
   readonly turns: AtOnce
+  readonly smallPuts: SmallPuts
   readonly idle: { readonly connection: Connection; readonly openedMs: number }[]
   shutUntilMs: number
 }
@@ -35,12 +38,30 @@ export class Channels {
     this.#dependencies = dependencies
   }
 
-  /** Undefined where the peer's listener cannot be reached. */
-  async ask(peer: PeerId, request: Frame, signal: AbortSignal): Promise<Uint8Array | undefined> {
+  /** Undefined where the peer's listener cannot be reached. Rejects with the error that the peer answered with. */
+  async ask(
+    peer: PeerId,
+    request: ObjectRequest,
+    body: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array | undefined> {
+    const frame = { head: writeRequest(request), body }
+    const answer = isSmallPut(request, body.length)
+      ? await this.#channelTo(peer).smallPuts.ask(frame, signal)
+      : (await this.#askAll(peer, [frame], signal))?.[0]
+    if (answer === undefined || answer.head === null) return answer?.body
+    throw errorFromRecord((answer.head as { readonly error?: unknown }).error)
+  }
+
+  close(): void {
+    for (const { idle } of this.#channels.values()) for (const { connection } of idle) connection.close()
+  }
+
+  async #askAll(peer: PeerId, requests: readonly Frame[], signal: AbortSignal): Promise<Frame[] | undefined> {
     const channel = this.#channelTo(peer)
-    const askOn = async (open: Channel['idle'][number]): Promise<Uint8Array> => {
+    const askOn = async (open: Channel['idle'][number]): Promise<Frame[]> => {
       try {
-        return await open.connection.ask(request, signal)
+        return await open.connection.ask(requests, signal)
       } finally {
         if (open.connection.isOpen) channel.idle.push(open)
       }
@@ -58,14 +79,15 @@ export class Channels {
     })
   }
 
-  close(): void {
-    for (const { idle } of this.#channels.values()) for (const { connection } of idle) connection.close()
-  }
-
   #channelTo(peer: PeerId): Channel {
     const known = this.#channels.get(peer)
     if (known !== undefined) return known
-    const channel: Channel = { turns: new AtOnce(CONNECTIONS_PER_PEER_MAX), idle: [], shutUntilMs: 0 }
+    const channel: Channel = {
+      turns: new AtOnce(CONNECTIONS_PER_PEER_MAX),
+      smallPuts: new SmallPuts((requests, signal) => this.#askAll(peer, requests, signal)),
+      idle: [],
+      shutUntilMs: 0,
+    }
     this.#channels.set(peer, channel)
     return channel
   }

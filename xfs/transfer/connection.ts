@@ -1,6 +1,8 @@
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls'
-import { errorFromRecord } from '../../overlay/index.ts'
-import { readHead, writeFrame, type Frame } from './frame.ts'
+import { RoostError } from '../../overlay/index.ts'
+import { SMALL_OBJECT_BYTES_MAX } from '../protocol/index.ts'
+import { asBatch } from './batch.ts'
+import { readHead, writeFrames, type Frame } from './frame.ts'
 import { Inflow } from './inflow.ts'
 import type { Invitation } from './message.ts'
 import { TLS } from './terms.ts'
@@ -52,22 +54,27 @@ export class Connection {
     return !this.#socket.destroyed && this.#socket.writable && this.#socket.readable
   }
 
-  /** One at a time. Rejects with the error that the other side answered with, after which the connection is as good as before. */
-  async ask(request: Frame, signal: AbortSignal): Promise<Uint8Array> {
+  /** One batch at a time; an answer for each request. */
+  async ask(requests: readonly Frame[], signal: AbortSignal): Promise<Frame[]> {
     const end = (): void => void this.#socket.destroy()
     signal.addEventListener('abort', end)
     let isWhole = false
     try {
       signal.throwIfAborted()
       // Where it fails no answer comes either, or one that says why.
-      const written = writeFrame(this.#socket, request).catch(() => undefined)
-      const { head, bodyBytes } = await readHead(this.#inflow)
-      const body = Buffer.allocUnsafeSlow(bodyBytes)
-      await this.#inflow.fill(body)
+      const written = writeFrames(this.#socket, asBatch(requests)).catch(() => undefined)
+      const answers: Frame[] = []
+      while (answers.length < requests.length) {
+        const { head, bodyBytes } = await readHead(this.#inflow)
+        if (requests.length > 1 && bodyBytes > SMALL_OBJECT_BYTES_MAX)
+          throw new RoostError('MESSAGE_TOO_LARGE', `an answer of ${bodyBytes} bytes in a batch`)
+        const body = Buffer.allocUnsafeSlow(bodyBytes)
+        await this.#inflow.fill(body)
+        answers.push({ head, body })
+      }
       await written
       isWhole = true
-      if (head === null) return body
-      throw errorFromRecord((head as { readonly error?: unknown }).error)
+      return answers
     } finally {
       signal.removeEventListener('abort', end)
       if (!isWhole) end()

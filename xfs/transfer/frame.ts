@@ -1,6 +1,6 @@
 import type { Writable } from 'node:stream'
 import { RoostError } from '../../overlay/index.ts'
-import { STORED_BYTES_MAX } from '../protocol/index.ts'
+import { SMALL_OBJECT_BYTES_MAX, STORED_BYTES_MAX } from '../protocol/index.ts'
 import type { Inflow } from './inflow.ts'
 
 /**
@@ -13,8 +13,6 @@ export interface Frame {
 }
 
 const LENGTHS_BYTES = 8
-/** A body that goes out in one piece with what stands before it: as two each would take a packet, a turn of the cipher and a call. */
-const JOINED_BYTES_MAX = 16_384
 /** A capability is the longest that stands in a head. */
 export const HEAD_BYTES_MAX = 8_192
 
@@ -37,20 +35,24 @@ export async function readHead(inflow: Inflow): Promise<{ readonly head: unknown
   }
 }
 
-/** Resolves when the connection has taken all of it, and the body may be used for something else. */
-export async function writeFrame(to: Writable, { head, body }: Frame): Promise<void> {
+/** Resolves when the connection has taken all of them, and their bodies may be used for something else. */
+export async function writeFrames(to: Writable, frames: readonly Frame[]): Promise<void> {
+  const pieces = frames.flatMap(piecesOf)
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  const done = (error?: Error | null): void => (error ? reject(error) : resolve())
+  // Each write takes a packet, a turn of the cipher and a call; but a large body is not copied to save one.
+  if (pieces.at(-1)!.length <= SMALL_OBJECT_BYTES_MAX) to.write(Buffer.concat(pieces), done)
+  else {
+    to.write(Buffer.concat(pieces.slice(0, -1)))
+    to.write(pieces.at(-1), done)
+  }
+  await promise
+}
+
+function piecesOf({ head, body }: Frame): Uint8Array[] {
   const text = Buffer.from(JSON.stringify(head))
   const lengths = Buffer.alloc(LENGTHS_BYTES)
   lengths.writeUInt32BE(text.length, 0)
   lengths.writeUInt32BE(body.length, 4)
-  const { promise, resolve, reject } = Promise.withResolvers<void>()
-  const done = (error?: Error | null): void => (error ? reject(error) : resolve())
-  // A large body is not copied to make it one piece with the rest.
-  const isSmall = body.length <= JOINED_BYTES_MAX
-  if (isSmall) to.write(Buffer.concat([lengths, text, body]), done)
-  else {
-    to.write(Buffer.concat([lengths, text]))
-    to.write(body, done)
-  }
-  await promise
+  return [lengths, text, body]
 }

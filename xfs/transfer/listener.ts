@@ -2,13 +2,14 @@ import type { AddressInfo } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, free, RoostError, type PeerId } from '../../overlay/index.ts'
+import { readBatch } from './batch.ts'
 import { Buffers } from './buffers.ts'
-import { readHead, writeFrame } from './frame.ts'
+import { readHead, writeFrames } from './frame.ts'
 import { Grants, type Grant } from './grants.ts'
 import { isLoopback } from './hosts.ts'
 import { Inflow } from './inflow.ts'
 import type { OwnObjects } from '../protocol/index.ts'
-import { parseRequest, type Invitation } from './message.ts'
+import type { Invitation } from './message.ts'
 import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS, TLS } from './terms.ts'
 
 /** Connections at once, of all peers; more are closed as they come. */
@@ -81,7 +82,7 @@ export class Listener {
     return server.unref()
   }
 
-  /** One request after another, until the peer has no more or sends what is none. */
+  /** One batch after another, until the peer has no more or sends what is none. */
   async #serve(socket: TLSSocket): Promise<void> {
     const grant = this.#grantOf.get(socket)
     const inflow = new Inflow(() => socket.resume())
@@ -98,24 +99,24 @@ export class Listener {
     if (grant === undefined || this.#countOf(grant.peer) >= CONNECTIONS_OF_PEER_MAX) return void socket.destroy()
     this.#sockets.set(socket, grant.peer)
     try {
-      while (this.#grants.find(grant.identity) !== undefined) await this.#serveOne(grant.peer, socket, inflow)
+      while (this.#grants.find(grant.identity) !== undefined) await this.#serveBatch(grant.peer, socket, inflow)
     } catch (thrown) {
-      if (!socket.destroyed) await writeFrame(socket, refusal(thrown)).catch(() => undefined)
+      if (!socket.destroyed) await writeFrames(socket, [refusal(thrown)]).catch(() => undefined)
     }
     socket.destroySoon()
   }
 
-  async #serveOne(peer: PeerId, socket: TLSSocket, inflow: Inflow): Promise<void> {
-    const { head, bodyBytes } = await readHead(inflow)
-    const asked = parseRequest(head)
+  async #serveBatch(peer: PeerId, socket: TLSSocket, inflow: Inflow): Promise<void> {
+    const { own } = this.#dependencies
+    const first = await readHead(inflow)
     await this.#buffers.lend(async (makeRoom) => {
       // Who sends or takes a little now and then would keep the buffer from others.
       const late = setTimeout(() => socket.destroy(), REQUEST_MS)
       try {
-        const body = makeRoom(bodyBytes)
-        await inflow.fill(body)
-        const answered = this.#dependencies.own.answer(peer, asked, { body, makeRoom })
-        await writeFrame(socket, await answered.then((bytes) => ({ head: null, body: bytes }), refusal))
+        const answers = (await readBatch(first, inflow, makeRoom)).map(({ request, body }) =>
+          own.answer(peer, request, { body, makeRoom }).then((bytes) => ({ head: null, body: bytes }), refusal),
+        )
+        await writeFrames(socket, await Promise.all(answers))
       } finally {
         clearTimeout(late)
       }

@@ -1,7 +1,6 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { AskObjects } from '../protocol/index.ts'
 import type { Channels } from './channels.ts'
-import { writeRequest } from './message.ts'
 import type { PeerRoutes } from './peer-routes.ts'
 import { REQUEST_MS } from './terms.ts'
 
@@ -13,7 +12,6 @@ export interface WaysDependencies {
 /** Asks other nodes over a connection for objects where there can be one, else among all that nodes say to each other. */
 export function askOver({ channels, routes }: WaysDependencies): AskObjects {
   return async (store, request, body, { timeoutMs = REQUEST_MS, signal: outer }) => {
-    const head = writeRequest(request)
     // Not `AbortSignal.timeout`: it would stay, with all that hangs on it, for as long as the request might have taken.
     const ending = new AbortController()
     const { signal } = ending
@@ -22,7 +20,7 @@ export function askOver({ channels, routes }: WaysDependencies): AskObjects {
     if (outer?.aborted) end()
     else outer?.addEventListener('abort', end)
     try {
-      return (await channels.ask(store, { head, body }, signal)) ?? (await routes.ask(store, request, body, signal))
+      return (await channels.ask(store, request, body, signal)) ?? (await routes.ask(store, request, body, signal))
     } catch (thrown) {
       const options = { cause: thrown, certain: false }
       if (outer?.aborted) throw new RoostError('CANCELLED', `the request to ${store} was given up`, options)

@@ -1,19 +1,20 @@
 import { PassThrough } from 'node:stream'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { readHead, writeFrame } from '../../../xfs/transfer/frame.ts'
+import { readHead, writeFrames } from '../../../xfs/transfer/frame.ts'
 import { Inflow } from '../../../xfs/transfer/inflow.ts'
 
 test('frames are read as they were written, however the connection cuts them', async () => {
   const frames = fc.array(fc.record({ head: fc.jsonValue(), body: fc.uint8Array({ maxLength: 300 }) }), {
+    minLength: 1,
     maxLength: 5,
   })
   const cuts = fc.infiniteStream(fc.integer({ min: 1, max: 100 }))
   await fc.assert(
     fc.asyncProperty(frames, cuts, async (sent, lengths) => {
       const wire = new PassThrough()
-      for (const frame of sent) void writeFrame(wire, frame)
-      const bytes = wire.read() as Buffer | null
+      void writeFrames(wire, sent)
+      const bytes = wire.read() as Buffer
       const inflow = new Inflow(() => undefined)
       const received = (async () => {
         const read = []
@@ -25,10 +26,10 @@ test('frames are read as they were written, however the connection cuts them', a
         }
         return read
       })()
-      for (let at = 0; at < (bytes?.length ?? 0);) {
+      for (let at = 0; at < bytes.length;) {
         const length = lengths.next().value!
         // The place where they came is used again.
-        const piece = Buffer.from(bytes!.subarray(at, at + length))
+        const piece = Buffer.from(bytes.subarray(at, at + length))
         inflow.take(piece)
         piece.fill(0)
         at += length

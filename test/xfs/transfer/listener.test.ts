@@ -6,12 +6,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { seededRng } from '../../../overlay/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { createSurroundings, generateKey } from '../../../node/keys/index.ts'
-import { OBJECT_BYTES_MAX, OwnObjects, type ObjectName } from '../../../xfs/protocol/index.ts'
+import { OBJECT_BYTES_MAX, OwnObjects, SMALL_OBJECT_BYTES_MAX, type ObjectName } from '../../../xfs/protocol/index.ts'
 import { objectHash, type ObjectStore } from '../../../xfs/store/index.ts'
 import { Connection } from '../../../xfs/transfer/connection.ts'
+import type { Frame } from '../../../xfs/transfer/frame.ts'
 import { Listener } from '../../../xfs/transfer/listener.ts'
 import { writeRequest, type Invitation } from '../../../xfs/transfer/message.ts'
-import { TLS } from '../../../xfs/transfer/terms.ts'
+import { PUTS_COUNT_MAX, TLS } from '../../../xfs/transfer/terms.ts'
 
 const surroundings = createSurroundings(generateKey())
 const host = { self: surroundings.self, surroundings, nodes: { get: () => undefined } as unknown as Host['nodes'] }
@@ -64,6 +65,18 @@ describe('a listener', () => {
     await expectServed(await listener.invite('somebody'))
   })
 
+  it('takes no batch that would need more memory than one object', async () => {
+    const put = (bytesCount: number) => ({ head: { ...request.head, method: 'put' }, body: Buffer.alloc(bytesCount) })
+    const ask = async (...batch: Frame[]): Promise<Frame[]> => {
+      const connection = await Connection.open('127.0.0.1', await listener.invite('somebody'))
+      return connection.ask(batch, never).finally(() => connection.close())
+    }
+    const full = Array.from({ length: PUTS_COUNT_MAX }, () => put(SMALL_OBJECT_BYTES_MAX))
+    expect((await ask(...full)).map(({ head }) => head)).toEqual(full.map(() => null))
+    for (const rest of [full, [put(SMALL_OBJECT_BYTES_MAX + 1)], [put(0)], [request]])
+      await expect(ask(put(1), ...rest)).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
+  })
+
   it('gives a peer that does not read no more than its part, and serves others meanwhile', async () => {
     const greedy = await listener.invite('greedy')
     const frame = JSON.stringify(request.head)
@@ -93,14 +106,15 @@ it('a store that breaks off in the middle of an object is told from one that giv
     identity: 'x',
     key,
   })
-  await expect(connection.ask(request, never)).rejects.toMatchObject({ code: 'CONNECTION_LOST', certain: false })
+  await expect(connection.ask([request], never)).rejects.toMatchObject({ code: 'CONNECTION_LOST', certain: false })
   expect(connection.isOpen).toBe(false)
   server.close()
 })
 
 async function expectServed(invitation: Invitation): Promise<void> {
   const connection = await Connection.open('127.0.0.1', invitation)
-  for (let round = 0; round < 2; round++) expect(Buffer.compare(await connection.ask(request, never), object)).toBe(0)
+  for (let round = 0; round < 2; round++)
+    expect(Buffer.compare((await connection.ask([request], never))[0]!.body, object)).toBe(0)
   connection.close()
 }
 

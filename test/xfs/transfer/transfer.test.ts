@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -78,6 +78,24 @@ describe.each([
     }
     expect(Buffer.compare(await objects.get(self, name, { ...options, timeoutMs: 5_000 }), bytes)).toBe(0)
   })
+})
+
+it('small objects that are put at once lie in few packs, and one that is refused is so alone', async () => {
+  const packsCount = async (): Promise<number> =>
+    (await readdir(join(directory, 'far'), { recursive: true })).filter((path) => /packs\/\w+\/\d/.test(path)).length
+  const before = await packsCount()
+  const outcomes = Array.from({ length: 100 }, (_, at) => {
+    const small = Buffer.alloc(4_096, at)
+    return near.transfer.objects
+      .put(far.network.self, { ...name, hash: objectHash(small) }, at === 7 ? small.subarray(1) : small, options)
+      .then(
+        () => 'kept',
+        ({ code }: { code: string }) => code,
+      )
+  })
+  expect(await Promise.all(outcomes)).toEqual(Array(100).fill('kept').with(7, 'OBJECT_CORRUPT'))
+  // Two batches. Of each one object may wait for a look at the room on the disk.
+  expect((await packsCount()) - before).toBeOneOf([2, 3, 4])
 })
 
 it('objects are put and got at this node in the same way', async () => {

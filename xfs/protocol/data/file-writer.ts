@@ -1,6 +1,6 @@
 import { asRoostError, RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
-import { OBJECT_BYTES_MAX, type VolumeId } from '../objects.ts'
+import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, type VolumeId } from '../objects.ts'
 import { placesFor, stripedPlacesFor, type StoreOffer } from '../placement.ts'
 import { AtOnce } from '../turns/index.ts'
 import { ORPHAN_MS } from './collector.ts'
@@ -14,6 +14,8 @@ import type { UsedVolume } from './used-volume.ts'
 
 /** Objects that are under way at once, of all files that this node writes: what they take in memory, in MiB, whatever their sizes. */
 const UNDER_WAY_COUNT_MAX = 16
+/** Small ones beside these. */
+const SMALL_UNDER_WAY_COUNT_MAX = 64
 /** How long a store may take for one object, before another gets it. */
 const PUT_MS = 30_000
 /** How long a store is given that has too much to do, and how often for one object. */
@@ -77,6 +79,7 @@ export interface Sent extends Kept {
 export class FileWriter {
   readonly #dependencies: FileWriterDependencies
   readonly #underWay = new AtOnce(UNDER_WAY_COUNT_MAX)
+  readonly #smallUnderWay = new AtOnce(SMALL_UNDER_WAY_COUNT_MAX)
   /** Memory of pieces that are on their stores, for those that come. */
   readonly #free: Uint8Array[] = []
 
@@ -152,7 +155,8 @@ export class FileWriter {
       resolve(sent)
       await sent.all
     }
-    this.#underWay.run(send).catch(reject)
+    const underWay = bytes.length <= SMALL_OBJECT_BYTES_MAX ? this.#smallUnderWay : this.#underWay
+    underWay.run(send).catch(reject)
     return promise
   }
 

@@ -1,0 +1,46 @@
+import { setImmediate } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import type { Frame } from '../../../xfs/transfer/frame.ts'
+import { SmallPuts } from '../../../xfs/transfer/small-puts.ts'
+
+/** To a store that answers each request with itself, when it is told to. */
+function putting() {
+  const sent: { readonly requests: readonly Frame[]; readonly signal: AbortSignal; readonly answer: () => void }[] = []
+  const puts = new SmallPuts(
+    (requests, signal) => new Promise((resolve) => sent.push({ requests, signal, answer: () => resolve(requests) })),
+  )
+  const put = (head: string) => {
+    const ending = new AbortController()
+    const body = Buffer.from(head)
+    const outcome = puts.ask({ head, body }, ending.signal).then((answer) => answer!.head, String)
+    return { body, outcome, giveUp: () => ending.abort('given up') }
+  }
+  return { sent, put }
+}
+
+test('what comes while a batch is under way is the next, but for what is given up meanwhile', async () => {
+  const { sent, put } = putting()
+  put('a')
+  await setImmediate()
+  const later = ['b', 'c', 'd'].map(put)
+  later[1]!.giveUp()
+  sent[0]!.answer()
+  await setImmediate()
+  expect(sent.map(({ requests }) => requests.map(({ head }) => head))).toEqual([['a'], ['b', 'd']])
+  sent[1]!.answer()
+  expect(await Promise.all(later.map(({ outcome }) => outcome))).toEqual(['b', 'given up', 'd'])
+})
+
+test('a batch goes on as it was until the last has given up', async () => {
+  const { sent, put } = putting()
+  const [one, other] = [put('a'), put('b')]
+  await setImmediate()
+  one.giveUp()
+  one.body.fill(0)
+  expect(await one.outcome).toBe('given up')
+  await setImmediate()
+  expect([sent[0]!.signal.aborted, String(sent[0]!.requests[0]!.body)]).toEqual([false, 'a'])
+  other.giveUp()
+  await setImmediate()
+  expect(sent[0]!.signal.aborted).toBe(true)
+})
