@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8'
+import { Collector } from './collector.ts'
 
 /** What V8 is told for large grids: when to collect garbage, which decides how large a one fits, and how to compile. Each holds for the rest of the process. */
 
@@ -25,9 +26,22 @@ export function fillNarrowHolesFirst(): void {
 const GARBAGE_SHARE_MIN = 0.15
 const GARBAGE_SHARE_MAX = 1.5
 
-/** Collects when garbage has come to this share of what lives, or to the nearest that makes sense; without one as early as does. */
-export function collectEarly(garbageShare = GARBAGE_SHARE_MIN): void {
-  const share = Math.min(Math.max(garbageShare, GARBAGE_SHARE_MIN), GARBAGE_SHARE_MAX)
+/** Has V8 collect as early as makes sense. */
+export function collectEarly(): void {
+  letHeapGrowBy(GARBAGE_SHARE_MIN)
+}
+
+let collector: Collector | undefined
+
+/** For nodes whose messages are objects: collects when garbage has come to this share of what lives, or to the nearest that makes sense. */
+export function collectIntoHoles(garbageShare: number): void {
+  collector ??= Collector.start()
+  collector.garbageShare = Math.min(Math.max(garbageShare, GARBAGE_SHARE_MIN), GARBAGE_SHARE_MAX)
+  // V8 is left with what gathers while the event loop stands still.
+  letHeapGrowBy(collector.garbageShare + GARBAGE_SHARE_MIN)
+}
+
+function letHeapGrowBy(share: number): void {
   setFlagsFromString(`--heap-growing-percent=${Math.round(100 * share)}`)
 }
 

@@ -11,7 +11,7 @@ import { PlanCache, type Block } from '../../overlay/selection/index.ts'
 import type { Infiltration } from '../adversary/index.ts'
 import {
   collectByHeapSize,
-  collectEarly,
+  collectIntoHoles,
   fillNarrowHolesFirst,
   type NodeHost,
   type Simulation,
@@ -84,7 +84,7 @@ export class DiscoveryGrid extends GridNodes {
 
   override add(): number {
     const index = super.add()
-    if (this.nodesCount % TUNED_EVERY === 0) collectEarly(HEAP_NODES_COUNT / this.upCount - 1)
+    if (this.nodesCount % TUNED_EVERY === 0) collectIntoHoles(HEAP_NODES_COUNT / this.upCount - 1)
     return index
   }
 

@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest'
+import { Collector } from '../../../sim/engine/collector.ts'
+
+test('a heap is collected, the young first, when it or its typed arrays have grown by a share of what lives', () => {
+  const sizes = { oldBytes: 1_000, externalBytes: 500 }
+  const collected: string[] = []
+  const collector = new Collector({ measure: () => ({ ...sizes }), collect: (one) => void collected.push(one) })
+  collector.garbageShare = 0.2
+  const at = (oldBytes: number, externalBytes: number): string => {
+    Object.assign(sizes, { oldBytes, externalBytes })
+    collector.look()
+    return collected.splice(0).join(' ')
+  }
+  const all = 'minor minor major'
+  expect([at(1_199, 699), at(1_200, 699), at(1_400, 699)]).toEqual(['', all, ''])
+  expect([at(1_000, 100), at(1_000, 300)]).toEqual(['', all])
+})
