@@ -152,8 +152,11 @@ async function putTree(copying: Copying, source: string, target: GridPath): Prom
     await makeDirectory(grid, to, found.mode & 0o777)
     for (const name of await readdir(from)) yield* walk(join(from, name), within(to, name))
   }
-  await several(walk(source, target))
+  await several(walk(source, target), PUT_AT_ONCE_COUNT)
 }
+
+/** More than of files that are read, each of which is read ahead: small ones go to their stores together. */
+const PUT_AT_ONCE_COUNT = 64
 
 async function putFile({ grid, tally }: Copying, source: string, found: Stats, target: GridPath): Promise<void> {
   if (found.isSymbolicLink()) await makeLink(grid, target, await readlink(source))

@@ -1,5 +1,5 @@
 /** What one command, or one copy, has under way at once. More fill the way to the catalog, and the daemon does other things too. */
-const AT_ONCE_COUNT = 64
+const AT_ONCE_COUNT = 32
 
 /** Does things as they come, several at a time; ends with the first failure, once those that had begun are over. */
 export async function several(
