@@ -423,7 +423,7 @@ export class CellGossip {
     grouping.put(descriptor, key, heardAt)
     if (!isFirst || !this.#hasCaughtUp(env)) return
     const ages = [this.#ageOf(heardAt, env)]
-    for (const peer of this.#pickNearer(level, env))
+    for (const peer of this.#pickNearer(level, RUMOUR_COUNT, env))
       env.send(peer, { type: 'contacts', ...this.name, descriptors: [descriptor], ages })
   }
 
@@ -438,16 +438,16 @@ export class CellGossip {
     this.#lone = { hash, untilMs: env.nowMs + LONE_REST_MS }
     const hearers =
       lone.peer === env.self
-        ? contacts.nearest(2 * RUMOUR_COUNT).map(({ peer }) => peer)
-        : this.#pickNearer(commonPrefix(keyOf(lone), ownKey), env)
+        ? contacts.nearest(2 * LONE_RUMOUR_COUNT).map(({ peer }) => peer)
+        : this.#pickNearer(commonPrefix(keyOf(lone), ownKey), LONE_RUMOUR_COUNT, env)
     for (const peer of hearers)
       env.send(peer, { type: 'contacts', ...this.name, descriptors: [lone], ages: [0], isLone: true })
   }
 
   /** A few to whom a node stands at the same level as it does to this one: members, and contacts. */
-  #pickNearer(level: number, env: SelectionEnv): PeerId[] {
-    const nearer = sample(this.grouping.contacts.from(level + 1), RUMOUR_COUNT, env.rng).map(({ peer }) => peer)
-    return [...this.#pickSome(RUMOUR_COUNT, env), ...nearer]
+  #pickNearer(level: number, count: number, env: SelectionEnv): PeerId[] {
+    const nearer = sample(this.grouping.contacts.from(level + 1), count, env.rng).map(({ peer }) => peer)
+    return [...this.#pickSome(count, env), ...nearer]
   }
 
   /** Word of a contact from this cycle or later is passed on. */
@@ -554,8 +554,10 @@ const AWAITED = -2
 const NEARLY_LEVEL_COUNT = 8
 /** The same where no more differ than news on its way makes: that half is known. */
 const LEVEL_COUNT = 2
-/** Whom a node tells of the first at a level, or of a lone one: so many members, and as many contacts. */
+/** Whom a node tells of the first at a level: so many members, and as many contacts. */
 const RUMOUR_COUNT = 3
+/** And of a lone one, for whom nobody would ask. A rumour that each tells to k misses about one in e^k. */
+const LONE_RUMOUR_COUNT = 5
 /** Between two lone nodes that it tells of: anybody can say that it is one, and have many cells send. */
 const LONE_REST_MS = 1_000
 /** Members who are to tell everyone that a node leaves its cell, or has come where the first did not. */
