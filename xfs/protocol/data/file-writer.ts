@@ -155,7 +155,8 @@ export class FileWriter {
       resolve(sent)
       await sent.all
     }
-    const underWay = bytes.length <= SMALL_OBJECT_BYTES_MAX ? this.#smallUnderWay : this.#underWay
+    // The short end of a long file may hold the memory of a whole piece.
+    const underWay = bytes.buffer.byteLength <= SMALL_OBJECT_BYTES_MAX ? this.#smallUnderWay : this.#underWay
     underWay.run(send).catch(reject)
     return promise
   }
