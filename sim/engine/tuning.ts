@@ -1,5 +1,5 @@
 import { setFlagsFromString } from 'node:v8'
-import { Collector } from './collector.ts'
+import { HeapCollector } from './heap-collector.ts'
 
 /** What V8 is told for large grids: when to collect garbage, which decides how large a one fits, and how to compile. Each holds for the rest of the process. */
 
@@ -31,11 +31,11 @@ export function collectEarly(): void {
   letHeapGrowBy(GARBAGE_SHARE_MIN)
 }
 
-let collector: Collector | undefined
+let collector: HeapCollector | undefined
 
 /** For nodes whose messages are objects: collects when garbage has come to this share of what lives, or to the nearest that makes sense. */
 export function collectIntoHoles(garbageShare: number): void {
-  collector ??= Collector.start()
+  collector ??= HeapCollector.start()
   collector.garbageShare = Math.min(Math.max(garbageShare, GARBAGE_SHARE_MIN), GARBAGE_SHARE_MAX)
   // V8 is left with what gathers while the event loop stands still.
   letHeapGrowBy(collector.garbageShare + GARBAGE_SHARE_MIN)

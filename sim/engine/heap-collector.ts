@@ -14,7 +14,7 @@ export interface Heap {
  * way, to new pages, since it has not swept the old ones yet; a minor one moves it into their holes. Hardly a page is ever given back, so that a heap
  * would grow with each full collection, whatever lives in it.
  */
-export class Collector {
+export class HeapCollector {
   /** How much garbage may gather, as a share of the old objects that live. */
   garbageShare = 1
   readonly #heap: Heap
@@ -27,8 +27,8 @@ export class Collector {
   }
 
   /** For the rest of the process. */
-  static start(): Collector {
-    const collector = new Collector(ofThisProcess())
+  static start(): HeapCollector {
+    const collector = new HeapCollector(ofThisProcess())
     setInterval(() => collector.look(), LOOK_MS).unref()
     return collector
   }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { Collector } from '../../../sim/engine/collector.ts'
+import { HeapCollector } from '../../../sim/engine/heap-collector.ts'
 
 test('a heap is collected, the young first, when it or its typed arrays have grown by a share of what lives', () => {
   const sizes = { oldBytes: 1_000, externalBytes: 500 }
   const collected: string[] = []
-  const collector = new Collector({ measure: () => ({ ...sizes }), collect: (one) => void collected.push(one) })
+  const collector = new HeapCollector({ measure: () => ({ ...sizes }), collect: (one) => void collected.push(one) })
   collector.garbageShare = 0.2
   const at = (oldBytes: number, externalBytes: number): string => {
     Object.assign(sizes, { oldBytes, externalBytes })
