@@ -23,10 +23,15 @@ export interface SimCommandHost {
 export async function runSimCommand(args: readonly string[], host: SimCommandHost = {}): Promise<number> {
   const program = new Command('roost sim')
     .description('run the protocols of roost on virtual time, under failures, as a pure function of a seed')
+    .option('--json', 'one JSON document instead of lines', false)
+    .configureHelp({ showGlobalOptions: true })
     .exitOverride()
     .configureOutput({ outputError: () => {} })
   addRun(program, host)
-  program.command('list').description('name the scenarios').option('--json', 'as JSON', false).action(listScenarios)
+  program
+    .command('list')
+    .description('name the scenarios')
+    .action(() => listScenarios(program.opts()))
   process.once('SIGINT', endInterrupted)
   try {
     await program.parseAsync(args, { from: 'user' })
@@ -54,9 +59,8 @@ function addRun(program: Command, host: SimCommandHost): void {
   run
     .option('--strict', 'measure, freeze and parse every message on its way', false)
     .option('--codec', 'send every message as the bytes that daemons send', false)
-    .option('--json', 'one JSON document instead of lines', false)
     .option('--report <file>', 'write a page with plots, FILE.html')
-    .action((name: string, flags: RunFlags) => runScenario(name, flags, host))
+    .action((name: string) => runScenario(name, run.optsWithGlobals(), host))
 }
 
 interface RunFlags extends GivenSettings {

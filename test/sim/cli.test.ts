@@ -156,6 +156,12 @@ test('list names every scenario with what it can be told', async () => {
   expect(scenarios.find(({ name }) => name === 'massacre')!.settings).toMatchObject({ kill: '0.5@10', loss: '' })
 })
 
+test('--json may stand before the command, as with all others', () => {
+  const printed = (...args: string[]): unknown => JSON.parse(execFileSync(launcher, args, { stdio: 'pipe' }).toString())
+  expect(printed('--json', 'sim', 'list')).toHaveProperty('scenarios')
+  expect(printed('--json', 'sim', 'run', 'smoke', '--nodes', '20', '--seed', '1')).toMatchObject({ nodes: 20 })
+})
+
 test('ctrl-c ends a run with 130 and nothing on stdout', async () => {
   const child = spawn(launcher, ['sim', 'run', 'sampling', '--nodes', '2000', '--cycles', '100000', '--seed', '1'])
   let [stdout, stderr] = ['', '']
