@@ -2,16 +2,17 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { seededRng } from '../../../overlay/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { createSurroundings, generateKey } from '../../../node/keys/index.ts'
 import { OBJECT_BYTES_MAX, OwnObjects, SMALL_OBJECT_BYTES_MAX, type ObjectName } from '../../../xfs/protocol/index.ts'
 import { objectHash, type ObjectStore } from '../../../xfs/store/index.ts'
 import { Connection } from '../../../xfs/transfer/connection.ts'
-import type { Frame } from '../../../xfs/transfer/frame.ts'
+import { readHead, writeFrames, type Frame } from '../../../xfs/transfer/frame.ts'
+import { Inflow } from '../../../xfs/transfer/inflow.ts'
 import { Listener } from '../../../xfs/transfer/listener.ts'
-import { writeRequest, type Invitation } from '../../../xfs/transfer/message.ts'
+import { parseRequest, writeRequest, type Invitation } from '../../../xfs/transfer/message.ts'
 import { PUTS_COUNT_MAX, TLS } from '../../../xfs/transfer/terms.ts'
 
 const surroundings = createSurroundings(generateKey())
@@ -95,21 +96,44 @@ describe('a listener', () => {
 })
 
 it('a store that breaks off in the middle of an object is told from one that gives it', async () => {
-  const key = randomBytes(32)
-  const server = createServer({ ...TLS, pskCallback: () => key }, (socket) => {
-    socket.on('error', () => undefined)
-    socket.once('data', () => socket.end(Buffer.concat([lengths(4, 1_000), Buffer.from('null'), Buffer.alloc(999)])))
-  })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const connection = await Connection.open('127.0.0.1', {
-    port: (server.address() as AddressInfo).port,
-    identity: 'x',
-    key,
-  })
+  const connection = await connectionTo((socket) =>
+    socket.once('data', () => socket.end(Buffer.concat([lengths(4, 1_000), Buffer.from('null'), Buffer.alloc(999)]))),
+  )
   await expect(connection.ask([request], never)).rejects.toMatchObject({ code: 'CONNECTION_LOST', certain: false })
   expect(connection.isOpen).toBe(false)
-  server.close()
 })
+
+it('a store of an earlier version, which answers each request before it reads the next, serves a batch too', async () => {
+  const connection = await connectionTo(async (socket) => {
+    const inflow = new Inflow(() => socket.resume())
+    socket.on('data', (bytes: Buffer) => inflow.take(bytes) || socket.pause())
+    for (;;) {
+      const { head, bodyBytes } = await readHead(inflow)
+      await inflow.fill(Buffer.alloc(bodyBytes))
+      await writeFrames(socket, [{ head: null, body: Buffer.from(parseRequest(head).name.hash) }])
+    }
+  })
+  const bodies = Array.from({ length: PUTS_COUNT_MAX }, () => randomBytes(SMALL_OBJECT_BYTES_MAX))
+  const puts = bodies.map((body) => ({ head: { ...request.head, method: 'put', hash: objectHash(body) }, body }))
+  const answers = await connection.ask(puts, never)
+  expect(answers.map(({ body }) => body.toString())).toEqual(bodies.map(objectHash))
+})
+
+/** To a store that does what it likes, until the test has ended. */
+async function connectionTo(serve: (socket: TLSSocket) => unknown): Promise<Connection> {
+  const key = randomBytes(32)
+  const server = createServer({ ...TLS, pskCallback: () => key }, (socket) => {
+    serve(socket.on('error', () => undefined))
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as AddressInfo
+  const connection = await Connection.open('127.0.0.1', { port, identity: 'x', key })
+  onTestFinished(() => {
+    connection.close()
+    server.close()
+  })
+  return connection
+}
 
 async function expectServed(invitation: Invitation): Promise<void> {
   const connection = await Connection.open('127.0.0.1', invitation)

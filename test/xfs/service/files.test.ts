@@ -1,0 +1,27 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { VOLUME } from '../../../sim/files/index.ts'
+import { Catalog } from '../../../xfs/protocol/catalog/index.ts'
+import { Files } from '../../../xfs/service/files.ts'
+import { Story } from '../protocol/data/story.ts'
+
+/** From now on catalogs refuse a question as those do that were made before it. */
+function forgetQuestion(type: string): void {
+  const { read } = Catalog.prototype
+  const spy = vi.spyOn(Catalog.prototype, 'read').mockImplementation(function (this: Catalog, query, peer) {
+    return read.call(this, query.type === type ? this.query({ ...query, type: 'unknown' }, 'query') : query, peer)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+test('names are listed by a catalog of an earlier version too, which knows only whole entries', async () => {
+  const story = await Story.begin()
+  for (const name of ['c', 'a', 'b']) await story.write(`/${name}`, 0)
+  const namesIn = (path: string, after: string): Promise<unknown> =>
+    story.do(({ parts, volumes, reader, writer, member }) =>
+      new Files({ ...parts, volumes, reader, writer }).names(VOLUME, path, { member, after }),
+    )
+  forgetQuestion('names')
+  expect(await namesIn('/', '')).toEqual({ names: ['a', 'b', 'c'], isWhole: true })
+  expect(await namesIn('/', 'a')).toEqual({ names: ['b', 'c'], isWhole: true })
+  await expect(namesIn('/a', '')).rejects.toMatchObject({ code: 'ENOTDIR' })
+})
