@@ -9,6 +9,8 @@ export type ReplicaTimer =
   | { readonly type: 'election'; readonly group: string; readonly life: number }
   | { readonly type: 'apply'; readonly group: string; readonly life: number }
   /** The turn is over in which a leader was given commands: they leave together. */
+  | { readonly type: 'send'; readonly group: string; readonly life: number }
+  /** They have left, and go to the leader's own disk. */
   | { readonly type: 'flush'; readonly group: string; readonly life: number }
   /** A follower that no commit waits for is due what has gathered for it. */
   | { readonly type: 'spare'; readonly group: string; readonly life: number }

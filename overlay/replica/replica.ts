@@ -78,7 +78,7 @@ export class Replica {
         storage,
         machine: new StateMachine(service),
         onFailed,
-        onHeld: () => env.wakeAfter(0, { type: 'flush', group, life }),
+        onHeld: () => env.wakeAfter(0, { type: 'send', group, life }),
         onSaved: () => this.#onSaved(),
         onCommitted: () => this.#onCommitted(),
         onApplied: (entry, outcome) => this.#leadership?.onApplied(entry.index, outcome),
@@ -169,7 +169,11 @@ export class Replica {
   }
 
   wake(timer: ReplicaTimer): void {
-    if (timer.type === 'flush') {
+    if (timer.type === 'send') {
+      // Followers first (dissertation 10.2.1): the way to their disks and back is the longer one.
+      this.#leadership?.advance()
+      this.core.env.wakeAfter(0, { ...timer, type: 'flush' })
+    } else if (timer.type === 'flush') {
       this.core.saving.flush()
       this.#leadership?.advance()
     } else if (timer.type === 'spare') {
