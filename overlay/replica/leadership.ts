@@ -261,6 +261,7 @@ export class Leadership {
   }
 
   #runReads(): void {
+    if (this.#reads.isEmpty) return
     if (this.#reads.roundWanted > this.#round && this.#confirmedRound === this.#round) this.#call()
     if (!this.#core.isRestoring) this.#reads.run(this.#confirmedRound, this.#core.machine.appliedIndex)
   }

@@ -17,6 +17,10 @@ export class ReadQueue {
   /** In the order of arrival, so of round and index. */
   readonly #waiting: WaitingRead[] = []
 
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0
+  }
+
   get isFull(): boolean {
     return this.#waiting.length >= READ_COUNT_MAX
   }
