@@ -76,6 +76,7 @@ export class Driver {
   readonly #peers = new Map<PeerId, Peer>()
   /** A message for several peers is encoded once. */
   readonly #sent = new LastEncoded()
+  /** By the id of a protocol's version. */
   readonly #sentBytes = new Map<string, number>()
   #isStopped = false
 
@@ -97,7 +98,12 @@ export class Driver {
 
   /** Bytes of messages by protocol, under names for `/metrics`; those of conversations are in the sum of all alone. */
   get sentBytes(): Readonly<Record<string, number>> {
-    return Object.fromEntries(this.#sentBytes)
+    const sums: Record<string, number> = {}
+    for (const [id, bytes] of this.#sentBytes) {
+      const name = `grid_sent_${protocolName(id).replaceAll('-', '_')}_bytes`
+      sums[name] = (sums[name] ?? 0) + bytes
+    }
+    return sums
   }
 
   mount<Message, Timer, Event>(
@@ -206,7 +212,7 @@ export class Driver {
     const chosen = wordsFor(this.#dependencies.versions, to, wire, message)
     if (chosen === undefined) return this.#dependencies.counters.add('grid_unspoken_messages')
     const body = this.#sent.encode(chosen.words)
-    this.#countSent(chosen.id, body.length)
+    this.#sentBytes.set(chosen.id, (this.#sentBytes.get(chosen.id) ?? 0) + body.length)
     const isSmall = body.length <= wire.messageBytesMax
     const frame = { channel: chosen.id, kind: 'message', id: 0, body } as const
     if (isSmall && this.#peer(to).link.send(encodeEnvelope(frame))) return
@@ -216,11 +222,6 @@ export class Driver {
         { peer: to, protocol: wire.id, bytes: body.length },
         'a message beyond its bound was not sent',
       )
-  }
-
-  #countSent(id: string, bytes: number): void {
-    const name = `grid_sent_${protocolName(id).replaceAll('-', '_')}_bytes`
-    this.#sentBytes.set(name, (this.#sentBytes.get(name) ?? 0) + bytes)
   }
 
   async #call(
