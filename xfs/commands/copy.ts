@@ -4,13 +4,14 @@ import { basename, join, posix } from 'node:path'
 import { asRoostError, diskFault, disposable, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
-import { demandUtf8, safeName, several, SNAPSHOTS_NAME } from '../protocol/index.ts'
+import { demandUtf8, several, SNAPSHOTS_NAME } from '../protocol/index.ts'
 import { expand } from './expand.ts'
 import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
 import { Tally } from './tally.ts'
 import { asDirectory, placeOf, sayStarted, startTransfer, waitForTransfer } from './transfers.ts'
+import { treeOf } from './tree.ts'
 
 export interface CopyOptions {
   /** Directories too, with all that is in them. */
@@ -175,23 +176,10 @@ async function putFile({ grid, tally }: Copying, source: string, found: Stats, t
 /** What is read at once. A file that is no longer goes in one piece. */
 const READ_BYTES = 1_048_576
 
-/** What is in a directory of the grid and below it, each thing after the directory that it is in; or one thing alone. */
-async function* treeOf(
-  copying: Copying,
-  place: GridPath,
-  entry: FileEntry,
-  names: readonly string[] = [],
-): AsyncGenerator<{ readonly place: GridPath; readonly entry: FileEntry; readonly names: readonly string[] }, void> {
-  yield { place, entry, names }
-  if (entry.type !== 'directory') return
-  demandRecursive(copying.options, textOf(place))
-  for await (const { name, ...child } of copying.grid.list(place))
-    yield* treeOf(copying, within(place, name), child, [...names, safeName(name)])
-}
-
 async function getTree(copying: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
+  if (entry.type === 'directory') demandRecursive(copying.options, textOf(source))
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { place, entry: found, names } of treeOf(copying, source, entry)) {
+    for await (const { place, entry: found, names } of treeOf(copying.grid, source, entry)) {
       const path = join(target, ...names)
       if (found.type === 'directory') await mkdir(path, { recursive: true })
       else yield () => getFile(copying, place, found, path)
@@ -229,12 +217,13 @@ async function moveWithin({ grid, tally }: Copying, source: GridPath, target: Gr
 async function copyWithin(copying: Copying, source: GridPath, target: GridPath): Promise<void> {
   const { grid } = copying
   const entry = await grid.look(source)
+  if (entry.type === 'directory') demandRecursive(copying.options, textOf(source))
   // What is in a snapshot has the numbers that it has here.
   const isPast = source.path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
   if (entry.type === 'directory' && !isPast && (await isBelow(grid, target, entry.inode)))
     throw new RoostError('EINVAL', `${textOf(source)} cannot be copied into itself`)
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { place, entry: found, names } of treeOf(copying, source, entry)) {
+    for await (const { place, entry: found, names } of treeOf(grid, source, entry)) {
       const to = names.reduce(within, target)
       if (found.type === 'directory') await makeDirectory(grid, to, found.mode & 0o777)
       else yield () => copyFile(copying, place, found, to)

@@ -5,6 +5,7 @@ import { durationText, modeText, shortId, sizeText, timeText } from './format.ts
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
+import { treeOf } from './tree.ts'
 
 type Named = FileEntry & { readonly name: string }
 
@@ -81,16 +82,13 @@ export async function usage(context: CommandContext, path: string): Promise<void
   const grid = new GridFiles(context)
   using line = new ProgressLine(context.output)
   let [bytes, filesCount] = [0, 0]
-  const add = async (at: GridPath, entry: FileEntry): Promise<void> => {
-    if (entry.type === 'directory')
-      for await (const { name, ...child } of grid.list(at)) await add(within(at, name), child)
-    else {
+  for (const place of await expand(grid, [path]))
+    for await (const { entry } of treeOf(grid, place, await grid.look(place))) {
+      if (entry.type === 'directory') continue
       bytes += entry.sizeBytes
       filesCount++
       line.say(() => `${sizeText(bytes)} in ${filesCount} files so far`)
     }
-  }
-  for (const place of await expand(grid, [path])) await add(place, await grid.look(place))
   line.end()
   context.output.document({ path: textOf(gridPath(path)), bytes, filesCount })
   context.output.line(`${sizeText(bytes)} in ${filesCount} files`)
