@@ -1,14 +1,15 @@
-import { createReadStream, readFileSync, type Stats } from 'node:fs'
+import { readFileSync, type Stats } from 'node:fs'
 import { lstat, mkdir, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join, posix } from 'node:path'
-import { asRoostError, diskFault, disposable, RoostError } from '../../overlay/index.ts'
+import { asRoostError, disposable, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
-import { demandUtf8, several, SNAPSHOTS_NAME } from '../protocol/index.ts'
+import { several, SNAPSHOTS_NAME } from '../protocol/index.ts'
 import { expand } from './expand.ts'
 import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
+import { bytesIn, NEW_MODE, READ_BYTES, reading, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 import { asDirectory, placeOf, sayStarted, startTransfer, waitForTransfer } from './transfers.ts'
 import { treeOf } from './tree.ts'
@@ -29,9 +30,11 @@ export async function put(
 ): Promise<void> {
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
+  const copying = { grid, tally, options }
   const place = placing(grid, gridPath(target), sources.length)
   for (const source of sources)
-    await putTree({ grid, tally, options }, source, await place(basename(join(source, '.')).replace(/^\.\.$/, '.')))
+    if (source === STDIN) await putPiped(copying, process.stdin, await place(undefined))
+    else await putTree(copying, source, await place(basename(join(source, '.')).replace(/^\.\.$/, '.')))
   tally.end()
 }
 
@@ -127,31 +130,32 @@ function copiedName(source: GridPath): string {
 }
 
 /** Where things of these names go: into the target where that is a directory, and else there itself, if it is one thing. */
-function placing(grid: GridFiles, target: GridPath, count: number): (name: string) => Promise<GridPath> {
+function placing(grid: GridFiles, target: GridPath, count: number): (name: string | undefined) => Promise<GridPath> {
   const found = grid.find(target)
   found.catch(() => {})
   return async (name) => {
-    if ((await found)?.type === 'directory') return within(target, name)
+    if ((await found)?.type === 'directory') {
+      if (name !== undefined) return within(target, name)
+      throw new RoostError('EISDIR', `${textOf(target)} is a directory`, { hint: 'give what is piped in a name there' })
+    }
     if (count > 1 || target.path.endsWith('/')) throw notDirectory(textOf(target))
     return target
   }
 }
 
-/** A tree of this machine goes to the grid: its directories are made on the way, the rest several at a time. */
+/** A tree of this machine goes to the grid: its directories are made on the way, the rest several at a time. Only a link that is named is followed. */
 async function putTree(copying: Copying, source: string, target: GridPath): Promise<void> {
-  const { grid, options } = copying
+  const { grid, tally, options } = copying
   const walk = async function* (from: string, to: GridPath): AsyncGenerator<() => Promise<void>, void, void> {
-    const found = await lstat(from).catch((thrown: unknown) => {
-      demandUtf8(from)
-      throw new RoostError('FILE_UNREADABLE', `${from} cannot be read: ${diskFault(thrown).words}`, { cause: thrown })
-    })
-    if (!found.isDirectory()) {
-      yield () => putFile(copying, from, found, to)
-      return
-    }
-    demandRecursive(options, from)
-    await makeDirectory(grid, to, found.mode & 0o777)
-    for (const name of await readdir(from)) yield* walk(join(from, name), within(to, name))
+    const isNamed = from === source
+    const found = await reading<Stats>(from, isNamed ? stat : lstat)
+    if (found.isDirectory()) {
+      demandRecursive(options, from)
+      await makeDirectory(grid, to, found)
+      for (const name of await reading(from, (path) => readdir(path))) yield* walk(join(from, name), within(to, name))
+    } else if (found.isFile() || found.isSymbolicLink()) yield () => putFile(copying, from, found, to)
+    else if (isNamed) yield async () => putPiped(copying, await bytesIn(from), to)
+    else tally.note(`${from} is passed by: it is a socket, a pipe or a device`)
   }
   await several(walk(source, target), PUT_AT_ONCE_COUNT)
 }
@@ -161,27 +165,29 @@ const PUT_AT_ONCE_COUNT = 64
 
 async function putFile({ grid, tally }: Copying, source: string, found: Stats, target: GridPath): Promise<void> {
   if (found.isSymbolicLink()) await makeLink(grid, target, await readlink(source))
-  else if (found.isFile() && found.size <= READ_BYTES) {
-    const bytes = readFileSync(source)
+  else if (found.size <= READ_BYTES) {
+    const bytes = await reading(source, (path) => readFileSync(path))
     await grid.write(target, bytes, { mode: found.mode })
     tally.bytes(bytes.length)
-  } else if (found.isFile()) {
+  } else {
     tally.expect(found.size)
-    const bytes = tally.counting(createReadStream(source, { highWaterMark: READ_BYTES }))
+    const bytes = tally.counting(await bytesIn(source))
     await grid.write(target, disposable(bytes), { mode: found.mode, sizeBytes: found.size })
-  } else throw new RoostError('USAGE', `${source} is neither a file nor a directory`)
+  }
   tally.file()
 }
 
-/** What is read at once. A file that is no longer goes in one piece. */
-const READ_BYTES = 1_048_576
+async function putPiped({ grid, tally }: Copying, bytes: AsyncIterable<Uint8Array>, target: GridPath): Promise<void> {
+  await grid.write(target, tally.counting(bytes), { mode: NEW_MODE })
+  tally.file()
+}
 
 async function getTree(copying: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
   if (entry.type === 'directory') demandRecursive(copying.options, textOf(source))
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for await (const { place, entry: found, names } of treeOf(copying.grid, source, entry)) {
       const path = join(target, ...names)
-      if (found.type === 'directory') await mkdir(path, { recursive: true })
+      if (found.type === 'directory') await mkdir(path, { recursive: true, mode: copiedMode(found) })
       else yield () => getFile(copying, place, found, path)
     }
   }
@@ -225,7 +231,7 @@ async function copyWithin(copying: Copying, source: GridPath, target: GridPath):
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for await (const { place, entry: found, names } of treeOf(grid, source, entry)) {
       const to = names.reduce(within, target)
-      if (found.type === 'directory') await makeDirectory(grid, to, found.mode & 0o777)
+      if (found.type === 'directory') await makeDirectory(grid, to, found)
       else yield () => copyFile(copying, place, found, to)
     }
   }
@@ -262,10 +268,15 @@ async function makeLink(grid: GridFiles, place: GridPath, target: string): Promi
   }
 }
 
-async function makeDirectory(grid: GridFiles, target: GridPath, mode: number): Promise<void> {
+async function makeDirectory(grid: GridFiles, target: GridPath, source: { readonly mode: number }): Promise<void> {
   const found = await grid.find(target)
   if (found?.type === 'directory') return
-  await grid.change(target.volume, { type: 'make-directory', path: target.path, mode })
+  await grid.change(target.volume, { type: 'make-directory', path: target.path, mode: copiedMode(source) })
+}
+
+/** Of a directory's copy: whoever makes it puts files into it. */
+function copiedMode({ mode }: { readonly mode: number }): number {
+  return (mode & 0o777) | 0o700
 }
 
 function demandRecursive({ recursive }: CopyOptions, path: string): void {

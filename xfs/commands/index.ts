@@ -189,9 +189,12 @@ function registerReading(fs: Command, context: CommandContext): void {
 function registerCopying(fs: Command, context: CommandContext): void {
   fs.command('put')
     .description('copy files from this machine to the grid')
-    .argument('<files...>', 'files and directories of this machine, and where they go: VOLUME:/PATH')
+    .argument(
+      '<files...>',
+      'files and directories of this machine, "-" for what is piped in, and where they go: VOLUME:/PATH',
+    )
     .option('-r, --recursive', 'directories too, with all that is in them')
-    .option('--append', 'at the end of a file that is there, or of a new one; "-" is what is piped in')
+    .option('--append', 'at the end of a file that is there, or of a new one')
     .option('--at <offset>', 'over what a file has there, from this byte on, counted from 0', wholeNumber)
     .action(async (paths: string[], options: CopyOptions & { append?: true; at?: number }) => {
       const [sources, target] = lastApart(paths)

@@ -1,17 +1,11 @@
-import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
-import { diskFault, RoostError } from '../../overlay/index.ts'
+import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath } from './grid-path.ts'
+import { bytesIn, NEW_MODE, reading, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
-
-/** What stands for what is piped in. */
-const STDIN = '-'
-const READ_BYTES = 1_048_576
-/** Of a file that is made on the way. */
-const MODE = 0o644
 
 /** `roost fs put --append`: files one after another, each at the end of a file on the grid, whoever else writes there. */
 export async function append(context: CommandContext, sources: readonly string[], target: string): Promise<void> {
@@ -19,7 +13,7 @@ export async function append(context: CommandContext, sources: readonly string[]
   const tally = new Tally(context.output)
   for (const source of sources) {
     const bytes = source === STDIN ? process.stdin : (await opened(source)).bytes
-    await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST', mode: MODE })
+    await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST', mode: NEW_MODE })
     tally.file()
   }
   tally.end()
@@ -40,16 +34,14 @@ export async function overwrite(
   tally.expect(sizeBytes)
   if (sizeBytes > 0) {
     const headers = { 'content-range': `bytes ${offset}-${offset + sizeBytes - 1}/*` }
-    await grid.write(gridPath(target), tally.counting(bytes), { method: 'PATCH', mode: MODE, headers })
+    await grid.write(gridPath(target), tally.counting(bytes), { method: 'PATCH', mode: NEW_MODE, headers })
   }
   tally.file()
   tally.end()
 }
 
 async function opened(path: string): Promise<{ readonly bytes: Readable; readonly sizeBytes: number }> {
-  const found = await stat(path).catch((thrown: unknown) => {
-    throw new RoostError('FILE_UNREADABLE', `${path} cannot be read: ${diskFault(thrown).words}`, { cause: thrown })
-  })
+  const found = await reading(path, () => stat(path))
   if (found.isDirectory()) throw new RoostError('EISDIR', `${path} is a directory`, { hint: 'a part of a file is one' })
-  return { bytes: createReadStream(path, { highWaterMark: READ_BYTES }), sizeBytes: found.size }
+  return { bytes: await bytesIn(path), sizeBytes: found.size }
 }

@@ -45,6 +45,12 @@ export class Tally {
     this.#bytes += bytes
   }
 
+  /** Says something that stays. */
+  note(text: string): void {
+    this.#line.end()
+    this.#output.progress(text)
+  }
+
   /** The command is over. */
   end(): void {
     this.#line.end()

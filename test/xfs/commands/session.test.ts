@@ -1,8 +1,21 @@
+import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect, type RoostClient } from '../../../client.ts'
+import { SOCKET_NAME } from '../../../node/data/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { get } from '../../../xfs/commands/copy.ts'
@@ -135,6 +148,40 @@ test('a get of a tree goes on beside what has come, and writes over nothing else
   expect([statSync(one).ino, readFileSync(two, 'utf8')]).toEqual([ino, '4\n'])
   writeFileSync(two, '5\n')
   await expect(fs('get', '-r', 'home:/a', 'again')).rejects.toThrow('is there already')
+})
+
+test('put follows a link that it is given, and in a tree keeps links and passes by what has no bytes', async () => {
+  const at = (name: string): string => join(machine.home, 'mixed', name)
+  mkdirSync(at(''))
+  writeFileSync(at('run-7'), 'seven')
+  symlinkSync('run-7', at('latest'))
+  execFileSync('mkfifo', [at('pipe')])
+  await fs('put', at('latest'), 'home:/')
+  expect(await fs('cat', 'home:/latest')).toBe('seven')
+  const { status, stderr } = await machine.run('fs', 'put', '-r', 'mixed', 'home:/')
+  expect([status, stderr]).toEqual([0, expect.stringContaining('mixed/pipe is passed by')])
+  expect(await fs('ls', 'home:/mixed')).toBe('latest\nrun-7\n')
+  expect(await fs('stat', 'home:/mixed/latest')).toContain('leads to run-7')
+})
+
+test('put takes what is piped in, under a name that it is given', async () => {
+  await machine.runWith({ stdin: 'piped' }, 'fs', 'put', '-', 'home:/piped')
+  expect(await fs('cat', 'home:/piped')).toBe('piped')
+  await expect(fs('put', '-', 'home:/a')).rejects.toThrow('a name there')
+  const pipe = join(machine.home, 'pipe')
+  execFileSync('mkfifo', [pipe])
+  await Promise.all([writeFile(pipe, 'named'), fs('put', pipe, 'home:/piped')])
+  expect(await fs('cat', 'home:/piped')).toBe('named')
+  await expect(fs('put', join(machine.dataDir, SOCKET_NAME), 'home:/piped')).rejects.toThrow('FILE_UNREADABLE')
+})
+
+test('the copy of a directory is as closed to others as that, and open to who makes it', async () => {
+  mkdirSync(join(machine.home, 'closed'))
+  chmodSync(join(machine.home, 'closed'), 0o500)
+  await fs('put', '-r', 'closed', 'home:/')
+  expect(await entryOf('/closed')).toMatchObject({ mode: 0o700 })
+  await fs('get', '-r', 'home:/closed', 'closed-too')
+  expect(statSync(join(machine.home, 'closed-too')).mode & 0o777).toBe(0o700)
 })
 
 test('the longest name is fetched; one that is no UTF-8 is refused, not left out', async () => {
