@@ -94,15 +94,6 @@ export async function touch(context: CommandContext, paths: readonly string[]): 
     else await grid.write(place, new Uint8Array(0), { mode: 0o644, headers: { 'if-none-match': '*' } })
 }
 
-/** `roost fs chmod`. */
-export async function changeMode(context: CommandContext, mode: string, paths: readonly string[]): Promise<void> {
-  if (!/^[0-7]{3,4}$/.test(mode))
-    throw new RoostError('USAGE', `${mode} is no mode`, { hint: 'write it as three or four octal digits: 640, 1777' })
-  const grid = new GridFiles(context)
-  for (const { volume, path } of await expand(grid, paths))
-    await grid.change(volume, { type: 'set', path, mode: Number.parseInt(mode, 8) })
-}
-
 function demandSameVolume(one: GridPath, other: GridPath): void {
   if (one.volume !== other.volume)
     throw new RoostError('EXDEV', `${textOf(one)} and ${textOf(other)} are in two volumes`)

@@ -5,6 +5,7 @@ import type { AccessOptions } from './access.ts'
 import type { CopyOptions, TransferOptions } from './copy.ts'
 import { volumeName } from './grid-path.ts'
 import type { LockCommandOptions } from './lock.ts'
+import type { RightsOptions } from './owners.ts'
 import type { EndOptions } from './read.ts'
 import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
@@ -268,19 +269,28 @@ function registerChanging(fs: Command, context: CommandContext): void {
     .action(async (paths: string[]) => (await import('./change.ts')).touch(context, paths))
   fs.command('chmod')
     .description('say who may read and write')
-    .argument('<mode>', 'octal digits: 640 lets its owner write, its group read, and others nothing')
+    .argument('<mode>', '640 lets its owner write, its group read, and others nothing; g+w lets its group write too')
     .argument('<paths...>', PATH)
-    .action(async (mode: string, paths: string[]) => (await import('./change.ts')).changeMode(context, mode, paths))
+    .option('-R, --recursive', 'all that is below directories too')
+    .action(async (mode: string, paths: string[], options: RightsOptions) =>
+      (await import('./owners.ts')).changeMode(context, mode, paths, options),
+    )
   fs.command('chown')
     .description('give files to another member; only who made the volume may')
     .argument('<member>', 'the id of a member')
     .argument('<paths...>', PATH)
-    .action(async (owner: string, paths: string[]) => (await import('./owners.ts')).changeOwner(context, owner, paths))
+    .option('-R, --recursive', 'all that is below directories too')
+    .action(async (owner: string, paths: string[], options: RightsOptions) =>
+      (await import('./owners.ts')).changeOwner(context, owner, paths, options),
+    )
   fs.command('chgrp')
     .description('give files to a group, which may then do what the middle digit of their mode says')
     .argument('<group>', 'one of the volume that you are in; "" for none')
     .argument('<paths...>', PATH)
-    .action(async (name: string, paths: string[]) => (await import('./owners.ts')).changeGroup(context, name, paths))
+    .option('-R, --recursive', 'all that is below directories too')
+    .action(async (name: string, paths: string[], options: RightsOptions) =>
+      (await import('./owners.ts')).changeGroup(context, name, paths, options),
+    )
   fs.command('group')
     .description('list the groups of a volume, show who is in one, or change that; only who made the volume may')
     .argument('<volume>')

@@ -1,16 +1,50 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
+import { several } from '../protocol/index.ts'
+import type { FileEntry } from '../service/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
+import { modeChange } from './mode-change.ts'
+import { ProgressLine } from './progress-line.ts'
+import { treeOf } from './tree.ts'
+
+export interface RightsOptions {
+  /** All that is below a directory too, but for symbolic links. */
+  readonly recursive?: true
+}
+
+type Rights = { readonly mode: number } | { readonly owner: string } | { readonly group: string }
+
+/** `roost fs chmod`. */
+export function changeMode(
+  context: CommandContext,
+  mode: string,
+  paths: readonly string[],
+  options: RightsOptions = {},
+): Promise<void> {
+  const change = modeChange(mode)
+  return give(context, paths, (entry) => ({ mode: change(entry) }), options)
+}
 
 /** `roost fs chown`: files become another member's. */
-export function changeOwner(context: CommandContext, owner: string, paths: readonly string[]): Promise<void> {
-  return give(context, paths, { owner: memberOf(owner) })
+export function changeOwner(
+  context: CommandContext,
+  owner: string,
+  paths: readonly string[],
+  options: RightsOptions = {},
+): Promise<void> {
+  const rights = { owner: memberOf(owner) }
+  return give(context, paths, () => rights, options)
 }
 
 /** `roost fs chgrp`: files belong to a group of their volume; with an empty name to none. */
-export function changeGroup(context: CommandContext, name: string, paths: readonly string[]): Promise<void> {
-  return give(context, paths, { group: name })
+export function changeGroup(
+  context: CommandContext,
+  name: string,
+  paths: readonly string[],
+  options: RightsOptions = {},
+): Promise<void> {
+  return give(context, paths, () => ({ group: name }), options)
 }
 
 /** `roost fs group`: the groups of a volume; who is in one; or who comes into it (`ID`) and who leaves (`-ID`). */
@@ -35,10 +69,27 @@ export async function group(
 async function give(
   context: CommandContext,
   paths: readonly string[],
-  to: { readonly owner: string } | { readonly group: string },
+  rightsOf: (entry: FileEntry) => Rights,
+  { recursive }: RightsOptions,
 ): Promise<void> {
   const grid = new GridFiles(context)
-  for (const { volume, path } of await expand(grid, paths)) await grid.change(volume, { type: 'set', path, ...to })
+  using line = new ProgressLine(context.output)
+  let changedCount = 0
+  const changes = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
+    for (const named of await expand(grid, paths))
+      for await (const { place, entry } of treeOf(grid, named, await grid.look(named))) {
+        const change = async (): Promise<void> => {
+          await grid.change(place.volume, { type: 'set', path: place.path, ...rightsOf(entry) })
+          changedCount++
+          line.say(() => `${changedCount} changed so far`)
+        }
+        // A directory before it is listed, which the change may allow.
+        if (entry.type === 'directory') await change()
+        else if (entry.type === 'file') yield change
+        if (!recursive) break
+      }
+  }
+  await several(changes())
 }
 
 function memberOf(word: string): string {

@@ -73,6 +73,20 @@ test('changing: ln, chmod, chown, touch with a pattern, rmdir; and upkeep', asyn
   for (const word of ['repair', 'rebalance']) expect(await fs(word, 'home')).toContain('home')
 })
 
+test('rights are changed of a directory alone, or of all in it and of nothing that its links lead to', async () => {
+  await fs('mkdir', '-p', 'home:/shared/below')
+  await fs('touch', 'home:/shared/below/file', 'home:/private')
+  await fs('ln', '-s', '../private', 'home:/shared/link')
+  const modes = (): Promise<number[]> =>
+    Promise.all(
+      ['shared', 'shared/below', 'shared/below/file', 'private'].map(async (path) => (await entryOf(`/${path}`)).mode),
+    )
+  await fs('chmod', 'o=', 'home:/shared')
+  expect(await modes()).toEqual([0o750, 0o755, 0o644, 0o644])
+  await fs('chmod', '-R', 'g+rwX,o=', 'home:/shared')
+  expect(await modes()).toEqual([0o770, 0o770, 0o660, 0o644])
+})
+
 test('tail -f prints what is appended', async () => {
   await client.write('home:/log', Buffer.from('first\n'))
   let printed = ''
