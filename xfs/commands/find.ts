@@ -1,16 +1,21 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
-import { textOf, within } from './grid-path.ts'
+import { parseGridPath, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
 
-/** `roost fs find`: paths below a directory for which an expression holds, as they are found. With `--json` a record for each. */
-export async function find(context: CommandContext, path: string, where: string): Promise<void> {
+/** `roost fs find`: paths below directories, or in all volumes, for which an expression holds, as they are found. With `--json` a record for each. */
+export async function find(context: CommandContext, paths: readonly string[], where: string): Promise<void> {
+  if (parseGridPath(where))
+    throw new RoostError('USAGE', `say what is to be found in ${where}`, {
+      hint: "such as 'size > 1GiB', or true for all",
+    })
   const { output } = context
   const grid = new GridFiles(context)
   using line = new ProgressLine(output)
   let [closedCount, foundCount] = [0, 0]
-  for (const directory of await expand(grid, [path]))
+  const search = async (directory: GridPath): Promise<void> => {
     for await (const page of grid.search(directory, where)) {
       closedCount += page.closedCount
       foundCount += page.found.length
@@ -22,6 +27,13 @@ export async function find(context: CommandContext, path: string, where: string)
         output.record({ path: found, ...entry })
       }
     }
+  }
+  for (const directory of await expand(grid, paths)) await search(directory)
+  for (const volume of paths.length === 0 ? await grid.volumes() : [])
+    await search({ volume, path: '/' }).catch((thrown: unknown) => {
+      if (asRoostError(thrown).code !== 'DENIED') throw thrown
+      closedCount++
+    })
   line.end()
   if (closedCount > 0) output.progress(`${closedCount} directories were passed by: this member may not list them`)
 }

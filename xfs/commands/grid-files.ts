@@ -33,6 +33,11 @@ export class GridFiles {
     this.#context = context
   }
 
+  /** The names of all volumes. */
+  async volumes(): Promise<readonly string[]> {
+    return (await this.ask<{ volumes: readonly string[] }>('/volumes')).volumes
+  }
+
   async look({ volume, path }: GridPath, { isLink = false } = {}): Promise<FileEntry> {
     return this.#json(volume, `/volumes/${volume}/entry?${new URLSearchParams({ path, isLink: String(isLink) })}`)
   }

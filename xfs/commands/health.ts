@@ -46,7 +46,7 @@ async function lookAt(
   occasion: Occasion | undefined,
 ): Promise<readonly Looked[]> {
   const grid = new GridFiles(context)
-  const names = volume === undefined ? (await grid.ask<{ volumes: string[] }>('/volumes')).volumes : [volume]
+  const names = volume === undefined ? await grid.volumes() : [volume]
   return Promise.all(
     names.map(async (name) => ({
       volume: await grid.ask<VolumeReport>(`/volumes/${name}`),

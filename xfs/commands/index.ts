@@ -156,9 +156,11 @@ function registerReading(fs: Command, context: CommandContext): void {
     .action(async (path: string) => (await import('./list.ts')).usage(context, path))
   fs.command('find')
     .description('find files by what they are: size, name, times, attributes')
-    .argument('<directory>', PATH)
-    .argument('<expression>', "such as 'size > 1GiB && run == 7'")
-    .action(async (path: string, where: string) => (await import('./find.ts')).find(context, path, where))
+    .argument(
+      '<words...>',
+      `directories (${PATH}; all volumes without any), then what is wanted: 'size > 1GiB && run == 7'`,
+    )
+    .action(async (words: string[]) => (await import('./find.ts')).find(context, words.slice(0, -1), words.at(-1)!))
   fs.command('where')
     .description('show which nodes have the bytes of a file')
     .argument('<path>', PATH)

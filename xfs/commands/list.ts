@@ -18,7 +18,7 @@ export async function list(
   const grid = new GridFiles(context)
   const { output } = context
   if (path === undefined) {
-    const { volumes } = await grid.ask<{ volumes: readonly string[] }>('/volumes')
+    const volumes = await grid.volumes()
     output.document({ volumes })
     if (volumes.length === 0) output.progress('there are no volumes yet; `roost fs mk NAME` makes one')
     for (const name of volumes) output.line(`${name}:`)
@@ -98,10 +98,7 @@ export async function usage(context: CommandContext, path: string): Promise<void
 export async function room(context: CommandContext): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
-  const [{ volumes: names }, { stores }] = await Promise.all([
-    grid.ask<{ volumes: readonly string[] }>('/volumes'),
-    grid.ask<StoreList>('/stores'),
-  ])
+  const [names, { stores }] = await Promise.all([grid.volumes(), grid.ask<StoreList>('/stores')])
   const volumes = await Promise.all(names.map((name) => grid.ask<VolumeReport>(`/volumes/${name}`)))
   output.document({ volumes, stores })
   const volumeRows = volumes.map(({ name, usedBytes, quotaBytes, inodesCount, copiesCount, quorumCount }) => ({

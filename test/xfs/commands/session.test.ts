@@ -57,6 +57,20 @@ test('looking: ls, head, tail, and du, find and where with patterns', async () =
   expect((await machine.json('fs', 'where', 'home:/a/o*')).pieces).toHaveLength(1)
 })
 
+test('find looks in all volumes that may be read where none is named', async () => {
+  await fs('mk', 'scratch')
+  await fs('touch', 'home:/marked', 'scratch:/marked')
+  expect(await fs('find', 'name == "marked"')).toBe('home:/marked\nscratch:/marked\n')
+  const policy = 'forbid (principal, action == Action::"fs.read", resource == Volume::"scratch");'
+  await machine.runWith({ stdin: policy }, 'vo', 'policy', 'set', '-')
+  expect(await machine.run('fs', 'find', 'name == "marked"')).toMatchObject({
+    status: 0,
+    stdout: 'home:/marked\n',
+    stderr: expect.stringContaining('passed by'),
+  })
+  await expect(fs('find', 'home:/a')).rejects.toThrow('say what is to be found')
+})
+
 test('changing: ln, chmod, chown, touch with a pattern, rmdir; and upkeep', async () => {
   const { modifiedMs } = await entryOf('/a/two.txt')
   const { id: other } = await machine.ask('/status')
