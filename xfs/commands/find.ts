@@ -1,6 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { expand } from './expand.ts'
+import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { parseGridPath, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
@@ -35,5 +36,8 @@ export async function find(context: CommandContext, paths: readonly string[], wh
       closedCount++
     })
   line.end()
-  if (closedCount > 0) output.progress(`${closedCount} directories were passed by: this member may not list them`)
+  if (closedCount > 0)
+    output.progress(
+      `${countText(closedCount, 'directory was', 'directories were')} passed by, which this member may not list`,
+    )
 }

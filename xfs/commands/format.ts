@@ -9,9 +9,14 @@ export function sizeText(bytes: number): string {
 
 const SIZES = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 
+/** `1 copy`, `3 copies`. */
+export function countText(count: number, one: string, many = `${one}s`): string {
+  return `${count} ${count === 1 ? one : many}`
+}
+
 /** How many files have been copied to their ends. */
 export function wholeText(filesCount: number): string {
-  return `${filesCount} ${filesCount === 1 ? 'file' : 'files'} whole`
+  return `${countText(filesCount, 'file')} whole`
 }
 
 /** `14 s`, `3 min`, `26 h`, `30 d`. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { VolumeHealth, VolumeReport } from '../service/index.ts'
-import { durationText, shortId, sizeText } from './format.ts'
+import { countText, durationText, shortId, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { ProgressLine } from './progress-line.ts'
 
@@ -35,7 +35,7 @@ export async function repair(context: CommandContext, volume: string | undefined
   for (const looked of healths) {
     const { repairedCount = 0, failedCount = 0 } = looked.health
     const failed = failedCount === 0 ? '' : `, ${failedCount} could not be`
-    output.line(`${looked.volume.name}: ${repairedCount} copies were made${failed}`)
+    output.line(`${looked.volume.name}: ${countText(repairedCount, 'copy was', 'copies were')} made${failed}`)
     output.line(healthText(looked))
   }
 }
@@ -76,7 +76,7 @@ async function newHealth(context: CommandContext, name: string, occasion: Occasi
 function repairingText({ leftCount, leftBytes, leftMs, replaced }: NonNullable<VolumeHealth['repairing']>): string {
   const time = leftMs === undefined ? '' : `, about ${durationText(leftMs)}`
   const whose = replaced.length === 0 ? '' : `, for those of ${replaced.map(shortId).join(' ')}`
-  return `${leftCount} copies are still to be made (${sizeText(leftBytes)}${time})${whose}`
+  return `${countText(leftCount, 'copy is', 'copies are')} still to be made (${sizeText(leftBytes)}${time})${whose}`
 }
 
 function healthText({ volume: { name, copiesCount }, health: found }: Looked): string {
@@ -84,11 +84,11 @@ function healthText({ volume: { name, copiesCount }, health: found }: Looked): s
   if (objectsCount === undefined || atMs === undefined) return `${name}: nobody has looked yet; that takes a minute`
   const fewer = byCopies
     .slice(0, copiesCount)
-    .flatMap((count, copies) => (count > 0 ? [`${count} have ${copies}`] : []))
-  const copies = copiesCount === 1 ? '1 copy' : `${copiesCount} copies`
+    .flatMap((count, copies) => (count > 0 ? [`${countText(count, 'has', 'have')} ${copies}`] : []))
+  const copies = countText(copiesCount, 'copy', 'copies')
   const state = fewer.length === 0 ? `all have ${copies}` : `${fewer.join(', ')} of ${copies}`
   const repairing = found.repairing ? `; ${repairingText(found.repairing)}` : ''
   const leaving = leavingCount === 0 ? '' : `; ${leavingCount} copies are still on nodes that are to give them up`
   const ageS = Math.max(0, Math.round((Date.now() - atMs) / 1_000))
-  return `${name}: ${objectsCount} objects, ${sizeText(bytes)}; ${state}${leaving} (${ageS} s ago)${repairing}`
+  return `${name}: ${countText(objectsCount, 'object')}, ${sizeText(bytes)}; ${state}${leaving} (${ageS} s ago)${repairing}`
 }

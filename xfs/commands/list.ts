@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, StoreList, VolumeReport } from '../service/index.ts'
 import { expand, expandOne } from './expand.ts'
-import { durationText, modeText, shortId, sizeText, timeText } from './format.ts'
+import { countText, durationText, modeText, shortId, sizeText, timeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
@@ -91,7 +91,7 @@ export async function usage(context: CommandContext, path: string): Promise<void
     }
   line.end()
   context.output.document({ path: textOf(gridPath(path)), bytes, filesCount })
-  context.output.line(`${sizeText(bytes)} in ${filesCount} files`)
+  context.output.line(`${sizeText(bytes)} in ${countText(filesCount, 'file')}`)
 }
 
 /** `roost fs df`: volumes with what is in them, and the room that nodes have. */

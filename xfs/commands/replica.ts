@@ -1,5 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { expand } from './expand.ts'
+import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { textOf } from './grid-path.ts'
 
@@ -24,7 +25,7 @@ export async function changeReplica(
     )
     files.push({ path: textOf(place), piecesCount })
     const done = action === 'add' ? `${name} has it too` : `${name} need not keep it any more`
-    context.output.line(`${textOf(place)}: ${done} (${piecesCount} pieces)`)
+    context.output.line(`${textOf(place)}: ${done} (${countText(piecesCount, 'piece')})`)
   }
   context.output.document({ store, files })
 }

@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { VolumeReport } from '../service/index.ts'
 import { demandNoKey, withNewKey } from './volume-keys.ts'
-import { sizeText } from './format.ts'
+import { countText, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { bytesOf } from './quantities.ts'
 
@@ -103,7 +103,7 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyO
 
 function promiseOf({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {
   const parts = [
-    `${copiesCount} stores keep each file, ${quorumCount} before it counts`,
+    `${countText(copiesCount, 'store keeps', 'stores keep')} each file, ${quorumCount} before it counts`,
     tuning.spareCount && `up to ${tuning.spareCount} more where jobs wait`,
     tuning.stripeCount && `each copy on ${tuning.stripeCount}`,
     quotaBytes !== undefined && `${sizeText(quotaBytes)} at most`,
