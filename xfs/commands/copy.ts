@@ -1,5 +1,5 @@
 import { readFileSync, type Stats } from 'node:fs'
-import { lstat, mkdir, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
+import { lstat, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join, posix } from 'node:path'
 import { asRoostError, disposable, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
@@ -9,7 +9,7 @@ import { expand } from './expand.ts'
 import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
-import { bytesIn, NEW_MODE, READ_BYTES, reading, STDIN } from './local-file.ts'
+import { bytesIn, makeLocalDirectory, NEW_MODE, READ_BYTES, reading, STDIN, unwritten } from './local-file.ts'
 import { Tally } from './tally.ts'
 import { asDirectory, placeOf, sayStarted, startTransfer, waitForTransfer } from './transfers.ts'
 import { treeOf } from './tree.ts'
@@ -47,12 +47,16 @@ export async function get(
 ): Promise<void> {
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
-  const isDirectory = await stat(target).then(
-    (found) => found.isDirectory(),
-    () => target.endsWith('/'),
-  )
+  const found = await stat(target).catch(() => undefined)
+  const isDirectory = found?.isDirectory() ?? target.endsWith('/')
+  // What is fetched takes the place of what is there, be that /dev/null.
+  if (target === STDIN || (found && !found.isFile() && !isDirectory))
+    throw new RoostError('USAGE', `${target} is neither a file nor a directory`, {
+      hint: '`roost fs cat` prints files',
+    })
   const things = await expand(grid, sources)
   if (things.length > 1 && !isDirectory) throw notDirectory(target)
+  if (isDirectory) await makeLocalDirectory(target)
   for (const source of things) {
     const entry = await grid.look(source)
     const path = isDirectory ? join(target, copiedName(source) || source.volume) : target
@@ -187,7 +191,7 @@ async function getTree(copying: Copying, source: GridPath, entry: FileEntry, tar
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for await (const { place, entry: found, names } of treeOf(copying.grid, source, entry)) {
       const path = join(target, ...names)
-      if (found.type === 'directory') await mkdir(path, { recursive: true, mode: copiedMode(found) })
+      if (found.type === 'directory') await makeLocalDirectory(path, copiedMode(found))
       else yield () => getFile(copying, place, found, path)
     }
   }
@@ -209,7 +213,8 @@ async function getFile(copying: Copying, source: GridPath, entry: FileEntry, tar
     if (!isSame) throw new RoostError('CONFLICT', `${target} is there already`, { hint: '--force writes over it' })
   } else if (leadsTo !== undefined) {
     await rm(target, { force: true })
-    await symlink(leadsTo, target)
+      .then(() => symlink(leadsTo, target))
+      .catch((thrown: unknown) => Promise.reject(unwritten(target, thrown)))
   } else await fetchFile(copying, source, entry, target)
   tally.file()
 }

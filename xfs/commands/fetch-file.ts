@@ -2,11 +2,12 @@ import { hash } from 'node:crypto'
 import { fstatSync, writeFileSync } from 'node:fs'
 import { lstat, open, rename, rm, truncate } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
-import { asRoostError, diskFault, free, RoostError } from '../../overlay/index.ts'
+import { asRoostError, free, RoostError } from '../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import type { GridFiles } from './grid-files.ts'
 import { textOf, type GridPath } from './grid-path.ts'
+import { unwritten } from './local-file.ts'
 import type { Tally } from './tally.ts'
 
 /** From here on the daemon is asked to write a file itself; and so often it is looked how far it is. */
@@ -54,10 +55,9 @@ export async function fetchFile(fetching: Fetching, source: GridPath, entry: Fil
         cause: thrown,
         hint: `${thrown.hint === undefined ? '' : `${thrown.hint}; `}the same command goes on with what is in ${left}`,
       })
-    await rm(part, { force: true })
-    if (thrown instanceof RoostError) throw thrown
-    const { code, words } = diskFault(thrown)
-    throw new RoostError(code ?? 'DIRECTORY_UNWRITABLE', `${target} could not be written: ${words}`, { cause: thrown })
+    // Where it could not be made it cannot be looked for either.
+    await rm(part).catch(() => {})
+    throw thrown instanceof RoostError ? thrown : unwritten(target, thrown)
   }
 }
 

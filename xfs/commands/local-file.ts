@@ -1,11 +1,12 @@
-import { open } from 'node:fs/promises'
+import { mkdir, open, stat } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
 import { diskFault, RoostError } from '../../overlay/index.ts'
 import { demandUtf8 } from '../protocol/index.ts'
 
-/** What commands read on this machine. */
+/** What commands read and write on this machine. */
 
-/** What stands for what is piped in. */
+/** What stands for a pipe. */
 export const STDIN = '-'
 /** Of a file that is made of bytes alone. */
 export const NEW_MODE = 0o644
@@ -25,4 +26,18 @@ export async function reading<Result>(path: string, read: (path: string) => Resu
 /** Opened first: a stream that fails before anybody reads it would end the process. */
 export async function bytesIn(path: string): Promise<Readable> {
   return (await reading(path, open)).createReadStream({ highWaterMark: READ_BYTES })
+}
+
+/** What the system has said of a path that was to be written. */
+export function unwritten(path: string, cause: unknown): RoostError {
+  const { code = 'DIRECTORY_UNWRITABLE', words } = diskFault(cause)
+  const hint = code === 'DISK_FULL' ? 'make room there, or name another place' : 'name a place where you may write'
+  return new RoostError(code, `${path} could not be written: ${words}`, { cause, hint })
+}
+
+/** With those above it; one that is there is as good. Node's own recursive way never returns in such places as /proc. */
+export async function makeLocalDirectory(path: string, mode?: number): Promise<void> {
+  if ((await stat(path).catch(() => undefined))?.isDirectory()) return
+  if (dirname(path) !== path) await makeLocalDirectory(dirname(path))
+  await mkdir(path, { mode }).catch((thrown: unknown) => Promise.reject(unwritten(path, thrown)))
 }

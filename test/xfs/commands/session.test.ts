@@ -212,6 +212,22 @@ test('the copy of a directory is as closed to others as that, and open to who ma
   expect(statSync(join(machine.home, 'closed-too')).mode & 0o777).toBe(0o700)
 })
 
+test('get makes the directory that it is to go to, and says so where it cannot write', async () => {
+  await fs('get', 'home:/a/one.txt', 'new/below/')
+  expect(readdirSync(join(machine.home, 'new/below'))).toEqual(['one.txt'])
+  for (const target of ['/proc/nothing', 'new/below/one.txt', 'new/below/one.txt/x'])
+    await expect(fs('get', '-r', 'home:/a', target)).rejects.toThrow('where you may write')
+  await expect(fs('get', 'home:/a/one.txt', 'new/below/one.txt/x')).rejects.toThrow('where you may write')
+})
+
+test('get puts no file in the place of a pipe or a device', async () => {
+  const pipe = join(machine.home, 'stays')
+  execFileSync('mkfifo', [pipe])
+  for (const target of [pipe, '-'])
+    await expect(fs('get', '--force', 'home:/a/one.txt', target)).rejects.toThrow('roost fs cat')
+  expect(statSync(pipe).isFIFO()).toBe(true)
+})
+
 test('the longest name is fetched; one that is no UTF-8 is refused, not left out', async () => {
   const long = 'n'.repeat(255)
   await client.write(`home:/${long}`, Buffer.from('x'))
