@@ -22,6 +22,8 @@ export async function makeDirectories(
         await grid.change(volume, { type: 'make-directory', path: one })
       } catch (thrown) {
         if (!parents || asRoostError(thrown).code !== 'EEXIST') throw thrown
+        // What is on the way and no directory fails with the next name.
+        if (one === wanted.at(-1) && (await grid.find({ volume, path: one }))?.type !== 'directory') throw thrown
       }
   }
 }

@@ -1,4 +1,6 @@
+import { posix } from 'node:path'
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { asRoostError } from '../../overlay/index.ts'
 import type { FileEntry, StoreList, VolumeReport } from '../service/index.ts'
 import { expand, expandOne } from './expand.ts'
 import { countText, durationText, modeText, shortId, sizeText, timeText } from './format.ts'
@@ -27,7 +29,11 @@ export async function list(
   const places = await expand(grid, [path])
   // Of several, where each is: they may lie in different directories.
   const place = places.length === 1 ? places[0]! : { ...places[0]!, path: '/' }
-  const found = await grid.look(place)
+  const found = await grid.look(place).catch((thrown: unknown) => {
+    // A link that leads nowhere is there all the same.
+    if (!['ENOENT', 'ELOOP'].includes(asRoostError(thrown).code)) throw thrown
+    return grid.look(place, { isLink: true })
+  })
   const entries: Named[] = []
   if (places.length > 1)
     for (const one of places) entries.push({ name: one.path.slice(1), ...(await grid.look(one, { isLink: true })) })
@@ -36,7 +42,8 @@ export async function list(
   else for await (const names of grid.names(place)) output.line(names.join('\n'))
   output.document({ entries })
   if (entries.length === 0) return
-  if (long) output.table(await Promise.all(entries.map((entry) => row(grid, place, entry))), COLUMNS)
+  const directory = found.type === 'directory' ? place : { ...place, path: posix.dirname(place.path) }
+  if (long) output.table(await Promise.all(entries.map((entry) => row(grid, directory, entry))), COLUMNS)
   else output.line(entries.map(({ name }) => name).join('\n'))
 }
 

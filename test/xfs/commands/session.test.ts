@@ -141,6 +141,14 @@ test('a slash at the end takes nothing along that was not named', async () => {
   expect(await fs('ls', 'home:/runs')).toBe('notes\n')
 })
 
+test('a link that leads nowhere is listed, and mkdir -p takes no file for a directory', async () => {
+  await fs('ln', '-s', 'gone', 'home:/runs/dangling')
+  expect(await fs('ls', '-l', 'home:/runs/dangling')).toContain('dangling -> gone')
+  await expect(fs('ls', 'home:/runs/gone')).rejects.toThrow('ENOENT')
+  await fs('mkdir', '-p', 'home:/a/b', 'home:/link')
+  await expect(fs('mkdir', '-p', 'home:/a/one.txt')).rejects.toThrow('EEXIST')
+})
+
 test('a pattern that matches nothing is a name for touch, and nothing for rm -f', async () => {
   await fs('touch', 'home:/new[1]')
   expect(await entryOf('/new[1]')).toMatchObject({ sizeBytes: 0 })
