@@ -93,7 +93,7 @@ export async function touch(context: CommandContext, paths: readonly string[]): 
   for (const place of await expand(grid, paths, { keepsUnmatched: true }))
     if (await grid.find(place))
       await grid.change(place.volume, { type: 'set', path: place.path, modifiedMs: Date.now() })
-    else await grid.write(place, new Uint8Array(0), { mode: 0o644, headers: { 'if-none-match': '*' } })
+    else await grid.write(place, new Uint8Array(0), { headers: { 'if-none-match': '*' } })
 }
 
 function demandSameVolume(one: GridPath, other: GridPath): void {

@@ -9,7 +9,7 @@ import { expand } from './expand.ts'
 import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
-import { bytesIn, makeLocalDirectory, NEW_MODE, READ_BYTES, reading, STDIN, unwritten } from './local-file.ts'
+import { bytesIn, makeLocalDirectory, READ_BYTES, reading, STDIN, unwritten } from './local-file.ts'
 import { Tally } from './tally.ts'
 import { asDirectory, placeOf, sayStarted, startTransfer, waitForTransfer } from './transfers.ts'
 import { treeOf } from './tree.ts'
@@ -182,7 +182,7 @@ async function putFile({ grid, tally }: Copying, source: string, found: Stats, t
 }
 
 async function putPiped({ grid, tally }: Copying, bytes: AsyncIterable<Uint8Array>, target: GridPath): Promise<void> {
-  await grid.write(target, tally.counting(bytes), { mode: NEW_MODE })
+  await grid.write(target, tally.counting(bytes))
   tally.file()
 }
 

@@ -25,20 +25,17 @@ interface Part {
 
 type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
 
-/** Of a file that is made on the way. */
-const MODE = 0o644
-
 /** What commands do with files, for programs; and a `fetch` that signs what is asked of a volume. */
 export function forPrograms(context: FilesContext): FileBytes & { readonly fetch: Fetch } {
   const grid = new GridFiles(context)
   return {
     read: (path, range) => (range ? readPart(grid, gridPath(path), range) : grid.read(gridPath(path))),
-    write: (path, bytes, { mode = MODE, ifVersion } = {}) =>
+    write: (path, bytes, { mode, ifVersion } = {}) =>
       grid.write(gridPath(path), bytes, {
         mode,
         headers: ifVersion === undefined ? {} : { 'if-match': `"${ifVersion}"` },
       }),
-    append: (path, bytes) => grid.write(gridPath(path), bytes, { method: 'POST', mode: MODE }),
+    append: (path, bytes) => grid.write(gridPath(path), bytes, { method: 'POST' }),
     async fetch(input, init) {
       const volume = volumeOf(new URL(String(input)).pathname, init?.body)
       const headers = new Headers(init?.headers)

@@ -18,6 +18,8 @@ import type { GridPath, PhysicalName } from './grid-path.ts'
 const SIGNED_MS = 180_000
 /** A batch is sent once its JSON is so long: with one more of the longest paths it fits into a commit. */
 const BATCH_BYTES = 32_768
+/** Of a file that is made, where nobody says another. */
+const NEW_MODE = 0o644
 
 type Headers = Readonly<Record<string, string>>
 
@@ -122,15 +124,15 @@ export class GridFiles {
     bytes: AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>,
     {
       method = 'PUT',
-      mode,
+      mode = NEW_MODE,
       sizeBytes,
       headers = {},
     }: {
       readonly method?: 'PUT' | 'PATCH' | 'POST'
-      readonly mode: number
+      readonly mode?: number | undefined
       readonly sizeBytes?: number
       readonly headers?: Headers
-    },
+    } = {},
   ): Promise<FileEntry> {
     const url = `${urlOf(place)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`}`
     const body = bytes instanceof Uint8Array ? bytes : ReadableStream.from(bytes)

@@ -8,8 +8,6 @@ import { demandUtf8 } from '../protocol/index.ts'
 
 /** What stands for a pipe. */
 export const STDIN = '-'
-/** Of a file that is made of bytes alone. */
-export const NEW_MODE = 0o644
 /** What is read at once. */
 export const READ_BYTES = 1_048_576
 

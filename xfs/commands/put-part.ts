@@ -4,7 +4,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath } from './grid-path.ts'
-import { bytesIn, NEW_MODE, reading, STDIN } from './local-file.ts'
+import { bytesIn, reading, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 
 /** `roost fs put --append`: files one after another, each at the end of a file on the grid, whoever else writes there. */
@@ -13,7 +13,7 @@ export async function append(context: CommandContext, sources: readonly string[]
   const tally = new Tally(context.output)
   for (const source of sources) {
     const bytes = source === STDIN ? process.stdin : (await opened(source)).bytes
-    await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST', mode: NEW_MODE })
+    await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST' })
     tally.file()
   }
   tally.end()
@@ -34,7 +34,7 @@ export async function overwrite(
   tally.expect(sizeBytes)
   if (sizeBytes > 0) {
     const headers = { 'content-range': `bytes ${offset}-${offset + sizeBytes - 1}/*` }
-    await grid.write(gridPath(target), tally.counting(bytes), { method: 'PATCH', mode: NEW_MODE, headers })
+    await grid.write(gridPath(target), tally.counting(bytes), { method: 'PATCH', headers })
   }
   tally.file()
   tally.end()
