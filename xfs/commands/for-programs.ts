@@ -1,8 +1,7 @@
 import type { Fetch } from '../../overlay/contract/index.ts'
-import { asRoostError } from '../../overlay/index.ts'
 import type { FileEntry } from '../service/index.ts'
-import { GridFiles, type FilesContext } from './grid-files.ts'
-import { gridPath, type GridPath } from './grid-path.ts'
+import { GridFiles, type FilesContext, type Part } from './grid-files.ts'
+import { gridPath } from './grid-path.ts'
 
 /** The bytes of files, by paths such as `home:/a.csv`. Failures are thrown `RoostError`s, with the codes of POSIX. */
 export interface FileBytes {
@@ -18,18 +17,13 @@ export interface FileBytes {
   append(path: string, bytes: Bytes): Promise<FileEntry>
 }
 
-interface Part {
-  readonly from: number
-  readonly until?: number
-}
-
 type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
 
 /** What commands do with files, for programs; and a `fetch` that signs what is asked of a volume. */
 export function forPrograms(context: FilesContext): FileBytes & { readonly fetch: Fetch } {
   const grid = new GridFiles(context)
   return {
-    read: (path, range) => (range ? readPart(grid, gridPath(path), range) : grid.read(gridPath(path))),
+    read: (path, range) => (range ? grid.readPart(gridPath(path), range) : grid.read(gridPath(path))),
     write: (path, bytes, { mode, ifVersion } = {}) =>
       grid.write(gridPath(path), bytes, {
         mode,
@@ -43,17 +37,6 @@ export function forPrograms(context: FilesContext): FileBytes & { readonly fetch
         headers.set(name, value)
       return context.fetch(input, { ...init, headers: Object.fromEntries(headers) })
     },
-  }
-}
-
-/** HTTP has no word for a part that is empty, and refuses one behind the end. */
-async function readPart(grid: GridFiles, place: GridPath, { from, until = Infinity }: Part): Promise<Response> {
-  if (until <= from) return grid.look(place).then(() => new Response())
-  try {
-    return await grid.read(place, { range: `bytes=${from}-${until === Infinity ? '' : until - 1}` })
-  } catch (thrown) {
-    if (asRoostError(thrown).code === 'INTERNAL' && (await grid.look(place)).sizeBytes <= from) return new Response()
-    throw thrown
   }
 }
 

@@ -23,6 +23,12 @@ const NEW_MODE = 0o644
 
 type Headers = Readonly<Record<string, string>>
 
+/** Of a file: its bytes from an offset on, up to another or to its end. */
+export interface Part {
+  readonly from: number
+  readonly until?: number
+}
+
 /** The way to a daemon, and its user. */
 export type FilesContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
 
@@ -113,6 +119,17 @@ export class GridFiles {
   /** Its bytes, or those of a `Range`. */
   read(place: GridPath, headers: Headers = {}): Promise<Response> {
     return this.#fetch(place.volume, urlOf(place), { headers })
+  }
+
+  /** As much as it has of a part. HTTP has no word for one that is empty, and refuses one behind the end. */
+  async readPart(place: GridPath, { from, until = Infinity }: Part): Promise<Response> {
+    if (until <= from) return this.look(place).then(() => new Response())
+    try {
+      return await this.read(place, { range: `bytes=${from}-${until === Infinity ? '' : until - 1}` })
+    } catch (thrown) {
+      if (asRoostError(thrown).code === 'INTERNAL' && (await this.look(place)).sizeBytes <= from) return new Response()
+      throw thrown
+    }
   }
 
   readCopy({ store, volume, hash }: PhysicalName): Promise<Response> {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { expand, expandOne } from './expand.ts'
-import { GridFiles } from './grid-files.ts'
+import { GridFiles, type Part } from './grid-files.ts'
 import { parsePhysicalName, textOf, type GridPath } from './grid-path.ts'
 
 export interface EndOptions {
@@ -32,8 +32,7 @@ export async function head(context: CommandContext, path: string, { lines, bytes
   demandCounts({ lines, bytes })
   const grid = new GridFiles(context)
   const place = await expandOne(grid, path)
-  if (bytes === 0) return
-  if (bytes !== undefined) return write(context, (await grid.read(place, { range: `bytes=0-${bytes - 1}` })).body)
+  if (bytes !== undefined) return write(context, (await grid.readPart(place, { from: 0, until: bytes })).body)
   await write(context, firstLines((await grid.read(place)).body, lines))
 }
 
@@ -71,7 +70,7 @@ async function followFile(
     if (found.sizeBytes < seen.sizeBytes) output.progress(`${textOf(place)} has become shorter: all of it follows`)
     const from = found.sizeBytes < seen.sizeBytes ? 0 : seen.sizeBytes
     if (found.sizeBytes > from)
-      await write(context, (await grid.read(place, { range: `bytes=${from}-${found.sizeBytes - 1}` })).body, from)
+      await write(context, (await grid.readPart(place, { from, until: found.sizeBytes })).body, from)
     seen = found
   }
 }
@@ -81,8 +80,7 @@ async function writeEnd(
   { grid, place, sizeBytes }: Seen,
   { lines, bytes }: EndOptions,
 ): Promise<void> {
-  if (sizeBytes === 0 || bytes === 0) return
-  if (bytes !== undefined) return write(context, (await grid.read(place, lastOf(sizeBytes, bytes))).body)
+  if (bytes !== undefined) return write(context, (await grid.readPart(place, lastOf(sizeBytes, bytes))).body)
   await write(context, [await lastLines(grid, place, { lines, sizeBytes })])
 }
 
@@ -92,7 +90,7 @@ async function lastLines(
   { lines, sizeBytes }: { readonly lines: number; readonly sizeBytes: number },
 ): Promise<Uint8Array> {
   for (let length = TAIL_BYTES; ; length *= 2) {
-    const end = new Uint8Array(await (await grid.read(place, lastOf(sizeBytes, length))).arrayBuffer())
+    const end = new Uint8Array(await (await grid.readPart(place, lastOf(sizeBytes, length))).arrayBuffer())
     // A newline at the very end ends the last line.
     let at = end.length - 1
     for (let left = lines; left > 0 && at >= 0; left--) at = at === 0 ? -1 : end.lastIndexOf(NEWLINE, at - 1)
@@ -101,8 +99,8 @@ async function lastLines(
 }
 
 /** Of the file as long as it was seen: what is written behind that meanwhile is for who follows it. */
-function lastOf(sizeBytes: number, count: number): { readonly range: string } {
-  return { range: `bytes=${Math.max(0, sizeBytes - count)}-${sizeBytes - 1}` }
+function lastOf(sizeBytes: number, count: number): Part {
+  return { from: Math.max(0, sizeBytes - count), until: sizeBytes }
 }
 
 async function* firstLines(

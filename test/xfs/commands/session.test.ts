@@ -101,6 +101,12 @@ test('rights are changed of a directory alone, or of all in it and of nothing th
   expect(await modes()).toEqual([0o770, 0o770, 0o660, 0o644])
 })
 
+test('an empty file has no first and no last bytes', async () => {
+  await fs('touch', 'home:/nothing')
+  for (const end of ['head', 'tail'])
+    for (const unit of ['-c', '-n']) expect(await fs(end, unit, '5', 'home:/nothing')).toBe('')
+})
+
 test('tail -f prints what is appended', async () => {
   await client.write('home:/log', Buffer.from('first\n'))
   let printed = ''
