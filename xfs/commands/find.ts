@@ -32,7 +32,8 @@ export async function find(context: CommandContext, paths: readonly string[], wh
   for (const directory of await expand(grid, paths)) await search(directory)
   for (const volume of paths.length === 0 ? await grid.volumes() : [])
     await search({ volume, path: '/' }).catch((thrown: unknown) => {
-      if (asRoostError(thrown).code !== 'DENIED') throw thrown
+      // By the mode of its root, or by the policy.
+      if (!['EACCES', 'DENIED'].includes(asRoostError(thrown).code)) throw thrown
       closedCount++
     })
   line.end()
