@@ -35,7 +35,14 @@ export function unwritten(path: string, cause: unknown): RoostError {
 
 /** With those above it; one that is there is as good. Node's own recursive way never returns in such places as /proc. */
 export async function makeLocalDirectory(path: string, mode?: number): Promise<void> {
-  if ((await stat(path).catch(() => undefined))?.isDirectory()) return
+  if (await isDirectory(path)) return
   if (dirname(path) !== path) await makeLocalDirectory(dirname(path))
-  await mkdir(path, { mode }).catch((thrown: unknown) => Promise.reject(unwritten(path, thrown)))
+  await mkdir(path, { mode }).catch(async (thrown: unknown) => {
+    // Another command may have made it meanwhile.
+    if (!(await isDirectory(path))) throw unwritten(path, thrown)
+  })
+}
+
+async function isDirectory(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => undefined))?.isDirectory() === true
 }
