@@ -15,7 +15,7 @@ export interface CoreDependencies {
   readonly env: ReplicaEnv
   readonly storage: ReplicaStorage
   readonly machine: StateMachine
-  /** Entries are to be written and sent: come back to `saving.flush` when this turn is over. */
+  /** Entries are to be sent when this turn is over, and then written by `saving.flush`. */
   readonly onHeld: () => void
   /** The disk has taken more of what was written. */
   readonly onSaved: () => void
@@ -128,7 +128,7 @@ export class ReplicaCore {
     this.saving.save({ hardState: this.hardState }, this.log.lastIndex)
   }
 
-  /** A leader's next entry, in memory; it goes to the disk with all that follow it in this turn. */
+  /** A leader's next entry, in memory; it goes to the disk with all that follow it until `saving.flush`. */
   append(content: EntryContent, atMs: number): Entry {
     const entry: Entry = { index: this.log.lastIndex + 1, term: this.#term, atMs, ...content }
     this.log.append([entry])

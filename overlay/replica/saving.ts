@@ -14,7 +14,7 @@ interface Pending {
 
 export interface SavingDependencies {
   readonly storage: ReplicaStorage
-  /** Entries are held back: come back to `flush` when this turn is over. */
+  /** Entries are held back: come back to `flush` once they are sent. */
   readonly onHeld: () => void
   /** The disk has taken more. */
   readonly onSaved: () => void
@@ -25,7 +25,7 @@ export interface SavingDependencies {
 export class Saving {
   readonly #dependencies: SavingDependencies
   readonly #pending: Pending[] = []
-  /** A leader's entries of this turn: they go to the disk in one write. */
+  /** A leader's entries since the last `flush`: they go to the disk in one write. */
   #held: Entry[] = []
   #durableIndex: number
   #isClosed = false
@@ -49,7 +49,7 @@ export class Saving {
     return this.#pending.length >= WRITES_PENDING_MAX
   }
 
-  /** The next entry of the log is written with whatever follows it in this turn. */
+  /** The next entry of the log is written with whatever follows it until `flush`. */
   hold(entry: Entry): void {
     if (this.#held.length === 0) this.#dependencies.onHeld()
     this.#held.push(entry)
