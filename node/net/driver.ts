@@ -78,6 +78,7 @@ export class Driver {
   readonly #sent = new LastEncoded()
   /** By the id of a protocol's version. */
   readonly #sentBytes = new Map<string, number>()
+  readonly #openCallCounts = new Map<string, number>()
   #isStopped = false
 
   constructor(dependencies: DriverDependencies) {
@@ -96,14 +97,12 @@ export class Driver {
     return [...this.#peers.values()].reduce((sum, { link }) => sum + link.waitingBytes, 0)
   }
 
-  /** Bytes of messages by protocol, under names for `/metrics`; those of conversations are in the sum of all alone. */
-  get sentBytes(): Readonly<Record<string, number>> {
-    const sums: Record<string, number> = {}
-    for (const [id, bytes] of this.#sentBytes) {
-      const name = `grid_sent_${protocolName(id).replaceAll('-', '_')}_bytes`
-      sums[name] = (sums[name] ?? 0) + bytes
+  /** By protocol, under names for `/metrics`: calls that are open, and bytes of messages; those of conversations are in the sum of all alone. */
+  get protocolMetrics(): Readonly<Record<string, number>> {
+    return {
+      ...sumByProtocol(this.#openCallCounts, (protocol) => `grid_open_${protocol}_calls_count`),
+      ...sumByProtocol(this.#sentBytes, (protocol) => `grid_sent_${protocol}_bytes`),
     }
-    return sums
   }
 
   mount<Message, Timer, Event>(
@@ -212,7 +211,7 @@ export class Driver {
     const chosen = wordsFor(this.#dependencies.versions, to, wire, message)
     if (chosen === undefined) return this.#dependencies.counters.add('grid_unspoken_messages')
     const body = this.#sent.encode(chosen.words)
-    this.#sentBytes.set(chosen.id, (this.#sentBytes.get(chosen.id) ?? 0) + body.length)
+    addTo(this.#sentBytes, chosen.id, body.length)
     const isSmall = body.length <= wire.messageBytesMax
     const frame = { channel: chosen.id, kind: 'message', id: 0, body } as const
     if (isSmall && this.#peer(to).link.send(encodeEnvelope(frame))) return
@@ -238,10 +237,13 @@ export class Driver {
         `a request of ${body.length} bytes where ${wire.messageBytesMax} are the bound`,
       )
     if (to === this.#dependencies.surroundings.self) return await this.#answerSelf(wire.id, body, options)
-    return await this.#peer(to).link.call(
-      (id) => encodeEnvelope({ channel: wire.id, kind: 'request', id, body }),
-      options,
-    )
+    const frameOf = (id: number): Uint8Array => encodeEnvelope({ channel: wire.id, kind: 'request', id, body })
+    addTo(this.#openCallCounts, wire.id, 1)
+    try {
+      return await this.#peer(to).link.call(frameOf, options)
+    } finally {
+      addTo(this.#openCallCounts, wire.id, -1)
+    }
   }
 
   async #answerSelf(wireId: string, body: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
@@ -410,4 +412,18 @@ const REFUSED_BY_SERVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
 
 function reasonOf(thrown: unknown, otherwise: string): string {
   return thrown instanceof RoostError && thrown.code === 'MESSAGE_TOO_LARGE' ? 'oversized' : otherwise
+}
+
+function addTo(counts: Map<string, number>, key: string, count: number): void {
+  counts.set(key, (counts.get(key) ?? 0) + count)
+}
+
+/** Counts by the id of a version, with all versions of a protocol under one name. */
+function sumByProtocol(
+  counts: ReadonlyMap<string, number>,
+  nameOf: (protocol: string) => string,
+): Record<string, number> {
+  const sums = new Map<string, number>()
+  for (const [id, count] of counts) addTo(sums, nameOf(protocolName(id).replaceAll('-', '_')), count)
+  return Object.fromEntries(sums)
 }

@@ -120,9 +120,10 @@ class Running {
   }
 }
 
+/** Of searches alone: a daemon has calls of its own, as when it reads the directory a minute after its start. */
 async function openCallCount(): Promise<number> {
   const text = await (await fetchOf(daemon(1))('/metrics')).text()
-  return Number(/^roost_net_grid_open_calls_count (\d+)$/m.exec(text)![1])
+  return Number(/^roost_net_grid_open_live_calls_count (\d+)$/m.exec(text)?.[1] ?? 0)
 }
 
 describe('a search over the socket', () => {
