@@ -165,14 +165,15 @@ class CellSeeking implements Seeking {
       },
       this.#neighbours(),
     )
-    this.#add(this.#elsewhere(), 1)
+    const referrals = this.#elsewhere()
+    this.#noteNamed(referrals)
+    this.#add(referrals, 1)
   }
 
   /** Matches first, whose cells have more of their kind; then the members of all its cells, of whose deaths a node hears. */
   #neighbours(): Descriptor[] {
     const { selection, callEnv } = this.#dependencies
-    const members = selection.cells.all.flatMap(({ grouping }) => grouping.cell.descriptors())
-    const known = new Set([...this.#spare, ...shuffle(members, callEnv.rng)])
+    const known = new Set([...this.#spare, ...shuffle(selection.cells.members(), callEnv.rng)])
     return elderFirst(
       [...known].filter(({ peer }) => peer !== callEnv.self),
       callEnv,
@@ -181,14 +182,19 @@ class CellSeeking implements Seeking {
 
   /** Who is to be asked for what this node does not know. Where it has just joined that is everything: others of its cell know better. */
   #elsewhere(): readonly Referral[] {
-    const { callEnv, densityOf } = this.#dependencies
+    const { selection, callEnv, densityOf } = this.#dependencies
     const { grouping } = this.#cell
     const region = { key: grouping.ownKey, ...EVERYWHERE }
     if (!this.#cell.isReady(callEnv.nowMs)) {
       const others = grouping.cell.descriptors().filter(({ peer }) => peer !== callEnv.self)
       if (others.length > 0) return [{ ...region, contacts: sample(others, TRIED_COUNT_MAX, callEnv.rng) }]
     }
-    const query = { plan: this.#plan, regions: this.#regions!, density: densityOf(this.#cell) }
+    const query = {
+      plan: this.#plan,
+      regions: this.#regions!,
+      density: densityOf(this.#cell),
+      members: () => selection.cells.members(),
+    }
     return answerLocally(grouping, region, query, callEnv).referrals
   }
 
@@ -223,9 +229,13 @@ class CellSeeking implements Seeking {
     if (descriptors.length > 0) this.#options.onFound(descriptors)
   }
 
+  /** Of every answer, the one that came second too: it may name the only one who lives. */
+  #noteNamed(referrals: readonly Referral[]): void {
+    for (const { contacts } of referrals) this.#heardOf.push(...contacts)
+  }
+
   /** What an errand brought, or this node knows itself. */
   #add(referrals: readonly Referral[], step: number, from?: Errand): void {
-    for (const { contacts } of referrals) this.#heardOf.push(...contacts)
     const errands = referrals.flatMap((referral) => {
       const whole = { ...referral, except: from?.except ?? [] }
       const isAgain = from !== undefined && isSameRegion(referral, from)
@@ -326,7 +336,10 @@ class CellSeeking implements Seeking {
       if (answer.type === 'not-ready') this.#give(peer, [contact])
       else if (!isSignedAnswer(peer, question, answer, callEnv)) onRefused(peer, 'forged')
       else if (isShort({ question, answer }) && !isFull(answer.descriptors)) this.#blameOmission(peer)
-      else return { contact, question, answer }
+      else {
+        this.#noteNamed(answer.referrals)
+        return { contact, question, answer }
+      }
     } catch {
       if (!this.#options.signal.aborted) onSilent(peer)
     }

@@ -45,14 +45,15 @@ export class Answerer implements Service<Question, Answer> {
   answer(from: PeerId, question: Question): Answer {
     if (!this.#rateLimit.allows(from, this.#surroundings.nowMs))
       throw new RoostError('BUSY', 'too many questions from one node')
-    const cell = this.#selection.cells.named(question)
+    const { cells } = this.#selection
+    const cell = cells.named(question)
     if (!cell?.isReady(this.#surroundings.nowMs)) return { type: 'not-ready' }
     this.#answeredCount++
     const plan = this.#plans.plan(question.where)
     this.#selection.notePopular(plan.askedNames)
     const { grouping } = cell
     const regions = touchedRegions(this.#selection.tableNamed(question.layout)?.layout, question.grouping, plan)
-    const query = { plan, regions, density: this.#densityOf(cell) }
+    const query = { plan, regions, density: this.#densityOf(cell), members: () => cells.members() }
     const local = answerLocally(grouping, question, query, this.#surroundings)
     const given = fitting(question.wanted > ALL_COUNT ? local.matches : this.#few(local.matches, question))
     const fields = { depth: grouping.wholeDepth, matchCount: local.matches.length, memberCount: local.memberCount }

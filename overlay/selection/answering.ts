@@ -1,5 +1,5 @@
 import { DESCRIPTOR_LIFE_MS, type Descriptor } from '../descriptor/index.ts'
-import { shuffle, type Surroundings } from '../env/index.ts'
+import { sample, shuffle, type Surroundings } from '../env/index.ts'
 import {
   commonPrefix,
   EMPTY_LAYOUT,
@@ -30,6 +30,8 @@ export interface LocalQuery {
   readonly plan: Plan
   readonly regions: Regions
   readonly density: Density
+  /** Of all cells that the node is in: it hears of their deaths, as it does not of those of contacts. */
+  readonly members: () => readonly Descriptor[]
 }
 
 /** The whole space. */
@@ -57,8 +59,8 @@ export function answerLocally(
     // Who is next to a region of several cells knows somebody in each.
     const parts = region.depth === shared + 1 ? referralsAt(shared, grouping, region, query, surroundings) : []
     if (parts.length > 1) return { matches: [], memberCount: 0, referrals: parts }
-    const nearer = nearerTo(region, grouping, surroundings)
-    const contacts = elderFirst(nearer, surroundings).slice(0, SLOT_SIZE)
+    // The young are not passed over here: the elders have been tried, or the asker would be inside.
+    const contacts = elderFirst(nearerTo(region, grouping, query, surroundings).slice(0, SLOT_SIZE), surroundings)
     return { matches: [], memberCount: 0, referrals: contacts.length > 0 ? [{ ...region, contacts }] : [] }
   }
   const matches: Descriptor[] = []
@@ -75,12 +77,17 @@ export function answerLocally(
   return { matches, memberCount, referrals }
 }
 
-/** Those within a region will all do, and are drawn by chance: who asks again, since the last were dead, must not hear of the same. */
-function nearerTo({ key, depth }: Region, grouping: Grouping, { rng }: Surroundings): readonly Descriptor[] {
+/**
+ * The likeliest to live first. Neighbours have much the same contacts, dead ones too, and who asks one after another must not hear of the same
+ * from each. So a member of another cell leads, where there is one within the region; then the contact heard of last, then the others by chance.
+ */
+function nearerTo({ key, depth }: Region, grouping: Grouping, query: LocalQuery, { rng }: Surroundings): Descriptor[] {
   const level = commonPrefix(key, grouping.ownKey)
-  const within = knownAt(level, grouping).filter((one) => prefixMatches(grouping.keyOf(one), key, depth))
+  const isWithin = (one: Descriptor): boolean => prefixMatches(grouping.keyOf(one), key, depth)
+  const member = sample(query.members().filter(isWithin), 1, rng)
+  const within = knownAt(level, grouping).filter(isWithin)
   const nearer = level < grouping.depth ? grouping.nearer(key, 2 * SLOT_SIZE, rng) : membersAt(level, grouping)
-  return [...new Set([...shuffle(within, rng), ...nearer])]
+  return [...new Set([...member, ...within.slice(0, 1), ...shuffle(within, rng), ...nearer])]
 }
 
 /** Whom a node knows at one level, or in some slots of it. In a half that its cell took in and does not know yet members are asked as contacts are. */

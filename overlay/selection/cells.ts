@@ -48,6 +48,11 @@ export class Cells {
     return newest
   }
 
+  /** Of every cell; one who is in several stands as often. */
+  members(): Descriptor[] {
+    return this.#all.flatMap(({ grouping }) => grouping.cell.descriptors())
+  }
+
   /** All that is held of other nodes, the newest word of each, in no order: a contact may be heard of in one cell and not in another. */
   held(): Descriptor[] {
     const newest = new Map<PeerId, Descriptor>()

@@ -39,6 +39,18 @@ async function joinedGrid(seed: number): Promise<Grid> {
   return grid
 }
 
+/** Some time after so many of its 160 nodes have gone at once. */
+async function bereavedGrid(
+  seed: number,
+  { goneCount, sinceMs } = { goneCount: 80, sinceMs: SETTLE_MS },
+): Promise<Grid> {
+  const grid = await settledGrid(seed)
+  const { simulation } = grid
+  for (const id of shuffle([...simulation.ids], simulation.chance).slice(0, goneCount)) simulation.crash(id)
+  await simulation.run(sinceMs)
+  return grid
+}
+
 /** Who is found, and who is really there. */
 async function compare(
   grid: Grid,
@@ -59,6 +71,13 @@ const QUERIES: readonly [string, (attributes: Attributes) => boolean][] = [
   ['Cores > 100', () => false],
 ]
 
+async function expectAllFound(grid: Grid): Promise<void> {
+  for (const [where, matches] of QUERIES) {
+    const { found, there } = await compare(grid, where, matches)
+    expect(found).toEqual(there)
+  }
+}
+
 // With the second seed, half gone, all who are named first for one cell are dead.
 describe.each([[1], [519296986], [FRESH_SEED]])('a grid of many cells (seed %i)', (seed) => {
   test('answers exactly, keeping a part of it at each node, by a layout that all came to', async () => {
@@ -67,21 +86,11 @@ describe.each([[1], [519296986], [FRESH_SEED]])('a grid of many cells (seed %i)'
     expect(new Set(states.map(({ layout }) => layout)).size).toBe(1)
     expect(states[0]!.epoch).toBeGreaterThanOrEqual(1)
     expect(states[0]!.groupings.flat()).toEqual(expect.arrayContaining(['cores', 'memory', 'site']))
-    for (const [where, matches] of QUERIES) {
-      const { found, there } = await compare(grid, where, matches)
-      expect(found).toEqual(there)
-    }
+    await expectAllFound(grid)
   })
 
   test('half of it gone at once, those who are left are found, and nobody else', async () => {
-    const grid = await settledGrid(seed)
-    const { simulation } = grid
-    for (const id of shuffle([...simulation.ids], simulation.chance).slice(0, 80)) simulation.crash(id)
-    await simulation.run(SETTLE_MS)
-    for (const [where, matches] of QUERIES) {
-      const { found, there } = await compare(grid, where, matches)
-      expect(found).toEqual(there)
-    }
+    await expectAllFound(await bereavedGrid(seed))
   })
 
   test('what a node says of itself is found by the new word and not by the old, in seconds', async () => {
@@ -106,6 +115,28 @@ describe.each([[1], [519296986], [FRESH_SEED]])('a grid of many cells (seed %i)'
     const { found, there } = await compare(grid, 'true', () => true)
     expect(found).toEqual(there)
   })
+})
+
+test('two who are left of a cell are found, though its neighbours know more of its dead', async () => {
+  await expectAllFound(await bereavedGrid(1804709103))
+})
+
+// With the second seed only answers that come second name who lives.
+test.each([
+  [49, { goneCount: 96, sinceMs: 40_000 }],
+  [35, { goneCount: 112, sinceMs: 30_000 }],
+])('soon after most have gone, whoever asks finds all survivors (seed %i)', async (seed, loss) => {
+  const grid = await bereavedGrid(seed, loss)
+  const asked = grid
+    .up()
+    .slice(0, 30)
+    .map((asker, index) => ({ asker, query: QUERIES[2 * (index % 2)]! }))
+  const answers = await grid.ask(() =>
+    Promise.all(asked.map(({ asker, query: [where] }) => asker.find({ where, count: 1_000 }, { timeoutMs: 20_000 }))),
+  )
+  expect(answers.map(({ candidates }) => candidates.length)).toEqual(
+    asked.map(({ query: [, matches] }) => grid.up().filter((one) => matches(one.own().attributes)).length),
+  )
 })
 
 test('a first layout is used when it has had time to fill, and not before', async () => {

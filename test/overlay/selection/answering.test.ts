@@ -29,6 +29,8 @@ const rng = seededRng(11)
 const env = new HandEnv(peerIds(1)[0]!)
 const NODE_COUNT = 400
 const OPTIONS = { cellCountMax: 12, cellCountMin: 3, growRestCycles: 16 }
+/** Of a node that is in no other grouping. */
+const members = (): Descriptor[] => []
 
 /** Machines of a few kinds, with labels that go together, and some that lack one. */
 const population: readonly Descriptor[] = peerIds(NODE_COUNT).map((id, index) =>
@@ -92,7 +94,7 @@ function walk(
   const density = densityOf(tables)
   const found = new Map<PeerId, number>()
   const ask = (peer: PeerId, asked: Region) => {
-    const answer = answerLocally(tables.get(peer)!, asked, { plan, regions, density }, env)
+    const answer = answerLocally(tables.get(peer)!, asked, { plan, regions, density, members }, env)
     for (const match of answer.matches) found.set(match.peer, (found.get(match.peer) ?? 0) + 1)
     return answer.referrals
   }
@@ -168,7 +170,12 @@ describe('following referrals', () => {
     const regions = regionsOf(EMPTY_LAYOUT, undefined, plan.boxes)
     const [one, other] = [population[0]!, population.find((each) => keyOf(each) >= 0 !== keyOf(population[0]!) >= 0)!]
     const region = { key: keyOf(other), depth: 4, skip: 0 }
-    const answer = answerLocally(tables.get(one.peer)!, region, { plan, regions, density: densityOf(tables) }, env)
+    const answer = answerLocally(
+      tables.get(one.peer)!,
+      region,
+      { plan, regions, density: densityOf(tables), members },
+      env,
+    )
     expect(answer.matches).toEqual([])
     expect(answer.referrals[0]!.key).toBe(region.key)
     expect(Math.clz32(keyOf(answer.referrals[0]!.contacts[0]!) ^ region.key)).toBeGreaterThanOrEqual(1)
@@ -183,17 +190,23 @@ describe('naming contacts', () => {
   const nodeAt = (at: number, id: PeerId): Descriptor =>
     mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: { at } }, new HandEnv(id))
 
-  /** Of a node at 0.1 whose cell is so deep, for a region or for all. */
-  function referralsOf(others: readonly Descriptor[], depth = 1, region?: Region): readonly Referral[] {
+  /** Of a node at 0.1 whose cell is so deep, and which is with some in cells `elsewhere`; for a region or for all. */
+  function referralsOf(
+    others: readonly Descriptor[],
+    depth = 1,
+    region?: Region,
+    elsewhere: readonly Descriptor[] = [],
+  ): readonly Referral[] {
     const own = nodeAt(0.1, peerIds(1)[0]!)
     const grouping = new Grouping(own, keyAt, OPTIONS)
+    grouping.deepen(depth, 0)
     for (const [index, other] of others.entries()) grouping.put(other, keyAt(other), index)
-    grouping.deepen(depth, others.length)
     const density = new Density([own, ...others].map(keyAt), { nodeCount: others.length + 1, cellCountMax: 12 })
     const asked = region ?? { key: grouping.ownKey, ...EVERYWHERE }
     const later = new HandEnv(own.peer)
     later.advance(40_000, () => {})
-    return answerLocally(grouping, asked, { plan: everyone, regions, density }, later).referrals
+    return answerLocally(grouping, asked, { plan: everyone, regions, density, members: () => elsewhere }, later)
+      .referrals
   }
 
   const prefixesOf = (referrals: readonly Referral[]): string[] =>
@@ -236,6 +249,22 @@ describe('naming contacts', () => {
     expect(referral!.contacts.map(({ peer }) => peer)).toEqual([elder.peer, young.peer])
   })
 
+  describe('for a region that the node is not in', () => {
+    const upperHalf = { key: 1 << 31, depth: 1, skip: 0 }
+
+    test('a member of another cell that lies there is named first, and then the contact heard of last', () => {
+      const [outside, inside] = peerIds(10)
+        .slice(8)
+        .map((id, index) => nodeAt(0.4 + index / 2, id))
+      expect(referralsOf(fewAbove, 1, upperHalf, [outside!, inside!])[0]!.contacts).toEqual([inside, fewAbove.at(-1)])
+    })
+
+    test('who came a moment ago is named, though elders are known: these may be dead', () => {
+      const newcomer = { ...fewAbove.at(-1)!, expiresMs: fewAbove.at(-1)!.expiresMs + 39_000 }
+      expect(referralsOf([...fewAbove.slice(0, -1), newcomer], 1, upperHalf)[0]!.contacts[1]).toBe(newcomer)
+    })
+  })
+
   test('a half that the cell has just taken in is asked for until it is known', () => {
     const [own, ...others] = peerIds(6).map((id, index) => nodeAt(index < 2 ? 0.1 : 0.6, id)) as [
       Descriptor,
@@ -246,7 +275,12 @@ describe('naming contacts', () => {
     grouping.deepen(1, 1)
     const density = new Density([], { nodeCount: 6, cellCountMax: 12 })
     const ask = () =>
-      answerLocally(grouping, { key: grouping.ownKey, ...EVERYWHERE }, { plan: everyone, regions, density }, env)
+      answerLocally(
+        grouping,
+        { key: grouping.ownKey, ...EVERYWHERE },
+        { plan: everyone, regions, density, members },
+        env,
+      )
     expect(grouping.grow(2)).toBe(true)
     expect(grouping.depth).toBe(0)
     const { matches, referrals } = ask()
