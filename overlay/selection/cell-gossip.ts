@@ -323,13 +323,13 @@ export class CellGossip {
       const isOtherHalf = commonPrefix(key, grouping.ownKey) === grouping.depth
       if (isOtherHalf && depth <= grouping.depth + 1 && buckets.length <= NEARLY_LEVEL_COUNT)
         this.#knownDepth = grouping.depth
-      else if (!isOtherHalf && depth > grouping.depth && !knowsBoth) this.#turnToOtherHalf(env)
+      else if (!isOtherHalf && depth > grouping.depth) this.#turnToOtherHalf(env)
       grouping.noteApart(key, depth)
       if (!this.isReady(env.nowMs)) grouping.noteWithin(key, depth)
       if (buckets.length <= LEVEL_COUNT) grouping.noteLevel(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
       this.#giveContacts(from, env, message.vacant, this.#isNewcomer(from, env))
-    } else if (depth < grouping.depth && prefixMatches(grouping.ownKey, key, depth)) {
+    } else if (this.#isFinerThan(message)) {
       this.#sendSummary(from, true, env)
       // The rest of its cell lies at the levels between the two depths, and it may know nobody there.
       this.#giveContacts(from, env, (message.vacant ?? 0) | (-1 << depth))
@@ -338,7 +338,7 @@ export class CellGossip {
 
   /**
    * Who shares a half with this node tells of that half alone where it has split the cell. Left to chance, a node that knows few of the other would
-   * meet none of them for minutes, and answer for both all the while.
+   * meet none of them for minutes, and answer for both all the while: also one that would keep the cell whole, since these may not.
    */
   #turnToOtherHalf(env: SelectionEnv): void {
     const member = pick(this.grouping.otherHalf(), env.rng)
@@ -367,7 +367,9 @@ export class CellGossip {
   /** What the other holds of the part of the cell around `key`. */
   onHoldings(from: PeerId, message: MessageOf<'holdings'>, gone: ReadonlyMap<number, Claim>, env: SelectionEnv): void {
     const { key, depth, buckets, hashes } = message
-    if (!this.grouping.encloses(key) || depth < this.grouping.depth) return
+    // The cell has split since the summary. The other would wait in vain for what it lacks, and take itself to know both halves.
+    if (this.#isFinerThan(message)) return this.#sendSummary(from, true, env)
+    if (!this.grouping.encloses(key)) return
     const { ours, theirs } = this.#part(key, depth).compare(buckets, hashes)
     const claims = theirs.flatMap((hash) => gone.get(hash) ?? [])
     const given = ours.length > WANT_COUNT_MAX ? sample(ours, WANT_COUNT_MAX, env.rng) : ours
@@ -379,6 +381,11 @@ export class CellGossip {
 
   onWant(from: PeerId, message: MessageOf<'want'>, env: SelectionEnv): void {
     this.#give(from, this.grouping.cell.withHashes(message.hashes), [], this.#ownPart, env)
+  }
+
+  /** Whether this cell lies within that one, and is less. */
+  #isFinerThan({ key, depth }: CellPart): boolean {
+    return depth < this.grouping.depth && prefixMatches(this.grouping.ownKey, key, depth)
   }
 
   /** Ours as somebody sees it whose cell is finer. */

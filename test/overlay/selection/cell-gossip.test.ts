@@ -113,6 +113,28 @@ test('who learns that its own half has split the cell compares with the other, o
   expect(comparedAfter(far, DEPTH + 1)).toEqual([])
 })
 
+test('so does one that knows the other half, and finds it too small to stand alone', () => {
+  const [near, far] = [ownHalf[0]!, otherHalf[0]!]
+  const { env, grouping, gossip } = newcomerAmong([...ownHalf.slice(0, 20), far])
+  const summary = { type: 'summary', ...HOME, ...NO_LAYOUT, digests: grouping.cell.summary() } as const
+  gossip.onSummary(far.peer, { ...summary, key: keyOf(far), depth: DEPTH }, env)
+  env.takeSent()
+  gossip.onSummary(near.peer, { ...summary, key: keyOf(near), depth: DEPTH + 1 }, env)
+  expect(env.takeSent().filter(({ message }) => message.type === 'summary')).toMatchObject([
+    { to: near.peer, message: { isWhole: true } },
+    { to: far.peer },
+  ])
+})
+
+test('who has split its cell in the middle of comparing says so, and is not waited for', () => {
+  const { peer } = otherHalf[0]!
+  const { env, grouping, gossip } = newcomerAmong([...ownHalf, ...otherHalf])
+  const holdings = { type: 'holdings', ...HOME, key: keyOf(own), depth: DEPTH, buckets: [0], hashes: [] } as const
+  grouping.deepen(DEPTH + 1, 0)
+  gossip.onHoldings(peer, holdings, new Map(), env)
+  expect(env.takeSent()).toMatchObject([{ to: peer, message: { type: 'summary', depth: DEPTH + 1 } }])
+})
+
 test('who takes the cell for coarser is given somebody of each part of it that lies outside of this one', () => {
   const { env, grouping, gossip } = newcomerAmong(ownHalf)
   for (const other of others.filter((one) => bitsOf(one) === 0).slice(0, 40)) grouping.put(other, keyOf(other), 0)
