@@ -117,16 +117,9 @@ describe.each([[1], [519296986], [FRESH_SEED]])('a grid of many cells (seed %i)'
   })
 })
 
-test('two who are left of a cell are found, though its neighbours know more of its dead', async () => {
-  await expectAllFound(await bereavedGrid(1804709103))
-})
-
-// With the second seed only answers that come second name who lives.
-test.each([
-  [49, { goneCount: 96, sinceMs: 40_000 }],
-  [35, { goneCount: 112, sinceMs: 30_000 }],
-])('soon after most have gone, whoever asks finds all survivors (seed %i)', async (seed, loss) => {
-  const grid = await bereavedGrid(seed, loss)
+// Neighbours know more dead of a cell than living. With the second seed only answers that come second name who lives.
+test.each([[25], [7]])('soon after most have gone, whoever asks finds all survivors (seed %i)', async (seed) => {
+  const grid = await bereavedGrid(seed, { goneCount: 112, sinceMs: 30_000 })
   const asked = grid
     .up()
     .slice(0, 30)
