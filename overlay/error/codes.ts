@@ -354,7 +354,7 @@ export const ERROR_CODES = {
   EISDIR: {
     exit: EXIT.conflict,
     meaning: 'it is a directory, and a file is wanted',
-    hint: '`-r` takes whole directories',
+    hint: 'name a file in it; commands that copy or remove take whole directories with `-r`',
   },
   ENOTEMPTY: {
     exit: EXIT.conflict,
