@@ -1,6 +1,7 @@
 import { createInterface } from 'node:readline/promises'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
+import { COPIES_COUNT_MAX, STRIPE_COUNT_MAX } from '../protocol/index.ts'
 import type { VolumeReport } from '../service/index.ts'
 import { demandNoKey, withNewKey } from './volume-keys.ts'
 import { countText, sizeText } from './format.ts'
@@ -89,8 +90,10 @@ async function answerTo(question: string, signal: AbortSignal): Promise<string> 
 }
 
 function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyOptions) {
-  if ([copies, quorum, stripe, spare].some(Number.isNaN))
-    throw new RoostError('USAGE', '--copies, --quorum, --stripe and --spare are whole numbers')
+  demandWithin('--copies', copies, [1, COPIES_COUNT_MAX])
+  demandWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
+  demandWithin('--stripe', stripe, [0, STRIPE_COUNT_MAX])
+  demandWithin('--spare', spare, [0, COPIES_COUNT_MAX])
   return {
     ...(copies !== undefined && { copiesCount: copies }),
     ...(quorum !== undefined && { quorumCount: quorum }),
@@ -99,6 +102,11 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyO
     ...(stripe !== undefined && { stripeCount: stripe }),
     ...(spare !== undefined && { spareCount: spare }),
   }
+}
+
+function demandWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {
+  if (count === undefined || (count >= least && count <= most)) return
+  throw new RoostError('USAGE', `${option} is a whole number from ${least} to ${most}`)
 }
 
 function promiseOf({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {

@@ -62,10 +62,15 @@ export const newVolumeSchema = z.object({
   copiesCount: z
     .int()
     .min(1)
-    .max(8)
+    .max(COPIES_COUNT_MAX)
     .optional()
     .openapi({ description: 'Without it three, or as many as there are stores.' }),
-  quorumCount: z.int().min(1).max(8).optional().openapi({ description: 'Without it more than half of them.' }),
+  quorumCount: z
+    .int()
+    .min(1)
+    .max(COPIES_COUNT_MAX)
+    .optional()
+    .openapi({ description: 'Without it more than half of them.' }),
   quotaBytes: count.optional(),
   keyId: keyId.optional(),
   ...tuningFields,

@@ -1,10 +1,11 @@
 import { z } from '@hono/zod-openapi'
+import { COPIES_COUNT_MAX } from '../protocol/index.ts'
 import { tuningFields } from './schemas.ts'
 
 /** What the routes take and give that look after volumes. */
 
 const count = z.int().min(0)
-const copies = z.int().min(1).max(8).optional()
+const copies = z.int().min(1).max(COPIES_COUNT_MAX).optional()
 
 export const policySchema = z.object({
   copiesCount: copies,

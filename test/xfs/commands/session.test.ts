@@ -13,12 +13,13 @@ import {
 } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { connect, type RoostClient } from '../../../client.ts'
 import { SOCKET_NAME } from '../../../node/data/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { get } from '../../../xfs/commands/copy.ts'
+import { makeLocalDirectory } from '../../../xfs/commands/local-file.ts'
 import type { FileEntry } from '../../../xfs/service/index.ts'
 import { Machine, until } from '../../support/machine.ts'
 
@@ -69,6 +70,11 @@ test('find looks in all volumes that may be read where none is named', async () 
     stderr: expect.stringContaining('passed by'),
   })
   await expect(fs('find', 'home:/a')).rejects.toThrow('say what is to be found')
+})
+
+test('a count that a volume cannot have is refused by the name of its option', async () => {
+  await expect(fs('mk', 'many', '--copies', '9')).rejects.toThrow('--copies is a whole number from 1 to 8')
+  await expect(fs('policy', 'home', '--spare', 'some')).rejects.toThrow('--spare is a whole number from 0 to 8')
 })
 
 test('changing: ln, chmod, chown, touch with a pattern, rmdir; and upkeep', async () => {
@@ -234,6 +240,12 @@ test('get makes the directory that it is to go to, and says so where it cannot w
   await expect(fs('get', 'home:/a/one.txt', 'new/below/one.txt/x')).rejects.toThrow('where you may write')
 })
 
+test('several may make the same directory at once', async () => {
+  const path = join(machine.home, 'shared/by/all')
+  await Promise.all([1, 2, 3].map(() => makeLocalDirectory(path)))
+  expect(statSync(path).isDirectory()).toBe(true)
+})
+
 test('get puts no file in the place of a pipe or a device', async () => {
   const pipe = join(machine.home, 'stays')
   execFileSync('mkfifo', [pipe])
@@ -309,4 +321,16 @@ test('a get that broke off goes on where it was, unless the file has changed', a
   await swap()
   await fetchUpTo(Infinity)
   expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
+})
+
+// The last: from here on the grid has had a second node.
+test('find passes by a volume whose root is closed to the member', async () => {
+  await fs('mk', 'closed')
+  await fs('touch', 'home:/sought', 'closed:/sought')
+  await fs('chmod', '700', 'closed:/')
+  const other = new Machine()
+  onTestFinished(() => other.end())
+  await other.up('--join', (await machine.json('invite')).ticket)
+  await until('it is refused', async () => (await other.run('fs', 'ls', 'closed:/')).stderr.includes('EACCES'))
+  expect(await other.run('fs', 'find', 'name == "sought"')).toMatchObject({ status: 0, stdout: 'home:/sought\n' })
 })
