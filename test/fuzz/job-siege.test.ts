@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { pick, seededRng, type CallEnv, type PeerId, type Rng } from '../../overlay/index.ts'
 import { jobWire, parseUnitId, unitIdOf, type JobId, type JobReply, type JobRequest } from '../../aem/protocol/index.ts'
+import { OFFER_BACKOFF, OFFER_MS_MAX } from '../../aem/protocol/timing.ts'
 import { JobGrid } from '../aem/protocol/job-grid.ts'
 import { ALWAYS, FINALLY } from '../../sim/jobs/index.ts'
 import { goldenProtocols } from '../golden/examples.ts'
@@ -18,36 +19,43 @@ const LIES_COUNT = 2_000
 const SIEGE_MS = 60_000
 /** Long enough for holds to end, and for what was put off to be tried again. */
 const CALM_MS = 300_000
+/** So long room is kept for each place that it got in a queue, one after another. */
+const PLACE_MS = OFFER_MS_MAX + OFFER_BACKOFF.lastMs
+/** It gets so many places at one node that they outlast the calm. */
+const QUEUEING_SEED = 99307293
 
-test.each([FIXED_SEED, FRESH_SEED])('jobs end as they would have among lies about them (seed %i)', async (seed) => {
-  const grid = new JobGrid({ seed, machineCount: 4, cores: 4 })
-  for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 100 })
-  const assailant = addAssailant(grid, seededRng(seed))
-  await grid.sim.run(100)
-  const { chance } = grid.sim
-  const exitCodes = new Map<JobId, number>()
-  for (let job = 0; job < JOBS_COUNT; job++)
-    grid.sim.act(chance.below(SIEGE_MS / 2), () => {
-      const run = `exit ${job} after ${1 + chance.below(5_000)}`
-      exitCodes.set(grid.submit(pick(grid.ids, chance)!, { run, nodes: 1 + chance.below(3) }), job)
-    })
-  for (let lie = 0; lie < LIES_COUNT; lie++)
-    grid.sim.act(chance.below(SIEGE_MS), () => assailant.lie([...exitCodes.keys()]))
-  await grid.sim.run(SIEGE_MS)
-  await grid.sim.run(CALM_MS)
+test.each([FIXED_SEED, QUEUEING_SEED, FRESH_SEED])(
+  'jobs end as they would have among lies about them (seed %i)',
+  async (seed) => {
+    const grid = new JobGrid({ seed, machineCount: 4, cores: 4 })
+    for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 100 })
+    const assailant = addAssailant(grid, seededRng(seed))
+    await grid.sim.run(100)
+    const { chance } = grid.sim
+    const exitCodes = new Map<JobId, number>()
+    for (let job = 0; job < JOBS_COUNT; job++)
+      grid.sim.act(chance.below(SIEGE_MS / 2), () => {
+        const run = `exit ${job} after ${1 + chance.below(5_000)}`
+        exitCodes.set(grid.submit(pick(grid.ids, chance)!, { run, nodes: 1 + chance.below(3) }), job)
+      })
+    for (let lie = 0; lie < LIES_COUNT; lie++)
+      grid.sim.act(chance.below(SIEGE_MS), () => assailant.lie([...exitCodes.keys()]))
+    await grid.sim.run(SIEGE_MS)
+    await grid.sim.run(CALM_MS + PLACE_MS * (assailant.replies.get('waiting') ?? 0))
 
-  const broken = Object.entries({ ...ALWAYS, ...FINALLY }).map(([name, check]) => [name, check(grid)])
-  expect(broken.filter(([, reason]) => reason !== undefined)).toEqual([])
-  // Disks fail now and then in this world, so that some were never taken.
-  const taken = [...grid.acknowledged.keys()]
-  expect(taken.length).toBeGreaterThan(0)
-  expect(taken.map((id) => grid.view(id)?.exitCode)).toEqual(taken.map((id) => exitCodes.get(id)))
-  const started = [...grid.machines.values()].flatMap((machine) => machine.started.map(({ order }) => order.unitId))
-  expect(started.filter((unitId) => !exitCodes.has(parseUnitId(unitId)!.jobId))).toEqual([])
-  // Some of it was answered: what it asked for reached the protocol.
-  expect(assailant.replies.has('refused')).toBe(true)
-  expect(assailant.replies.get('DENIED') ?? 0).toBeGreaterThan(0)
-})
+    const broken = Object.entries({ ...ALWAYS, ...FINALLY }).map(([name, check]) => [name, check(grid)])
+    expect(broken.filter(([, reason]) => reason !== undefined)).toEqual([])
+    // Disks fail now and then in this world, so that some were never taken.
+    const taken = [...grid.acknowledged.keys()]
+    expect(taken.length).toBeGreaterThan(0)
+    expect(taken.map((id) => grid.view(id)?.exitCode)).toEqual(taken.map((id) => exitCodes.get(id)))
+    const started = [...grid.machines.values()].flatMap((machine) => machine.started.map(({ order }) => order.unitId))
+    expect(started.filter((unitId) => !exitCodes.has(parseUnitId(unitId)!.jobId))).toEqual([])
+    // Some of it was answered: what it asked for reached the protocol.
+    expect(assailant.replies.has('refused')).toBe(true)
+    expect(assailant.replies.get('DENIED') ?? 0).toBeGreaterThan(0)
+  },
+)
 
 function addAssailant(
   grid: JobGrid,
