@@ -161,6 +161,8 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
     // A cell in which attackers are alone with this node has too few members, or too few guests.
     const isDoubtful = this.#home.depth > 0 && (this.#home.isSmall || !isFair)
     if (isLookDue || isDoubtful) this.#visiting.lookAround(env)
+    if (this.#home.isSmall && !isFair)
+      for (let look = 0; look < LOOK_AGAIN_COUNT; look++) this.#visiting.lookAround(env)
     if (isLookDue && !isFair) this.#visiting.beginAnew()
     if (this.#home.depth === 0 || !this.#home.isSettled) return
     this.#visiting.run(wallMs, env)
@@ -188,6 +190,8 @@ const RATE = { intervalMs: 100, burstCount: 32 }
 const FIRST_CYCLE_MS = 1_000
 /** Every how many cycles a node without a fair choice begins its visits anew, and looks around whatever its cell is like. */
 const LOOK_CYCLES = 4
+/** More looks in a cycle where both are too few. Each ends with the first attacker on its way: where a fifth are, most do. */
+const LOOK_AGAIN_COUNT = 3
 
 /** A node's own cell, as selection knows it. */
 export interface HomeCell {

@@ -393,6 +393,15 @@ describe('a visitor', () => {
     expect(askingCycleCount(played)).toBe(5)
   })
 
+  test('looks four times as often where it has too few members and too few guests', () => {
+    const askedCount = (isSmall: boolean): number => {
+      const played = new Played({ isSmall, isReady: () => false }, strangers.slice(0, 3))
+      played.advance(1_000)
+      return played.env.takeSent().filter(({ message }) => message.type === 'ask').length
+    }
+    expect([askedCount(true), askedCount(false)]).toEqual([12, 3])
+  })
+
   test('who looks around goes on to any who is nearer, not always to the nearest', () => {
     const withBits = (bits: number): string => ids.find((peer) => commonPrefix(peerKey(peer), peerKey(self)) === bits)!
     const [seed, asFar, ...nearer] = [withBits(1), withBits(0), withBits(2), withBits(3), withBits(DEPTH)]
