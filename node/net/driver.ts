@@ -97,7 +97,7 @@ export class Driver {
     return [...this.#peers.values()].reduce((sum, { link }) => sum + link.waitingBytes, 0)
   }
 
-  /** By protocol, under names for `/metrics`: calls that are open, and bytes of messages; those of conversations are in the sum of all alone. */
+  /** By protocol, under names for `/metrics`: calls that are open, and bytes of messages. Bytes of calls are in the sum of all alone. */
   get protocolMetrics(): Readonly<Record<string, number>> {
     return {
       ...sumByProtocol(this.#openCallCounts, (protocol) => `grid_open_${protocol}_calls_count`),

@@ -190,7 +190,7 @@ const RATE = { intervalMs: 100, burstCount: 32 }
 const FIRST_CYCLE_MS = 1_000
 /** Every how many cycles a node without a fair choice begins its visits anew, and looks around whatever its cell is like. */
 const LOOK_CYCLES = 4
-/** More looks in a cycle where both are too few. Each ends with the first attacker on its way: where a fifth are, most do. */
+/** More looks in a cycle with too few members and too few guests. A way ends at the first attacker on it, and where a fifth are, most do. */
 const LOOK_AGAIN_COUNT = 3
 
 /** A node's own cell, as selection knows it. */

@@ -338,7 +338,7 @@ export class CellGossip {
 
   /**
    * Who shares a half with this node tells of that half alone where it has split the cell. Left to chance, a node that knows few of the other would
-   * meet none of them for minutes, and answer for both all the while: also one that would keep the cell whole, since these may not.
+   * meet none of them for minutes, and answer for both all the while. So would one that knows both and keeps the cell whole, where the other half does not.
    */
   #turnToOtherHalf(env: SelectionEnv): void {
     const member = pick(this.grouping.otherHalf(), env.rng)
