@@ -90,8 +90,7 @@ export class Relay {
     const within = cell.partBits
     const hearers: PeerId[] = []
     for (let part = 0; part < 1 << within; part++) {
-      const members = cell.partAt(part, within)
-      const head = members[turn % members.length]
+      const head = headOf(cell.partAt(part, within), turn, news)
       if (head === undefined) continue
       if (head.peer === own.peer) this.#hand(news, within)
       else hearers.push(head.peer)
@@ -123,6 +122,12 @@ interface News {
 
 function nothing(): News {
   return { descriptors: [], gone: [] }
+}
+
+/** Whose turn it is, or the next where the news is of that one: who has just come knows few of its part. */
+function headOf(members: readonly Descriptor[], turn: number, { descriptors }: News): Descriptor | undefined {
+  const due = members[turn % members.length]
+  return descriptors.some(({ peer }) => peer === due?.peer) ? members[(turn + 1) % members.length] : due
 }
 
 /** Each of these but oneself, who is to tell nobody. */

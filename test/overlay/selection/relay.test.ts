@@ -72,6 +72,18 @@ describe('news', () => {
     expect(first.relay.take(first.own, 0).flatMap(({ hearers }) => hearers).length).toBeLessThanOrEqual(32 + 45)
   })
 
+  test('is not left to whom it is of, whoever has the turn: a newcomer knows few of its part', () => {
+    const { own, cell, relay } = cellOf(100)[0]!
+    cell.put(NEWS)
+    const heads = new Set<PeerId>()
+    for (let turn = 0; turn < cell.count; turn++) {
+      relay.tell(NEWS, EVERYONE)
+      for (const head of relay.take(own, turn)[0]!.hearers) heads.add(head)
+    }
+    const neverHeads = cell.descriptors().filter(({ peer }) => !heads.has(peer))
+    expect(new Set(neverHeads)).toEqual(new Set([own, NEWS]))
+  })
+
   test('of many at once goes out together, and beyond the bound it is left to the exchanges', () => {
     const [member] = cellOf(100) as [Member]
     for (const descriptor of descriptors.slice(200, 220)) member.relay.tell(descriptor, EVERYONE)
