@@ -61,6 +61,8 @@ export class CellGossip {
   #gatheredDepth = Number.POSITIVE_INFINITY
   /** News that the last exchange brought. */
   #gainedCount = 0
+  /** From the last exchange to the next. */
+  #intervalMs: number | undefined
   /** Until this node has found where it belongs. */
   #search: CellSearch | undefined
   /** From when this node has asked a member to tell everyone of it, until it is told of itself. */
@@ -146,7 +148,7 @@ export class CellGossip {
   }
 
   sendOverdue(env: SelectionEnv): void {
-    if (this.#isUnheardOf) this.#introduceBy(this.#pickSome(TELLER_COUNT, env), env)
+    if (this.#isUnheardOf) this.#introduceBy(this.#pickNeighbours(TELLER_COUNT, env), env)
     this.#isUnheardOf = false
     for (const told of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
       this.#push(told, this.#ownPart, env)
@@ -163,11 +165,7 @@ export class CellGossip {
       for (let left = this.#search.beginRound(); left > 0 && this.#search; left--) this.#seekOn(this.#search, env)
       return
     }
-    const isBehind = this.#gainedCount > this.grouping.cell.count * BEHIND_SHARE
-    const { exchangeMs, groupingExchangeMs, exchangeAgainMs } = this.#options
-    const usualMs = this.name.grouping === 0 ? exchangeMs : groupingExchangeMs
-    env.wakeAfter(isBehind ? exchangeAgainMs : usualMs, this.#exchangeTimer)
-    this.#gainedCount = 0
+    this.#scheduleExchange(env)
     const partner = this.#pickOther(env)
     if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
@@ -176,6 +174,19 @@ export class CellGossip {
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
     if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#tookSiblingIn()
     this.tellOfSplit(env)
+  }
+
+  /**
+   * Soon while there is much to catch up on, and then twice as late each time, as in Trickle (RFC 6206, section 4.2): of two who come at once, each is
+   * told of before the other is there to hear it.
+   */
+  #scheduleExchange(env: SelectionEnv): void {
+    const isBehind = this.#gainedCount > this.grouping.cell.count * BEHIND_SHARE
+    const { exchangeMs, groupingExchangeMs, exchangeAgainMs } = this.#options
+    const usualMs = this.name.grouping === 0 ? exchangeMs : groupingExchangeMs
+    this.#intervalMs = isBehind ? exchangeAgainMs : Math.min(2 * (this.#intervalMs ?? usualMs), usualMs)
+    this.#gainedCount = 0
+    env.wakeAfter(this.#intervalMs * (1 + JITTER * (env.rng.real() - 0.5)), this.#exchangeTimer)
   }
 
   /**
@@ -246,7 +257,8 @@ export class CellGossip {
   onSeek(from: PeerId, message: MessageOf<'seek'>, env: SelectionEnv): void {
     const { grouping } = this
     if (!grouping.encloses(message.key)) return this.#giveNearer(from, message.key, env)
-    env.send(from, { type: 'found', ...this.name, depth: grouping.depth, ...(!this.isSettled && { isSeeking: true }) })
+    const isNew = !this.isReady(env.nowMs)
+    env.send(from, { type: 'found', ...this.name, depth: grouping.depth, ...(isNew && { isNew }) })
     this.#giveContacts(from, env)
   }
 
@@ -255,14 +267,14 @@ export class CellGossip {
   }
 
   /** One member is to tell everyone of this node, and this node of everyone. It may die first: then this node is not told of itself either. */
-  #settle({ depth, eldest }: CellSearch, env: SelectionEnv): void {
+  #settle({ depth, introducer }: CellSearch, env: SelectionEnv): void {
     this.#search = undefined
     this.#readyAtMs = env.nowMs + this.#options.readyMs
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#gainedCount = Number.POSITIVE_INFINITY
-    if (eldest === undefined) return
-    this.#introduceBy([eldest], env)
-    this.#sendSummary(eldest, false, env)
+    if (introducer === undefined) return
+    this.#introduceBy([introducer], env)
+    this.#sendSummary(introducer, false, env)
     this.#isUnheardOf = isYoung(this.#dependencies.own(), env.wallMs)
     if (this.#isUnheardOf) env.wakeAfter(this.#options.overdueMs, { type: 'overdue', ...this.name })
   }
@@ -312,7 +324,8 @@ export class CellGossip {
       if (!this.isSettled || !prefixMatches(grouping.ownKey, key, depth) || !grouping.join(from, cycle)) return
       this.#tookSiblingIn()
     }
-    const knowsBoth = this.#knownDepth === grouping.depth
+    // A newcomer may have met the other half before its own, which then seems too small to stand alone.
+    const knowsBoth = this.#knownDepth === grouping.depth && this.isReady(env.nowMs)
     if (grouping.encloses(key) && this.#knownDepth !== AWAITED && grouping.follow(depth, cycle, knowsBoth))
       this.#sendSummary(from, true, env, true)
     if (grouping.encloses(key) && depth >= grouping.depth) {
@@ -496,6 +509,16 @@ export class CellGossip {
     return undefined
   }
 
+  /** By chance, of the members who are nearest: those are in this node's cell however fine that turns out to be. */
+  #pickNeighbours(count: number, env: SelectionEnv): PeerId[] {
+    const nearest = this.grouping.nearestMembers(NEIGHBOUR_COUNT + 1).map(({ peer }) => peer)
+    return sample(
+      nearest.filter((peer) => peer !== env.self),
+      count,
+      env.rng,
+    )
+  }
+
   /** Different others of the cell, by chance: a few draws where it is large. */
   #pickSome(count: number, env: SelectionEnv): PeerId[] {
     const { cell } = this.grouping
@@ -554,6 +577,8 @@ const CONTACT_EVERY = 2
 const PICK_TRIES = 16
 /** Who learned of more than this share of its cell in one exchange has a good deal to catch up on. */
 const BEHIND_SHARE = 1 / 8
+/** By this share the times between exchanges vary. Those who caught up together would compare together for ever, and nobody in between. */
+const JITTER = 1 / 5
 const NOT_KNOWN = -1
 /** The other half has just been taken in: until it is known nothing can be said of whether it should have been. */
 const AWAITED = -2
@@ -569,5 +594,7 @@ const LONE_RUMOUR_COUNT = 5
 const LONE_REST_MS = 1_000
 /** Members who are to tell everyone that a node leaves its cell, or has come where the first did not. */
 const TELLER_COUNT = 2
+/** The latter are drawn from so many who are nearest: one may be who failed, or a newcomer. */
+const NEIGHBOUR_COUNT = 6
 /** A node's share of the other half, when it splits its cell, is so many at most. */
 const SPLIT_TOLD_COUNT_MAX = 4

@@ -4,6 +4,13 @@ import { commonPrefix } from '../placement/index.ts'
 import type { Grouping } from './grouping.ts'
 import type { SelectionMessage } from './messages.ts'
 
+/** That somebody is in the cell, and how fine it finds it. */
+interface Word {
+  readonly of: Descriptor
+  readonly depth: number
+  readonly isNew: boolean
+}
+
 /**
  * One search of a node for the cell that it belongs to: whom to ask next, and when enough have said that they are in it. It goes from contact to nearer
  * contact, as a lookup of Kademlia does (Maymounkov and Mazieres 2002, section 2.3), in rounds: one node at a time, and several once an answer is missing. Where the nearest all say that they are
@@ -12,9 +19,8 @@ import type { SelectionMessage } from './messages.ts'
 export class CellSearch {
   readonly #grouping: Grouping
   readonly #self: PeerId
-  #asked: PeerId[] = []
-  /** Who says to be in the cell, and how fine they find it. */
-  readonly #foundBy = new Map<PeerId, number>()
+  #asked = new Map<PeerId, Descriptor>()
+  readonly #words = new Map<PeerId, Word>()
   #foundRoundCount = 0
   /** Who was asked in this round, and has not answered. */
   readonly #awaited = new Map<PeerId, Descriptor>()
@@ -34,15 +40,34 @@ export class CellSearch {
     return this.#isOver
   }
 
-  /** The coarsest that was said of the cell. Who makes it out to be finer would be alone with this node in it; what is too coarse splits by itself. */
+  /**
+   * The coarsest that was said of the cell. Who makes it out to be finer would be alone with this node in it; what is too coarse splits by itself.
+   * Beside witnesses, a newcomer's guess does not stretch the cell over those who say that they are elsewhere.
+   */
   get depth(): number {
-    return this.#foundBy.size > 0 ? Math.min(...this.#foundBy.values()) : this.#elsewhereBits + 1
+    const apartDepth = this.#elsewhereBits + 1
+    const guessDepthMin = this.#hasWitnesses ? apartDepth : 0
+    const depths = [...this.#words.values()].map(({ depth, isNew }) => (isNew ? Math.max(depth, guessDepthMin) : depth))
+    return depths.length > 0 ? Math.min(...depths) : apartDepth
   }
 
-  /** Of those in the cell, once it is over; undefined where there are none. Who has just come itself knows only some of the others. */
-  get eldest(): PeerId | undefined {
-    const expiryOf = (peer: PeerId): number => this.#grouping.cell.get(peer)?.expiresMs ?? Number.POSITIVE_INFINITY
-    return [...this.#foundBy.keys()].sort((one, other) => expiryOf(one) - expiryOf(other))[0]
+  /**
+   * Who is to tell the cell of this node, once it is over; undefined where nobody is there. The nearest witness: the cell may have split since they spoke,
+   * as this very node makes it where it is full. Among newcomers, each of whom knows only some of the others, the one that came first.
+   */
+  get introducer(): PeerId | undefined {
+    const [nearest] = this.#witnesses.sort((one, other) => this.#bitsOf(other.of) - this.#bitsOf(one.of))
+    const [eldest] = [...this.#words.values()].sort((one, other) => one.of.expiresMs - other.of.expiresMs)
+    return (nearest ?? eldest)?.of.peer
+  }
+
+  /** The words of those who have been in the cell long enough to know it. */
+  get #witnesses(): Word[] {
+    return [...this.#words.values()].filter(({ isNew }) => !isNew)
+  }
+
+  get #hasWitnesses(): boolean {
+    return this.#witnesses.length >= WITNESS_COUNT
   }
 
   /** Says how many are to be asked at once. */
@@ -50,19 +75,19 @@ export class CellSearch {
     const atOnceCount = this.#awaited.size > 0 ? AT_ONCE_COUNT : 1
     this.#silent = [...this.#silent, ...this.#awaited.keys()].slice(-ASKED_COUNT_MAX)
     this.#awaited.clear()
-    if (this.#foundBy.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) this.#isOver = true
+    if (this.#words.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) this.#isOver = true
     // Who has said nothing is not asked again as long as there are others: it may be gone, and nobody stands nearer.
-    else if (this.#asked.length >= ASKED_COUNT_MAX || this.#nearestUnasked() === undefined)
-      this.#asked = [...this.#foundBy.keys()]
+    else if (this.#asked.size >= ASKED_COUNT_MAX || this.#nearestUnasked() === undefined)
+      this.#asked = new Map([...this.#words].map(([peer, { of }]) => [peer, of]))
     return atOnceCount
   }
 
   /** Who is to be asked now, and counts as asked from now on; undefined where nobody is left for this round. */
   takeNext(): PeerId | undefined {
-    const next = this.#asked.length < ASKED_COUNT_MAX ? this.#nearestUnasked() : undefined
+    const next = this.#asked.size < ASKED_COUNT_MAX ? this.#nearestUnasked() : undefined
     if (next === undefined) return undefined
     this.#awaited.set(next.peer, next)
-    this.#asked.push(next.peer)
+    this.#asked.set(next.peer, next)
     return next.peer
   }
 
@@ -74,26 +99,27 @@ export class CellSearch {
     const bits = this.#bitsOf(asked)
     this.#vainCount = bits > this.#elsewhereBits ? 0 : this.#vainCount + 1
     this.#elsewhereBits = Math.max(this.#elsewhereBits, bits)
-    if (this.#foundBy.size > 0 || this.#vainCount < VAIN_COUNT) return
+    if (this.#words.size > 0 || this.#vainCount < VAIN_COUNT) return
     const awaited = [...this.#awaited.values()].filter((one) => !this.#silent.includes(one.peer))
     const unheard = [this.#nearestUnasked(), ...awaited]
     this.#isOver = unheard.every((one) => one === undefined || this.#bitsOf(one) <= this.#elsewhereBits)
   }
 
   /** Somebody says to be in the cell. Says whether that one was asked: the word of others does not count. */
-  noteFound(peer: PeerId, { depth, isSeeking }: SelectionMessage & { readonly type: 'found' }): boolean {
-    if (!this.#asked.includes(peer)) return false
+  noteFound(peer: PeerId, { depth, isNew = false }: SelectionMessage & { readonly type: 'found' }): boolean {
+    const asked = this.#asked.get(peer)
+    if (asked === undefined) return false
     this.#awaited.delete(peer)
-    this.#foundBy.set(peer, depth)
-    // To who is seeking itself any grid seems one cell at first. On its word alone this node would never ask its true neighbours, nor they hear of it.
-    const isLastWord = depth === 0 && (!isSeeking || this.#hasHeardAll())
-    this.#isOver = isLastWord || this.#foundBy.size >= FOUND_COUNT
+    this.#words.set(peer, { of: asked, depth, isNew })
+    // To a newcomer any grid seems one cell at first. On its word alone this node would never ask its true neighbours, nor they hear of it.
+    const isLastWord = depth === 0 && (!isNew || this.#hasHeardAll())
+    this.#isOver = isLastWord || this.#words.size >= (this.#hasWitnesses ? FOUND_COUNT : FOUND_COUNT_MAX)
     return true
   }
 
   /** As the first nodes of a grid soon have, none of which can say more. */
   #hasHeardAll(): boolean {
-    return this.#foundBy.size === this.#asked.length && this.#nearestUnasked() === undefined
+    return this.#words.size === this.#asked.size && this.#nearestUnasked() === undefined
   }
 
   #bitsOf(descriptor: Descriptor): number {
@@ -106,7 +132,7 @@ export class CellSearch {
     let bestBits = -1
     const look = (descriptor: Descriptor): void => {
       const bits = this.#bitsOf(descriptor)
-      if (bits <= bestBits || descriptor.peer === this.#self || this.#asked.includes(descriptor.peer)) return
+      if (bits <= bestBits || descriptor.peer === this.#self || this.#asked.has(descriptor.peer)) return
       best = descriptor
       bestBits = bits
     }
@@ -123,5 +149,8 @@ const AT_ONCE_COUNT = 3
 /** Members that a node wants to hear of its cell, and for how many more rounds it waits once it has heard one. */
 const FOUND_COUNT = 5
 const FOUND_ROUND_COUNT = 2
+/** So many of them are to have been there for a while, or it asks on, up to the second number. */
+const WITNESS_COUNT = 2
+const FOUND_COUNT_MAX = 10
 /** Answers that lead to nobody nearer who lives, before a node takes itself to be alone. */
 const VAIN_COUNT = 8

@@ -182,6 +182,15 @@ export class Grouping {
     return nearest.slice(0, count)
   }
 
+  /** Up to `count` of the cell who share most bits with this node, itself among them. */
+  nearestMembers(count: number): Descriptor[] {
+    const bitsOf = (member: Descriptor): number => commonPrefix(this.keyOf(member), this.#ownKey)
+    return this.cell
+      .descriptors()
+      .toSorted((one, other) => bitsOf(other) - bitsOf(one))
+      .slice(0, count)
+  }
+
   /** How many nodes there are, judged by this cell. */
   estimatedCount(): number {
     return this.cell.count * 2 ** this.#depth

@@ -82,8 +82,8 @@ export type SelectionMessage =
   | (CellName & {
       readonly type: 'found'
       readonly depth: number
-      /** The sender has not found the cell itself: its depth is a guess, and it knows few there. */
-      readonly isSeeking?: boolean | undefined
+      /** The sender has only just come, or is seeking itself: its depth may be a guess, and it may know few there. */
+      readonly isNew?: boolean | undefined
     })
   | (CellName & {
       readonly type: 'forward'
@@ -141,7 +141,7 @@ const readMessage = shape.union({
     isLone: shape.optional(shape.boolean),
   }),
   seek: shape.record({ ...cell, ...newest, key: int32, own: readDescriptor }),
-  found: shape.record({ ...cell, depth, isSeeking: shape.optional(shape.boolean) }),
+  found: shape.record({ ...cell, depth, isNew: shape.optional(shape.boolean) }),
   forward: shape.record({
     ...cell,
     what: shape.oneOf('gone', 'doubt'),

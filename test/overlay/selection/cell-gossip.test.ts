@@ -47,39 +47,97 @@ function newcomerAmong(members: readonly Descriptor[]) {
   return { env, grouping, gossip }
 }
 
-describe('who is still seeking its cell', () => {
+/** The same when it has had time to hear of everyone. */
+function memberAmong(members: readonly Descriptor[]) {
+  const member = newcomerAmong(members)
+  member.env.nowMs = SELECTION_DEFAULTS.readyMs
+  return member
+}
+
+test('who is still seeking its cell, or has only just found it, says so to who asks', () => {
   const seek = { type: 'seek', ...HOME, ...NO_LAYOUT, key: keyOf(ownHalf[0]!), own: ownHalf[0]! } as const
+  const foundBy = ({ env, gossip }: ReturnType<typeof seekerAmong>): SelectionMessage => {
+    gossip.onSeek(seek.own.peer, seek, env)
+    return env.takeSent()[0]!.message
+  }
+  expect(foundBy(seekerAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: 0, isNew: true })
+  expect(foundBy(newcomerAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: DEPTH, isNew: true })
+  expect(foundBy(memberAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: DEPTH })
+})
 
-  test('says so to who asks', () => {
-    const foundBy = ({ env, gossip }: ReturnType<typeof seekerAmong>): SelectionMessage => {
-      gossip.onSeek(seek.own.peer, seek, env)
-      return env.takeSent()[0]!.message
-    }
-    expect(foundBy(seekerAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: 0, isSeeking: true })
-    expect(foundBy(newcomerAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: DEPTH })
-  })
+describe('who seeks its cell', () => {
+  type Word = { depth: number; isNew?: true } | 'elsewhere'
+  const [witness, guess] = [{ depth: DEPTH + 2 }, { depth: 0, isNew: true }] as const
+  const near = others.filter((other) => bitsOf(other) >= DEPTH + 2)
 
-  /** The depth at which a node that knows so many has settled when those whom it asks have said this in turn. */
-  function depthAfter(knownCount: number, words: readonly { depth: number; isSeeking?: true }[]): number | undefined {
-    const { env, grouping, gossip } = seekerAmong(ownHalf.slice(0, knownCount))
+  /** A node that knows these, when those whom it asks, nearest first, have said this in turn; and whom it has asked to tell of it. */
+  function afterHearing(known: readonly Descriptor[], words: readonly Word[]) {
+    const { env, grouping, gossip } = seekerAmong(known)
     gossip.exchange(env)
-    for (const word of words) gossip.onFound(env.takeSent()[0]!.to, { type: 'found', ...HOME, ...word }, env)
-    return gossip.isSettled ? grouping.depth : undefined
+    for (const word of words) {
+      const { to } = env.takeSent()[0]!
+      if (word === 'elsewhere') gossip.onGiven(to, 0, env)
+      else gossip.onFound(to, { type: 'found', ...HOME, ...word }, env)
+    }
+    const tellers = (): string[] => env.takeSent().flatMap(({ to, message }) => (message.type === 'push' ? [to] : []))
+    return { depth: gossip.isSettled ? grouping.depth : undefined, tellers, env, gossip }
   }
 
-  test('goes by the coarsest of five, also where that one is seeking: all others may lie', () => {
+  test('goes by the coarsest of five, also where that one is new: all others may lie', () => {
     const lie = { depth: 32 }
-    expect(depthAfter(8, [lie, lie, { depth: 1, isSeeking: true }, lie, lie])).toBe(1)
+    expect(afterHearing(ownHalf, [lie, lie, { depth: 1, isNew: true }, lie, lie]).depth).toBe(1)
   })
 
-  test('takes the grid for one cell on the word of one member, but not of one who is seeking', () => {
-    expect(depthAfter(8, [{ depth: 0 }])).toBe(0)
-    expect(depthAfter(8, [{ depth: 0, isSeeking: true }])).toBeUndefined()
+  test('does not let a guess stretch the cell over those who are elsewhere', () => {
+    const known = [...near.slice(0, 4), ...otherHalf]
+    expect(afterHearing(known, [witness, witness, guess, guess, 'elsewhere', guess]).depth).toBe(DEPTH + 1)
+  })
+
+  test('takes the grid for one cell on the word of one member, but not of one who is new', () => {
+    expect(afterHearing(ownHalf, [{ depth: 0 }]).depth).toBe(0)
+    expect(afterHearing(ownHalf, [guess]).depth).toBeUndefined()
+  })
+
+  test('asks on as long as it hears newcomers, up to ten', () => {
+    expect(afterHearing(ownHalf, [witness, ...Array<Word>(8).fill(guess)]).depth).toBeUndefined()
+    expect(afterHearing(ownHalf, [witness, ...Array<Word>(9).fill(guess)]).depth).toBe(0)
   })
 
   test('does not wait where it has heard all whom it knows, as the second node of a grid has', () => {
-    expect(depthAfter(1, [{ depth: 0, isSeeking: true }])).toBe(0)
+    expect(afterHearing(ownHalf.slice(0, 1), [guess]).depth).toBe(0)
   })
+
+  test('is told of by the nearest who is not new, whoever spoke first: the cell may have split since', () => {
+    const { env, grouping, gossip } = seekerAmong(otherHalf)
+    const nearest = near.toSorted((one, other) => bitsOf(other) - bitsOf(one))[0]!
+    const meetings = [otherHalf[0]!, nearest, ...ownHalf.filter((one) => bitsOf(one) === DEPTH + 1).slice(0, 3)]
+    gossip.exchange(env)
+    for (const [at, met] of meetings.entries()) {
+      const [{ to }, next] = [env.takeSent()[0]!, meetings[at + 1]]
+      if (next !== undefined) grouping.put(next, keyOf(next), 0)
+      gossip.onFound(to, { type: 'found', ...HOME, depth: DEPTH, isNew: met === nearest }, env)
+    }
+    expect(env.takeSent()[0]).toMatchObject({ to: meetings[2]!.peer, message: { type: 'push' } })
+  })
+
+  test('and, where nobody tells it of itself, by two of those who are nearest', () => {
+    const { tellers, env, gossip } = afterHearing(
+      [...near.slice(0, 6), ...otherHalf],
+      Array<Word>(5).fill({ depth: DEPTH }),
+    )
+    expect(tellers()).toHaveLength(1)
+    gossip.sendOverdue(env)
+    expect(tellers().map((teller) => near.some(({ peer }) => peer === teller))).toEqual([true, true])
+  })
+})
+
+test('a newcomer compares twice as late each time, until it does as seldom as all', () => {
+  const { env, gossip } = newcomerAmong(ownHalf)
+  env.timers = []
+  for (let count = 0; count < 6; count++) gossip.exchange(env)
+  const shares = [200, 400, 800, 1_600, 3_000, 3_000].map((aboutMs, at) => env.timers[at]!.dueMs / aboutMs)
+  for (const share of shares) expect(Math.abs(share - 1)).toBeLessThanOrEqual(0.1)
+  expect(new Set(shares).size).toBe(shares.length)
 })
 
 describe('a newcomer that knows too few for a cell', () => {
@@ -124,6 +182,18 @@ test('so does one that knows the other half, and finds it too small to stand alo
     { to: near.peer, message: { isWhole: true } },
     { to: far.peer },
   ])
+})
+
+test('a newcomer that has met the other half before its own does not have it take that back in', () => {
+  const saysWhole = ({ env, grouping, gossip }: ReturnType<typeof seekerAmong>): boolean => {
+    const [from, digests] = [otherHalf[0]!, grouping.cell.part((one) => bitsOf(one) === DEPTH).summary()]
+    const summary = { type: 'summary', ...HOME, ...NO_LAYOUT, key: keyOf(from), depth: DEPTH + 1, digests } as const
+    for (const _time of [1, 2]) gossip.onSummary(from.peer, summary, env)
+    return env.takeSent().some(({ message }) => message.type === 'summary' && message.isWhole)
+  }
+  const known = [...ownHalf.slice(0, 2), ...otherHalf.slice(0, 20)]
+  expect(saysWhole(newcomerAmong(known))).toBe(false)
+  expect(saysWhole(memberAmong(known))).toBe(true)
 })
 
 test('who has split its cell in the middle of comparing says so, and is not waited for', () => {

@@ -25,5 +25,5 @@ test('the trace of sampling, with churn from measured sessions', async () => {
 
 test('the trace of selection, among synthetic hosts that have places', async () => {
   const given = { cycles: '2', queries: '5', share: '0.3', population: 'synthetic', latency: 'coordinates:80' }
-  expect(await traceOf('selection', 12, given)).toMatchInlineSnapshot(`"dcf55267e5f593dc"`)
+  expect(await traceOf('selection', 12, given)).toMatchInlineSnapshot(`"c6a6e45871d843df"`)
 })
