@@ -61,7 +61,7 @@ export class CellGossip {
   #gatheredDepth = Number.POSITIVE_INFINITY
   /** News that the last exchange brought. */
   #gainedCount = 0
-  /** From the last exchange to the next. */
+  /** From the last exchange to the next, before jitter. */
   #intervalMs: number | undefined
   /** Until this node has found where it belongs. */
   #search: CellSearch | undefined

@@ -149,8 +149,9 @@ const AT_ONCE_COUNT = 3
 /** Members that a node wants to hear of its cell, and for how many more rounds it waits once it has heard one. */
 const FOUND_COUNT = 5
 const FOUND_ROUND_COUNT = 2
-/** So many of them are to have been there for a while, or it asks on, up to the second number. */
+/** So many of them are to have been there for a while. */
 const WITNESS_COUNT = 2
+/** Members that it hears at most while it asks on for those. */
 const FOUND_COUNT_MAX = 10
 /** Answers that lead to nobody nearer who lives, before a node takes itself to be alone. */
 const VAIN_COUNT = 8

@@ -4,7 +4,7 @@ export interface SelectionOptions {
   readonly cellCountMin: number
   /** What share of both goes for cells by attributes: each node is in several of them, and in one home cell. */
   readonly groupingCellShare: number
-  /** Between two exchanges that a node starts in its home cell, in each other cell, and in any while the last one brought something. */
+  /** Between two exchanges that a node starts in its home cell, in each other cell, and in any while the last one brought much; from that it doubles to the others. */
   readonly exchangeMs: number
   readonly groupingExchangeMs: number
   readonly exchangeAgainMs: number
