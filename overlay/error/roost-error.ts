@@ -48,6 +48,11 @@ export class RoostError extends Error {
     if (options.file !== undefined) this.file = options.file
   }
 
+  /** A plugin may bring its own copy of roost, and so of this class: each knows the other's errors, as far as it has their codes. */
+  static override [Symbol.hasInstance](value: unknown): value is RoostError {
+    return value instanceof Error && value.name === 'RoostError' && 'code' in value && isErrorCode(value.code)
+  }
+
   /** The exit status of a command that ends with this error. */
   get exitCode(): number {
     return ERROR_CODES[this.code].exit

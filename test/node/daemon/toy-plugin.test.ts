@@ -5,7 +5,11 @@ import { Machine, until } from '../../support/machine.ts'
 
 /** The smallest plugin that does everything that a plugin may, as a package that only the configuration names. */
 
+/** As from a copy of roost that was installed with the plugin: under another address a module is another. */
+const OWN_ERRORS = new URL('../../../overlay/error/roost-error.ts?own', import.meta.url)
+
 const PLUGIN = `
+import { RoostError } from '${OWN_ERRORS}'
 export const plugin = {
   name: 'toy',
   version: '1.0.0',
@@ -26,6 +30,7 @@ export const plugin = {
     const { word } = host.config
     const app = { onError() {}, notFound() {}, fetch: async (request) => {
       if (new URL(request.url).pathname === '/broken') throw new Error('a mistake of the toy')
+      if (request.url.endsWith('/Eve')) throw new RoostError('DENIED', 'Eve is not greeted')
       return Response.json({ text: word + ', ' + new URL(request.url).pathname.split('/').at(-1) })
     } }
     host.nodes.offer('toy', () => ({ Toys: 7 }))
@@ -62,6 +67,7 @@ test('a package that the configuration names is a plugin: routes, attributes, a 
   await machine.up('--config', config)
 
   expect(await withConfig('greet', 'Ada')).toMatchObject({ status: 0, stdout: 'Hello, Ada\n' })
+  expect((await withConfig('greet', 'Eve')).stderr).toContain('Eve is not greeted (DENIED)')
   expect((await withConfig('help')).stdout).toContain('say hello to somebody')
   const { nodes } = await machine.json('find', 'Toys == 7')
   expect(nodes).toHaveLength(1)
