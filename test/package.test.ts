@@ -1,21 +1,28 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 
 /** What people get from the registry: built, packed, installed into an empty folder, run with the Node.js that it brings. */
 
 const root = join(import.meta.dirname, '..')
 const INSTALL_MS_MAX = 300_000
+/** What is in a checkout beside its sources. */
+const UNTRACKED = ['.git', 'dist', 'node_modules']
 let folder: string
+/** A copy, since a build begins by removing `dist`, from which other tests run. */
+let checkout: string
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'roost-package-'))
   const run = (command: string, args: string[], cwd: string): void =>
     void execFileSync(command, args, { cwd, stdio: ['ignore', 'ignore', 'pipe'] })
-  run('npm', ['pack', '--pack-destination', folder], root)
-  const [tarball] = readdirSync(folder)
+  checkout = join(folder, 'checkout')
+  cpSync(root, checkout, { recursive: true, filter: (path) => !UNTRACKED.includes(relative(root, path)) })
+  symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'))
+  run('npm', ['pack', '--pack-destination', folder], checkout)
+  const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz'))
   mkdirSync(join(folder, 'app'))
   run('npm', ['init', '-y'], join(folder, 'app'))
   run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', join(folder, tarball!)], join(folder, 'app'))
@@ -75,7 +82,7 @@ test('demonstrates itself', () => {
 
 test('holds what is meant to be published and nothing else', () => {
   const listed = JSON.parse(
-    execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: root, encoding: 'utf8' }),
+    execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: checkout, encoding: 'utf8' }),
   )
   const files = (listed[0] ?? Object.values(listed)[0]).files.map(({ path }: { path: string }) => path) as string[]
   expect(files).toEqual(
