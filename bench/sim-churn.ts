@@ -68,6 +68,7 @@ await run.play({
 
 tell(`${WANTED} wanted (bars: satisfied .999, wrong 0, steps p99 ${STEP_COUNT_MAX})`, forSome)
 if (forAll.length > 0) tell('all wanted (bars: settled recall .999, wrong 0)', forAll)
+console.log(`${run.questions.lostCount} askers died before they had an answer`)
 const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
 console.log(`${((userCPUTime + systemCPUTime) / 1e6).toFixed(0)} s of CPU, ${(maxRSS / 2 ** 20).toFixed(2)} GiB`)
 
