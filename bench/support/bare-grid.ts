@@ -5,7 +5,7 @@ import { stripTypeScriptTypes } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DAEMON_NODE_FLAGS } from '../../node/client/index.ts'
-import { isBuilt } from './report.ts'
+import { isBuilt } from '../../test/support/entry.ts'
 
 /** How many start at the same time, as in a dev grid. */
 const STARTS_AT_ONCE = 4

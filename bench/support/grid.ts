@@ -5,7 +5,7 @@ import type { Fetch } from '../../overlay/contract/index.ts'
 import { socketFetch } from '../../node/client/index.ts'
 import { SOCKET_NAME } from '../../node/data/index.ts'
 import { startGrid, stopGrid, type DevDaemon } from '../../node/dev/index.ts'
-import { isBuilt } from './report.ts'
+import { ENTRY } from '../../test/support/entry.ts'
 
 /** A grid of real daemons on loopback, as benches see it. */
 export interface BenchGrid {
@@ -25,7 +25,7 @@ export async function withGrid(
 ): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'roost-bench-'))
   const tools = {
-    entry: join(import.meta.dirname, isBuilt ? '../../dist/roost.js' : '../../roost.ts'),
+    entry: ENTRY,
     env: process.env,
     settings,
     signal: never,

@@ -7,9 +7,6 @@ import { availableParallelism, cpus, totalmem } from 'node:os'
 /** Whether the bench shall run briefly, as CI does so that it does not rot. */
 export const quick = process.argv.includes('--quick')
 
-/** With `ROOST_BUILT=1` daemons and commands are those of `npm run build`, as they are installed. */
-export const isBuilt = Boolean(process.env['ROOST_BUILT'])
-
 export function header(question: string, parameters: Readonly<Record<string, string | number>>): void {
   console.log(question)
   console.log(line({ ...parameters, quick: String(quick) }))

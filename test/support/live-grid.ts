@@ -19,6 +19,7 @@ import {
   type DevDaemon,
   type DevTools,
 } from '../../node/dev/index.ts'
+import { ENTRY } from './entry.ts'
 import { installNotes, NOTES_PACKAGE } from './notes-grid.ts'
 import type { FindReply, NodeReport, Status } from '../../node/surface/index.ts'
 
@@ -59,8 +60,7 @@ export class LiveGrid {
   private constructor(home: string, tools: Pick<DevTools, 'settings' | 'progress'>) {
     this.#home = home
     this.dir = join(home, 'grid')
-    const entry = join(import.meta.dirname, '../../roost.ts')
-    this.#tools = { entry, env: process.env, signal: new AbortController().signal, ...tools }
+    this.#tools = { entry: ENTRY, env: process.env, signal: new AbortController().signal, ...tools }
   }
 
   async daemons(): Promise<readonly DevDaemon[]> {

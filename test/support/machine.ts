@@ -39,6 +39,7 @@ export class Machine {
     this.env = {
       PATH: process.env['PATH'],
       HOME: this.home,
+      ROOST_BUILT: process.env['ROOST_BUILT'],
       ROOST_DATA: join(this.home, 'data'),
       ROOST_LISTEN: '127.0.0.1',
       ROOST_PORT: '0',

@@ -3,18 +3,17 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { findStream, socketFetch, type FindNews } from '../../../node/client/index.ts'
 import { SOCKET_NAME } from '../../../node/data/index.ts'
 import { startGrid, stopGrid, type DevDaemon, type DevGrid, type DevTools } from '../../../node/dev/index.ts'
 import type { Fetch } from '../../../overlay/contract/index.ts'
+import { ENTRY } from '../../support/entry.ts'
 import { until } from '../../support/machine.ts'
 
 /** Searches as users meet them, over twenty daemons on loopback. Who is to be silent is stopped with SIGSTOP for a while. */
 
 const DAEMON_COUNT = 20
-const ENTRY = fileURLToPath(new URL('../../../roost.ts', import.meta.url))
 
 /** Whoever hangs is buried after three seconds or more; on a busy machine a command may take that long until it asks. */
 const AGAIN = { retry: 2 }
