@@ -1,7 +1,7 @@
 import { defineConfig } from 'vitest/config'
 
-/** Test files that run at once. Many start daemons; more of them on two cores only wait for one another. */
-const FILES_AT_ONCE = 2
+/** Test files that run at once. Many wait for daemons, so that two leave two cores idle in part; more only wait for one another. */
+const FILES_AT_ONCE = 3
 
 export default defineConfig({
   test: {
