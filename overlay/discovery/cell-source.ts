@@ -1,6 +1,6 @@
 import { DESCRIPTOR_LIFE_MS, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
-import { chooseGrouping, commonPrefix, KEY_BITS, type Plan, type Regions } from '../placement/index.ts'
+import { commonPrefix, KEY_BITS, type Plan } from '../placement/index.ts'
 import {
   answerLocally,
   elderFirst,
@@ -9,11 +9,9 @@ import {
   isSignedAnswer,
   isInRegion,
   Shortcuts,
-  touchedRegions,
   type Answer,
   type CellGossip,
   type Density,
-  type Grouping,
   type Question,
   type Referral,
   type Region,
@@ -21,7 +19,9 @@ import {
 } from '../selection/index.ts'
 import { Distrust } from './distrust.ts'
 import { Errands, type Errand } from './errands.ts'
+import { Forecast } from './forecast.ts'
 import { bestAnswer } from './hedging.ts'
+import { Prospects } from './prospects.ts'
 import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
 
 export interface CellSourceDependencies {
@@ -53,8 +53,8 @@ export class CellSource implements CandidateSource {
 }
 
 /**
- * Asks one member of each cell that the query touches, several at once: as many as are likely to bring what is missing, judged by what this
- * node holds itself and by the answers so far. Each answer names contacts for what it does not cover.
+ * Asks one member of each cell that the query touches, several at once: those who promise most (`Prospects`), and as many as are likely to bring
+ * what is missing (`Forecast`). Each answer names contacts for what it does not cover.
  */
 class CellSeeking implements Seeking {
   readonly #dependencies: CellSourceDependencies
@@ -62,10 +62,10 @@ class CellSeeking implements Seeking {
   readonly #plan: Plan
   readonly #options: SeekOptions
   readonly #where: string
-  #cell: CellGossip
-  #regions: Regions | undefined
+  /** Made when the search begins, where there are other cells. */
+  #prospects: Prospects | undefined
+  #forecast: Forecast | undefined
   #shortcuts: Shortcuts | undefined
-  #attributes: readonly string[] = []
   readonly #errands = new Errands()
   readonly #given = new Set<PeerId>()
   /** Whom others gave or named: these may know of their neighbourhood what nobody here does. */
@@ -78,10 +78,6 @@ class CellSeeking implements Seeking {
   #target = 0
   #inFlightCount = 0
   #answeredCount = 0
-  #broughtCount = 0
-  /** New matches that an answer is expected to bring, before the first. */
-  #priorYield = 1
-  #share = 1
   #heldCount = 0
   #cellCount = 1
   #contactCount = 0
@@ -98,7 +94,6 @@ class CellSeeking implements Seeking {
     this.#plan = plan
     this.#options = options
     this.#where = options.where
-    this.#cell = dependencies.selection.cells.home
   }
 
   get isExhausted(): boolean {
@@ -106,14 +101,15 @@ class CellSeeking implements Seeking {
   }
 
   get trail(): Trail {
+    const { attributes = [], share = 1 } = this.#prospects?.way ?? {}
     return {
-      grouping: this.#attributes,
+      grouping: attributes,
       cellCount: this.#cellCount,
       contactCount: this.#contactCount,
       roundTripCount: this.#stepCount,
       heldCount: this.#heldCount,
       failedCount: this.#failedCount,
-      estimatedCells: Math.max(1, Math.round(this.#share * 2 ** this.#cell.grouping.depth)),
+      estimatedCells: Math.max(1, Math.round(share * 2 ** this.#cell.grouping.depth)),
     }
   }
 
@@ -128,6 +124,11 @@ class CellSeeking implements Seeking {
     this.#options.signal.addEventListener('abort', stop)
     await isOver
     this.#options.signal.removeEventListener('abort', stop)
+  }
+
+  /** This node's own, in the grouping that is searched. */
+  get #cell(): CellGossip {
+    return this.#prospects?.way.cell ?? this.#dependencies.selection.cells.home
   }
 
   get #isDone(): boolean {
@@ -153,13 +154,12 @@ class CellSeeking implements Seeking {
     shuffle(this.#spare, callEnv.rng)
     if (ruledOut.length > 0) this.#options.onRuledOut(ruledOut)
     if (selection.isOneCell && this.#cell.isReady(callEnv.nowMs)) return
-    this.#chooseGrouping()
-    const { grouping } = this.#cell
-    this.#priorYield = this.#yieldOf((this.#spare.length + 0.5) / (this.#heldCount + 1), grouping)
+    const prospects = (this.#prospects = new Prospects(selection, this.#plan, callEnv))
+    this.#forecast = new Forecast({ guessedCount: prospects.guessedCount(), ownEffort: prospects.ownPromise })
     this.#shortcuts = new Shortcuts(
       {
-        keyOf: grouping.keyOf,
-        regions: this.#regions!,
+        keyOf: prospects.way.cell.grouping.keyOf,
+        regions: prospects.way.regions,
         density: this.#dependencies.densityOf(this.#cell),
         isAble: ({ peer }) => !this.#unable.has(peer),
       },
@@ -170,12 +170,15 @@ class CellSeeking implements Seeking {
     this.#add(referrals, 1)
   }
 
-  /** Matches first, whose cells have more of their kind; then the members of all its cells, of whose deaths a node hears. */
+  /** The matches that it holds and the members of all its cells, of whose deaths a node hears; who promises most first. */
   #neighbours(): Descriptor[] {
     const { selection, callEnv } = this.#dependencies
-    const known = new Set([...this.#spare, ...shuffle(selection.cells.members(), callEnv.rng)])
+    const known = [...new Set([...this.#spare, ...shuffle(selection.cells.members(), callEnv.rng)])]
+      .filter(({ peer }) => peer !== callEnv.self)
+      .map((descriptor) => ({ descriptor, promise: this.#prospects!.promiseOf(descriptor) }))
+      .sort((one, other) => other.promise - one.promise)
     return elderFirst(
-      [...known].filter(({ peer }) => peer !== callEnv.self),
+      known.map(({ descriptor }) => descriptor),
       callEnv,
     )
   }
@@ -191,35 +194,11 @@ class CellSeeking implements Seeking {
     }
     const query = {
       plan: this.#plan,
-      regions: this.#regions!,
+      regions: this.#prospects!.way.regions,
       density: densityOf(this.#cell),
       members: () => selection.cells.members(),
     }
     return answerLocally(grouping, region, query, callEnv).referrals
-  }
-
-  /** The grouping in which the query touches least. */
-  #chooseGrouping(): void {
-    const { selection, callEnv } = this.#dependencies
-    const table = selection.queryTable(callEnv)
-    if (table !== undefined) {
-      const choice = chooseGrouping(table.layout, this.#plan.boxes, {
-        depths: table.cells.map(({ grouping }) => grouping.depth),
-        sampled: selection.sampled(),
-      })
-      if (choice !== undefined) {
-        this.#cell = table.cells[choice.groupingIndex]!
-        this.#regions = choice.regions
-        this.#share = choice.share
-        this.#attributes = table.layout.groupings[choice.groupingIndex]!
-      }
-    }
-    this.#regions ??= touchedRegions(undefined, 0, this.#plan)
-  }
-
-  /** Matches are dense in the cells that are touched. What an answer has from elsewhere others have too, and is not counted on. */
-  #yieldOf(matchShare: number, grouping: Grouping): number {
-    return (matchShare * grouping.cell.count) / Math.max(this.#share, matchShare)
   }
 
   #giveSpare(): void {
@@ -240,46 +219,47 @@ class CellSeeking implements Seeking {
       const whole = { ...referral, except: from?.except ?? [] }
       const isAgain = from !== undefined && isSameRegion(referral, from)
       const parts = isAgain ? [whole] : this.#shortcuts!.divide(whole)
-      return parts.map((part) => ({ ...part, step, promise: this.#promiseOf(part), tried: isAgain ? from.tried : [] }))
+      const tried = isAgain ? from.tried : []
+      return parts.map((part) => ({ ...part, step, tried, promise: this.#prospects!.promiseOf(part.contacts[0]!) }))
     })
     this.#errands.add(errands, this.#dependencies.callEnv.rng)
   }
 
-  #promiseOf({ contacts }: Referral): number {
-    const { grouping } = this.#cell
-    if (this.#plan.admits(contacts[0]!, this.#dependencies.callEnv)) return 3
-    const overlap = this.#regions!.overlaps(grouping.keyOf(contacts[0]!), grouping.depth)
-    return overlap === 'all' ? 2 : overlap === 'some' ? 1 : 0
-  }
-
   /** Sends out as many as are likely to bring what is missing; the further the search has gone, the more generously. */
   #askOn(step: number): void {
-    const { signal } = this.#options
-    const missing = this.#target - this.#given.size
-    const expected = (2 * this.#priorYield + this.#broughtCount) / (2 + this.#answeredCount)
     const generosity = GENEROSITY[Math.min(step, GENEROSITY.length - 1)]!
     const atOnceCount = Math.min(PARALLEL_COUNT_MAX, PARALLEL_COUNT + 2 * this.#answeredCount)
-    const shortCount = (missing + this.#reserveCount) / Math.max(expected, 0.01) - this.#inFlightCount
-    const neededCount = missing > 0 && !signal.aborted ? Math.ceil(shortCount * generosity) : 0
-    for (const errand of this.#errands.take({ neededCount, roomCount: atOnceCount - this.#inFlightCount }))
-      void this.#run(errand, Math.max(step, errand.step))
+    const needs = { effort: this.#lackingEffort * generosity, roomCount: atOnceCount - this.#inFlightCount }
+    for (const errand of this.#errands.take(needs)) void this.#run(errand, Math.max(step, errand.step))
     if (this.#isDone) this.#resume()
+  }
+
+  get #lackingEffort(): number {
+    const foundCount = this.#given.size
+    const missingCount = this.#target - foundCount
+    if (missingCount <= 0 || this.#options.signal.aborted) return 0
+    // Room in an answer costs bytes, and here the reserve costs contacts.
+    const reserveCount = this.#reserveCount / 2
+    return this.#forecast?.lackingEffort({ foundCount, missingCount, reserveCount }) ?? 0
   }
 
   async #run(errand: Errand, step: number): Promise<void> {
     this.#inFlightCount++
+    this.#forecast!.open(errand.promise)
     let lastStep = step
-    let answered = false
+    let answered: AnswerOf | undefined
     const tried = [...errand.tried]
-    while (!answered && !this.#options.signal.aborted) {
+    while (answered === undefined && !this.#options.signal.aborted) {
       const first = await this.#askSome(errand, tried, lastStep)
       if (first === 'nobody') break
       lastStep++
-      answered = first !== undefined
-      if (first !== undefined) this.#take({ ...errand, tried }, first, lastStep)
+      answered = first
     }
+    if (answered === undefined) this.#giveUp(errand)
+    else this.#take({ ...errand, tried }, answered, lastStep)
+    const spentEffort = answered === undefined ? 0 : this.#prospects!.promiseOf(answered.contact)
+    this.#forecast!.close({ effort: errand.promise, spentEffort })
     this.#inFlightCount--
-    if (!answered) this.#giveUp(errand)
     this.#askOn(lastStep)
   }
 
@@ -352,7 +332,7 @@ class CellSeeking implements Seeking {
     this.#nextStep = Math.max(this.#nextStep, nextStep)
     this.#answeredCount++
     if (answer.memberCount > 0) this.#cellCount++
-    this.#broughtCount += Math.min(this.#give(contact.peer, answer.descriptors).length, answer.matchCount)
+    this.#give(contact.peer, answer.descriptors)
     this.#add(
       answer.referrals.filter(({ contacts }) => contacts.length > 0),
       nextStep,
@@ -387,7 +367,7 @@ class CellSeeking implements Seeking {
   }
 
   /** Checked, each node once, and only what the query admits. */
-  #give(from: PeerId, descriptors: readonly Descriptor[]): Descriptor[] {
+  #give(from: PeerId, descriptors: readonly Descriptor[]): void {
     const { checker, callEnv, onRefused } = this.#dependencies
     const found: Descriptor[] = []
     for (const descriptor of descriptors) {
@@ -401,7 +381,6 @@ class CellSeeking implements Seeking {
       }
     }
     if (found.length > 0) this.#options.onFound(found)
-    return found
   }
 
   /**
@@ -467,7 +446,7 @@ const SILENT_MS = 1_000
 /** Nodes asked about one region until one answers for it. When half of a grid has just gone, every second one is dead, and as many only know the way. */
 const TRIED_COUNT_MAX = 24
 /** How many times what is missing is asked for, in the first steps of a search and in later ones. */
-const GENEROSITY = [1.1, 1.1, 3, 12]
+const GENEROSITY = [1, 1, 2, 12]
 /** One of so many answers is compared with another's; of those that give nobody, more. */
 const AUDIT_ONE_OF = 32
 const AUDIT_EMPTY_ONE_OF = 8

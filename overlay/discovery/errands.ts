@@ -4,7 +4,7 @@ import type { Assignment } from '../selection/index.ts'
 /** A part of the grid that is still to be asked, and in which step of the search it was heard of. */
 export interface Errand extends Assignment {
   readonly step: number
-  /** What the first contact's own cell is likely to bring: 3 it matches itself; the cell is touched 2 wholly, 1 in part, 0 not at all. */
+  /** The share of all matches that the first contact is likely to hold. */
   readonly promise: number
   /** Who was asked for just this part already, and knew only whom to ask. */
   readonly tried: readonly PeerId[]
@@ -28,11 +28,14 @@ export class Errands {
     this.#waiting.sort((one, other) => one.promise - other.promise)
   }
 
-  /** As many as are likely to be needed, and as there is room for now. */
-  take({ neededCount, roomCount }: { readonly neededCount: number; readonly roomCount: number }): Errand[] {
+  /** As many as promise `effort` together, and as there is room for now. */
+  take({ effort, roomCount }: { readonly effort: number; readonly roomCount: number }): Errand[] {
+    let neededCount = 0
+    for (let promised = 0; promised < effort && neededCount < this.count; neededCount++)
+      promised += this.#waiting.at(-1 - neededCount)!.promise
     const count = Math.min(neededCount, roomCount)
     if (count <= 0) return []
-    if (neededCount >= this.count) this.#waiting.sort((one, other) => other.depth - one.depth)
+    if (neededCount === this.count) this.#waiting.sort((one, other) => other.depth - one.depth)
     return this.#waiting.splice(-count).reverse()
   }
 }

@@ -34,15 +34,6 @@ export function rankGroupings(layout: Layout, boxes: readonly Box[], options: Ch
     .sort((one, other) => one.share - other.share)
 }
 
-/** The grouping in which a query touches the fewest cells; undefined where the layout has none. */
-export function chooseGrouping(
-  layout: Layout,
-  boxes: readonly Box[],
-  options: ChoiceOptions,
-): GroupingChoice | undefined {
-  return rankGroupings(layout, boxes, options)[0]
-}
-
 /** Sampled nodes stand for cells of equal size; the ranks break ties, and tell alone where too few nodes are sampled. */
 function shareOf(
   layout: Layout,

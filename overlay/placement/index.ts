@@ -1,5 +1,5 @@
 export { BOX_COUNT_MAX, isWithin, type Box } from './boxes.ts'
-export { chooseGrouping, rankGroupings, type ChoiceOptions, type GroupingChoice } from './grouping-choice.ts'
+export { rankGroupings, type ChoiceOptions, type GroupingChoice } from './grouping-choice.ts'
 export { driftOf, isWorthMoving } from './drift.ts'
 export { GROUPING_DEFAULTS, type GroupingLimits } from './grouping-design.ts'
 export { commonPrefix, groupingKeys, KEY_BITS, prefixMatches } from './keys.ts'

@@ -7,7 +7,7 @@ function waiting(): Errands {
   const errands = new Errands()
   const errandOf = (depth: number) => ({ key: 0, depth, skip: 0, contacts: [], except: [], tried: [], step: 1 })
   errands.add(
-    [0, 1, 2, 3].map((promise) => ({ ...errandOf(5 + promise), promise })),
+    [1, 2, 3, 4].map((eighths) => ({ ...errandOf(4 + eighths), promise: eighths / 8 })),
     seededRng(1),
   )
   return errands
@@ -16,19 +16,28 @@ function waiting(): Errands {
 const depthsOf = (errands: readonly { readonly depth: number }[]): number[] => errands.map(({ depth }) => depth)
 
 test('where some will do, those go first that promise most', () => {
-  expect(depthsOf(waiting().take({ neededCount: 3, roomCount: 2 }))).toEqual([8, 7])
+  expect(depthsOf(waiting().take({ effort: 1, roomCount: 2 }))).toEqual([8, 7])
+})
+
+test.each([
+  [0.01, [8]],
+  [0.5, [8]],
+  [0.51, [8, 7]],
+  [1, [8, 7, 6]],
+])('as many go as promise an effort of %d together', (effort, depths) => {
+  expect(depthsOf(waiting().take({ effort, roomCount: 9 }))).toEqual(depths)
 })
 
 test('where all are needed and some must wait, the widest go first', () => {
   const errands = waiting()
-  expect(depthsOf(errands.take({ neededCount: 4, roomCount: 2 }))).toEqual([5, 6])
-  expect(depthsOf(errands.take({ neededCount: 9, roomCount: 9 }))).toEqual([7, 8])
+  expect(depthsOf(errands.take({ effort: 1.2, roomCount: 2 }))).toEqual([5, 6])
+  expect(depthsOf(errands.take({ effort: Infinity, roomCount: 9 }))).toEqual([7, 8])
 })
 
 test.each([
   [0, 9],
   [-1, 9],
   [9, 0],
-])('none goes where %i are needed and there is room for %i', (neededCount, roomCount) => {
-  expect(waiting().take({ neededCount, roomCount })).toEqual([])
+])('none goes where an effort of %i is needed and there is room for %i', (effort, roomCount) => {
+  expect(waiting().take({ effort, roomCount })).toEqual([])
 })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { parseExpression, type Descriptor } from '../../../overlay/index.ts'
-import { chooseGrouping, groupingKeys, planQuery, regionsOf } from '../../../overlay/placement/index.ts'
+import { groupingKeys, planQuery, rankGroupings, regionsOf } from '../../../overlay/placement/index.ts'
 import { machinesPopulation } from '../../../sim/population/index.ts'
 import { questionOf, readQuestions } from '../../../sim/queries/index.ts'
 import { casePath, readCase } from '../../sim/cases.ts'
@@ -47,7 +47,7 @@ describe.skipIf(!isPresent)('on real machines (../shared/cases/machines, or ROOS
     const shares = questions.map(({ where, isMatch }) => ({
       where,
       match: nodes.filter(({ attributes }) => isMatch(attributes)).length / nodes.length,
-      touched: chooseGrouping(layout, planQuery(parseExpression(where)).boxes, { depths, sampled })!.share,
+      touched: rankGroupings(layout, planQuery(parseExpression(where)).boxes, { depths, sampled })[0]!.share,
     }))
     const selective = shares.filter(({ match }) => match < 0.15)
     expect(selective.length).toBeGreaterThan(8)

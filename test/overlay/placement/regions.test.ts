@@ -2,7 +2,6 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { parseExpression, seededRng, type Attributes, type Descriptor } from '../../../overlay/index.ts'
 import {
-  chooseGrouping,
   EMPTY_LAYOUT,
   groupingKeys,
   isWithin,
@@ -140,7 +139,7 @@ describe('regions', () => {
     }
     expect(regionsOf(layout, undefined, boxesOf('true')).overlaps(5, 3)).toBe('all')
     expect(regionsOf(layout, 0, boxesOf('false')).overlaps(5, 3)).toBe('none')
-    expect(chooseGrouping(EMPTY_LAYOUT, boxesOf('Cores > 2'), { depths: [] })).toBeUndefined()
+    expect(rankGroupings(EMPTY_LAYOUT, boxesOf('Cores > 2'), { depths: [] })).toEqual([])
   })
 
   test('a name that is unsure leaves the query open', () => {
@@ -164,7 +163,7 @@ describe('the choice of a grouping', () => {
       ['Cores >= 64 && Memory >= 50GiB', 'memory'],
     ] as const)
       for (const sampled of [[], sampleOf(nodes).descriptors()]) {
-        const choice = chooseGrouping(layout, boxesOf(where), { depths, sampled })!
+        const choice = rankGroupings(layout, boxesOf(where), { depths, sampled })[0]!
         expect(layout.groupings[choice.groupingIndex]).toContain(name)
         expect(choice.share).toBeLessThan(0.6)
       }
