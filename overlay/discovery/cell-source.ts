@@ -8,6 +8,7 @@ import {
   isFull,
   isSignedAnswer,
   isInRegion,
+  readinessOf,
   Shortcuts,
   type Answer,
   type CellGossip,
@@ -220,9 +221,13 @@ class CellSeeking implements Seeking {
       const isAgain = from !== undefined && isSameRegion(referral, from)
       const parts = isAgain ? [whole] : this.#shortcuts!.divide(whole)
       const tried = isAgain ? from.tried : []
-      return parts.map((part) => ({ ...part, step, tried, promise: this.#prospects!.promiseOf(part.contacts[0]!) }))
+      return parts.map((part) => ({ ...part, step, tried, ...this.#hopeIn(part.contacts[0]!) }))
     })
     this.#errands.add(errands, this.#dependencies.callEnv.rng)
+  }
+
+  #hopeIn(contact: Descriptor): Pick<Errand, 'promise' | 'readiness'> {
+    return { promise: this.#prospects!.promiseOf(contact), readiness: readinessOf(contact, this.#dependencies.callEnv) }
   }
 
   /** Sends out as many as are likely to bring what is missing; the further the search has gone, the more generously. */
@@ -354,7 +359,7 @@ class CellSeeking implements Seeking {
       skip: 0,
       contacts: [contact],
     }))
-    const errands = halves.map((half) => ({ ...half, except: [], step, promise: errand.promise, tried: [] }))
+    const errands = halves.map((half) => ({ ...half, except: [], step, ...this.#hopeIn(contact), tried: [] }))
     this.#errands.add(errands, this.#dependencies.callEnv.rng)
   }
 

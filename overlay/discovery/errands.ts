@@ -6,6 +6,8 @@ export interface Errand extends Assignment {
   readonly step: number
   /** The share of all matches that the first contact is likely to hold. */
   readonly promise: number
+  /** How likely that one is to answer for its cells yet, 1 at most. */
+  readonly readiness: number
   /** Who was asked for just this part already, and knew only whom to ask. */
   readonly tried: readonly PeerId[]
 }
@@ -25,7 +27,7 @@ export class Errands {
   add(errands: readonly Errand[], rng: Rng): void {
     this.#waiting.push(...errands)
     shuffle(this.#waiting, rng)
-    this.#waiting.sort((one, other) => one.promise - other.promise)
+    this.#waiting.sort((one, other) => one.promise * one.readiness - other.promise * other.readiness)
   }
 
   /** As many as promise `effort` together, and as there is room for now. */

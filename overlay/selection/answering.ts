@@ -177,10 +177,13 @@ function partsOf(key: number, depth: number, exceedsCell: ExceedsCell): Part[] {
  * In the same order, but for those who came or changed a moment ago: they are heard of last and would be asked first, but are still finding
  * out who is in their cells. They come last, the youngest at the end.
  */
-export function elderFirst(contacts: readonly Descriptor[], { wallMs }: Surroundings): Descriptor[] {
-  const youthMs = ({ expiresMs }: Descriptor): number =>
-    Math.max(0, expiresMs - DESCRIPTOR_LIFE_MS + NEWCOMER_MS - wallMs)
-  return contacts.toSorted((one, other) => youthMs(one) - youthMs(other))
+export function elderFirst(contacts: readonly Descriptor[], surroundings: Surroundings): Descriptor[] {
+  return contacts.toSorted((one, other) => readinessOf(other, surroundings) - readinessOf(one, surroundings))
+}
+
+/** How far a node is taken to have got in learning its cells: 0 at the moment of its word, 1 at most; below 0 where its clock is ahead. */
+export function readinessOf({ expiresMs }: Descriptor, { wallMs }: Surroundings): number {
+  return Math.min(1, (wallMs - expiresMs + DESCRIPTOR_LIFE_MS) / NEWCOMER_MS)
 }
 
 /** How long a node is taken to need until it answers for its cells. */

@@ -3,6 +3,7 @@ export {
   answerLocally,
   elderFirst,
   EVERYWHERE,
+  readinessOf,
   touchedRegions,
   type LocalAnswer,
   type LocalQuery,

@@ -3,11 +3,11 @@ import { Errands } from '../../../overlay/discovery/errands.ts'
 import { seededRng } from '../../../overlay/index.ts'
 
 /** The finer, the more they promise. */
-function waiting(): Errands {
+function waiting(readiness: readonly number[] = [1, 1, 1, 1]): Errands {
   const errands = new Errands()
   const errandOf = (depth: number) => ({ key: 0, depth, skip: 0, contacts: [], except: [], tried: [], step: 1 })
   errands.add(
-    [1, 2, 3, 4].map((eighths) => ({ ...errandOf(4 + eighths), promise: eighths / 8 })),
+    readiness.map((ready, index) => ({ ...errandOf(5 + index), promise: (1 + index) / 8, readiness: ready })),
     seededRng(1),
   )
   return errands
@@ -17,6 +17,10 @@ const depthsOf = (errands: readonly { readonly depth: number }[]): number[] => e
 
 test('where some will do, those go first that promise most', () => {
   expect(depthsOf(waiting().take({ effort: 1, roomCount: 2 }))).toEqual([8, 7])
+})
+
+test('who came a moment ago is asked after those who promise less', () => {
+  expect(depthsOf(waiting([1, 1, 1, 0.1]).take({ effort: 0.7, roomCount: 9 }))).toEqual([7, 6, 5])
 })
 
 test.each([
