@@ -6,7 +6,7 @@ export interface Errand extends Assignment {
   readonly step: number
   /** The share of all matches that the first contact is likely to hold. */
   readonly promise: number
-  /** How likely that one is to answer for its cells yet, 1 at most. */
+  /** How far that one has got in learning its cells (`readinessOf`). It counts for the order alone. */
   readonly readiness: number
   /** Who was asked for just this part already, and knew only whom to ask. */
   readonly tried: readonly PeerId[]

@@ -56,9 +56,9 @@ export interface Progress {
   readonly reserveCount: number
 }
 
-/** The guess counts as so many finds: it is off by about a third where attributes are independent. */
+/** The guess counts as so many finds. More steadies the first step, and holds on longer to a guess that is a little off. */
 const GUESS_WEIGHT = 8
-/** Finds that are further from the guess, in standard deviations, show that they are not. More, and a query that nothing matches begins too timidly. */
+/** Finds that are further from the guess, in standard deviations, have it dropped. More, and a query that nothing matches begins too timidly. */
 const DEVIATION_COUNT_MAX = 3
-/** While all answers are still to come, they may bring so many times more than is forecast. More saves contacts, and begins the next step later. */
+/** While all answers are still to come, they may bring so many times the forecast on top of it. More saves contacts, and begins the next step later. */
 const LUCK = 2
