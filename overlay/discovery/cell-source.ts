@@ -81,6 +81,7 @@ class CellSeeking implements Seeking {
   #answeredCount = 0
   #heldCount = 0
   #cellCount = 1
+  #estimatedCells = 1
   #contactCount = 0
   #stepCount = 0
   /** The step of what is asked because of the answers so far. */
@@ -102,15 +103,14 @@ class CellSeeking implements Seeking {
   }
 
   get trail(): Trail {
-    const { attributes = [], share = 1 } = this.#prospects?.way ?? {}
     return {
-      grouping: attributes,
+      grouping: this.#prospects?.way.attributes ?? [],
       cellCount: this.#cellCount,
       contactCount: this.#contactCount,
       roundTripCount: this.#stepCount,
       heldCount: this.#heldCount,
       failedCount: this.#failedCount,
-      estimatedCells: Math.max(1, Math.round(share * 2 ** this.#cell.grouping.depth)),
+      estimatedCells: this.#estimatedCells,
     }
   }
 
@@ -144,7 +144,7 @@ class CellSeeking implements Seeking {
   /** What this node holds, and the way to the rest. */
   #begin(): void {
     this.#hasBegun = true
-    const { selection, callEnv } = this.#dependencies
+    const { selection, callEnv, densityOf } = this.#dependencies
     const ruledOut: PeerId[] = []
     for (const descriptor of selection.cells.held()) {
       if (this.#options.except.has(descriptor.peer)) continue
@@ -157,16 +157,14 @@ class CellSeeking implements Seeking {
     if (selection.isOneCell && this.#cell.isReady(callEnv.nowMs)) return
     const prospects = (this.#prospects = new Prospects(selection, this.#plan, callEnv))
     this.#forecast = new Forecast({ guessedCount: prospects.guessedCount(), ownEffort: prospects.ownPromise })
+    const { cell, regions, share } = prospects.way
+    const density = densityOf(cell)
+    this.#estimatedCells = Math.max(1, Math.round(share * density.cellCount(cell.grouping.depth)))
     this.#shortcuts = new Shortcuts(
-      {
-        keyOf: prospects.way.cell.grouping.keyOf,
-        regions: prospects.way.regions,
-        density: this.#dependencies.densityOf(this.#cell),
-        isAble: ({ peer }) => !this.#unable.has(peer),
-      },
+      { keyOf: cell.grouping.keyOf, regions, density, isAble: ({ peer }) => !this.#unable.has(peer) },
       this.#neighbours(),
     )
-    const referrals = this.#elsewhere()
+    const referrals = this.#elsewhere(density)
     this.#noteNamed(referrals)
     this.#add(referrals, 1)
   }
@@ -185,8 +183,8 @@ class CellSeeking implements Seeking {
   }
 
   /** Who is to be asked for what this node does not know. Where it has just joined that is everything: others of its cell know better. */
-  #elsewhere(): readonly Referral[] {
-    const { selection, callEnv, densityOf } = this.#dependencies
+  #elsewhere(density: Density): readonly Referral[] {
+    const { selection, callEnv } = this.#dependencies
     const { grouping } = this.#cell
     const region = { key: grouping.ownKey, ...EVERYWHERE }
     if (!this.#cell.isReady(callEnv.nowMs)) {
@@ -196,7 +194,7 @@ class CellSeeking implements Seeking {
     const query = {
       plan: this.#plan,
       regions: this.#prospects!.way.regions,
-      density: densityOf(this.#cell),
+      density,
       members: () => selection.cells.members(),
     }
     return answerLocally(grouping, region, query, callEnv).referrals

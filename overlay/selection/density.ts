@@ -22,6 +22,11 @@ export class Density {
     this.#cellCountMax = cellCountMax
   }
 
+  /** About how many cells there are, to who lies in one of this depth: where nodes crowd, its depth alone would make them far too many. */
+  cellCount(depth: number): number {
+    return Math.min(2 ** depth, this.#nodeCount / (this.#cellCountMax / 2))
+  }
+
   /** Whether more nodes are to be expected with these leading bits than one cell holds. */
   exceedsCell(key: number, depth: number): boolean {
     let within = this.#keys
