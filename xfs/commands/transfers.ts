@@ -66,6 +66,7 @@ export async function waitForTransfer(
   } finally {
     line.end()
   }
+  if (transfer.passed) output.progress(`passed by: ${passedText(transfer.passed)}`)
   if (transfer.state === 'done') return transfer
   throw transfer.error ? errorFromRecord(transfer.error) : new RoostError('CANCELLED', `${transfer.id} was cancelled`)
 }
@@ -117,7 +118,7 @@ function rowOf({ id, state, bytes, sizeBytes, from, to, createdMs }: TransferRep
 }
 
 function detailsOf(transfer: TransferReport): Record<string, string> {
-  const { filesCount, startedMs, endedMs, beginningsCount, again, error } = transfer
+  const { filesCount, startedMs, endedMs, passed, beginningsCount, again, error } = transfer
   const { id, state, copied, from, to, since } = rowOf(transfer)
   return {
     id,
@@ -125,12 +126,19 @@ function detailsOf(transfer: TransferReport): Record<string, string> {
     from,
     to,
     copied: `${copied}, ${wholeText(filesCount)}`,
+    ...(passed && { 'passed by': passedText(passed) }),
     asked: since,
     ...(startedMs !== undefined && { started: timeText(startedMs) }),
     ...(endedMs !== undefined && { ended: timeText(endedMs) }),
     ...(again !== undefined && { anew: `begun ${beginningsCount} times, the last time after: ${again}` }),
     ...(error && { error: `${error.message} (${error.code})`, hint: error.hint }),
   }
+}
+
+function passedText({ count, firstPath }: NonNullable<TransferReport['passed']>): string {
+  return count === 1
+    ? `${firstPath}, a socket, a pipe or a device`
+    : `${firstPath} and ${count - 1} more: sockets, pipes or devices`
 }
 
 function placeText(place: TransferPlace): string {

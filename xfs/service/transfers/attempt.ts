@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { below } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
-import { copy, type Progress } from './copying.ts'
+import { copy, demandOrdinary, type Progress } from './copying.ts'
 import { isOpenEnded, nameOf, pathOf, toldOf, within, type TransferPlace } from './place.ts'
 import type { TransferRecord } from './schemas.ts'
 import { openSite, type Site } from './sites/index.ts'
@@ -55,7 +55,11 @@ function spot(site: Site, place: TransferPlace) {
 
 /** Into a directory that is there, or under that name. */
 async function placeIn(site: Site, { from, to }: Readonly<TransferRecord>): Promise<TransferPlace> {
-  if (!isOpenEnded(to) && (await site.look(pathOf(to)))?.type !== 'directory') return to
+  if (!isOpenEnded(to)) {
+    const there = await site.look(pathOf(to))
+    demandOrdinary(there, toldOf(to))
+    if (there?.type !== 'directory') return to
+  }
   const name = nameOf(from)
   if (name !== '') return within(to, name)
   throw new RoostError('USAGE', `${toldOf(from)} has no name that it could have in ${toldOf(to)}`, {

@@ -16,11 +16,13 @@ export interface Progress {
   size(bytes: number | undefined): void
   bytes(count: number): void
   file(): void
+  /** A special file in a directory is not copied. */
+  pass(path: string): void
 }
 
 export interface CopyOptions {
   readonly isRecursive: boolean
-  /** Each file is removed once its copy is whole, and directories at the end. */
+  /** Each file is removed once its copy is whole, and at the end the directories in which nothing stays. */
   readonly isMove: boolean
   /** In the place that is written. */
   readonly aside: string
@@ -34,6 +36,7 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
   // Who moves a link does not mean to empty what it leads to.
   const thing = await from.site.look(from.path, { isLink: isMove })
   if (!thing) throw new RoostError('ENOENT', `${from.told} is not there`)
+  demandOrdinary(thing, from.told)
   if (thing.type === 'directory' && !isRecursive && !isMove)
     throw new RoostError('EISDIR', `${from.told} is a directory`)
 
@@ -48,24 +51,35 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
     progress.file()
   }
   const emptied: string[] = []
+  let passedCount = 0
   const walk = async function* (
     source: string,
     target: string,
     found: Thing,
   ): AsyncGenerator<() => Promise<void>, void> {
     signal.throwIfAborted()
+    if (found.type === 'special') {
+      passedCount++
+      return progress.pass(source)
+    }
     if (found.type !== 'directory') {
       yield () => copyFile(source, target, found)
       return
     }
     // Whoever copies puts files into it.
     await to.site.makeDirectory(target, (found.mode & 0o777) | 0o700)
+    const passedBefore = passedCount
     for await (const { name, ...child } of from.site.list(source))
       yield* walk(below(source, safeName(name)), below(target, name), child)
-    if (isMove) emptied.push(source)
+    if (isMove && passedCount === passedBefore) emptied.push(source)
   }
   await several(walk(from.path, to.path, thing), to.site.atOnceCount)
   for (const directory of emptied) await from.site.remove(directory, 'directory')
+}
+
+/** `EINVAL` for a special file that is named as an end of a copy. */
+export function demandOrdinary(thing: Thing | undefined, told: string): void {
+  if (thing?.type === 'special') throw new RoostError('EINVAL', `${told} is neither a file nor a directory`)
 }
 
 async function* counted(

@@ -36,6 +36,10 @@ export const transferSchema = z
     bytes: count.openapi({ description: 'Copied so far.' }),
     filesCount: count.openapi({ description: 'Whole so far.' }),
     sizeBytes: count.optional().openapi({ description: 'Of a single file, where it is known.' }),
+    passed: z
+      .object({ count, firstPath: text })
+      .optional()
+      .openapi({ description: 'Sockets, pipes and devices: they are not copied, and stay where they are.' }),
     beginningsCount: count.openapi({ description: 'More than 1 where it had to begin anew.' }),
     again: text.optional().openapi({ description: 'Why it began anew the last time.' }),
     error: z.looseObject({ code: text, message: text, hint: text }).optional(),

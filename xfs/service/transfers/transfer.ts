@@ -94,7 +94,7 @@ export class Transfer {
   async #attempt(): Promise<void> {
     const record = this.#record
     const { files, history } = this.#dependencies
-    Object.assign(record, { bytes: 0, filesCount: 0, sizeBytes: undefined })
+    Object.assign(record, { bytes: 0, filesCount: 0, sizeBytes: undefined, passed: undefined })
     record.beginningsCount++
     record.startedMs ??= this.#nowMs
     await history.keep(record)
@@ -102,6 +102,7 @@ export class Transfer {
       size: (bytes) => (record.sizeBytes = bytes),
       bytes: (count) => (record.bytes += count),
       file: () => record.filesCount++,
+      pass: (path) => (record.passed ??= { count: 0, firstPath: path }).count++,
     }
     const place = async (to: TransferPlace): Promise<void> => {
       Object.assign(record, { to, isPlaced: true })

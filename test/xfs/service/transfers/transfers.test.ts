@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
@@ -100,6 +101,27 @@ test('a move takes away neither what could not be copied nor what a link leads t
   await mv(`file://${home}/link`, 'other:/link')
   expect(readdirSync(home)).not.toContain('link')
   expect(readdirSync(join(home, 'tree/below'))).toEqual(['small'])
+})
+
+test('pipes in a directory are passed by and told of, and a move leaves them with their directories', async () => {
+  for (const [number, origin] of ['file://', ...(ssh ? [ssh.url] : [])].entries()) {
+    const mixed = join(home, `mixed-${number}`)
+    for (const directory of ['plain', 'piped']) {
+      mkdirSync(join(mixed, directory), { recursive: true })
+      writeFileSync(join(mixed, directory, 'file'), directory)
+    }
+    const pipe = join(mixed, 'piped/pipe')
+    execFileSync('mkfifo', [pipe])
+    await expect(cp(origin + pipe, 'home:/pipe')).rejects.toMatchObject({ code: 'EINVAL' })
+    await expect(cp('home:/large', origin + pipe)).rejects.toMatchObject({ code: 'EINVAL' })
+    await mv(origin + mixed, 'home:/')
+    expect(String(await read(`home:/mixed-${number}/piped/file`))).toBe('piped')
+    expect(readdirSync(mixed, { recursive: true })).toEqual(['piped', 'piped/pipe'])
+    const { transfers: all } = await command((context) => transfers(context, undefined, {}))
+    expect(all).toContainEqual(
+      expect.objectContaining({ state: 'done', filesCount: 2, passed: { count: 1, firstPath: pipe } }),
+    )
+  }
 })
 
 test('what a web server breaks off goes on where it was, or begins anew where that cannot be known', async () => {

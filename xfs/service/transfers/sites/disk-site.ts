@@ -28,7 +28,7 @@ export class DiskSite implements Site {
 
   async look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
     const found = await (isLink ? lstat : stat)(path).catch(unless('ENOENT', path))
-    return found && thingOf(path, found)
+    return found && thingOf(found)
   }
 
   async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
@@ -36,7 +36,7 @@ export class DiskSite implements Site {
     for await (const { name } of directory) {
       const inner = below(path, name)
       const found = await lstat(inner).catch(unless('ENOENT', inner))
-      if (found) yield { name, ...thingOf(inner, found) }
+      if (found) yield { name, ...thingOf(found) }
       else demandUtf8(inner)
     }
   }
@@ -90,12 +90,12 @@ async function syncName(path: string): Promise<void> {
   await directory?.sync()
 }
 
-function thingOf(path: string, found: Stats): Thing {
+function thingOf(found: Stats): Thing {
   const mode = found.mode & 0o777
   if (found.isFile()) return { type: 'file', mode }
   if (found.isDirectory()) return { type: 'directory', mode }
   if (found.isSymbolicLink()) return { type: 'link', mode }
-  throw new RoostError('EINVAL', `${path} is neither a file nor a directory`)
+  return { type: 'special', mode }
 }
 
 async function* read(path: string): AsyncGenerator<Uint8Array, void, void> {

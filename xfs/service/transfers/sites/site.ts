@@ -1,6 +1,7 @@
 /** What lies somewhere, as far as a copy has to know it. */
 export interface Thing {
-  readonly type: 'file' | 'directory' | 'link'
+  /** A special file is a socket, a pipe or a device. */
+  readonly type: 'file' | 'directory' | 'link' | 'special'
   /** Permissions. */
   readonly mode: number
 }

@@ -1,4 +1,3 @@
-import { posix } from 'node:path'
 import { RoostError } from '../../../../../overlay/index.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from '../site.ts'
 import { STATUS, type Attributes } from './packets.ts'
@@ -19,13 +18,13 @@ export class SftpSite implements Site {
   look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
     return this.#on(path, async (sftp, there) => {
       const found = await (isLink ? sftp.lstat(there) : sftp.stat(there)).catch(unlessAbsent)
-      return found && thingOf(path, found)
+      return found && thingOf(found)
     })
   }
 
   async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
     for await (const { name, ...attributes } of this.#told(path, (sftp, there) => sftp.list(there)))
-      yield { name, ...thingOf(posix.join(path, name), attributes) }
+      yield { name, ...thingOf(attributes) }
   }
 
   async open(path: string): Promise<OpenedFile> {
@@ -44,7 +43,7 @@ export class SftpSite implements Site {
     await this.#on(path, async (sftp, there) => {
       // Through a link one would write elsewhere.
       const found = await sftp.lstat(there).catch(unlessAbsent)
-      if (!found || thingOf(path, found).type !== 'directory') await sftp.makeDirectory(there, mode)
+      if (!found || thingOf(found).type !== 'directory') await sftp.makeDirectory(there, mode)
     })
   }
 
@@ -117,7 +116,7 @@ function asThere(path: string): string {
   return path.replace(/^\/~(\/|$)/, './')
 }
 
-function thingOf(path: string, { permissions }: Attributes): Thing {
+function thingOf({ permissions }: Attributes): Thing {
   const mode = permissions & 0o777
   switch (permissions & 0o170000) {
     case 0o100000:
@@ -127,6 +126,6 @@ function thingOf(path: string, { permissions }: Attributes): Thing {
     case 0o120000:
       return { type: 'link', mode }
     default:
-      throw new RoostError('EINVAL', `${path} is neither a file nor a directory`)
+      return { type: 'special', mode }
   }
 }
