@@ -1,2 +1,3 @@
-export { DEPTH_MAX, ITEMS_MAX, LastEncoded, decode, encode } from './codec.ts'
+export { LastEncoded, decode, encode } from './codec.ts'
 export type { DecodeLimits } from './codec.ts'
+export { DEPTH_MAX, ITEMS_MAX } from './tokenizer.ts'

@@ -93,12 +93,12 @@ type RecordOf<F extends Fields> = { readonly [K in Exclude<keyof F, OptionalKeys
 
 /** An object with these fields; an absent optional field stays absent. */
 export function record<const F extends Fields>(fields: F): Shape<RecordOf<F>> {
-  const entries = Object.entries(fields)
+  const entries = Object.entries(fields).map(([name, shape]) => ({ name, shape, step: `.${name}` }))
   return (value, path) => {
     if (!isRecord(value)) throw malformed(path, 'an object')
     const result: Record<string, unknown> = {}
-    for (const [name, shape] of entries) {
-      const field = shape(Object.hasOwn(value, name) ? value[name] : undefined, `${path}.${name}`)
+    for (const { name, shape, step } of entries) {
+      const field = shape(Object.hasOwn(value, name) ? value[name] : undefined, path + step)
       if (field !== undefined) result[name] = field
     }
     return result as RecordOf<F>

@@ -95,6 +95,26 @@ describe('round trip', () => {
     expect(decode(encode(names), LIMITS)).toEqual(names)
   })
 
+  test('short texts come back as they are, though there are more than are remembered, and many have one hash', () => {
+    const texts = [
+      '',
+      'Aa',
+      'BB',
+      'AaBB',
+      'BBAa',
+      'é',
+      'Ã©',
+      ...Array.from({ length: 5_000 }, (_, index) => `k${index}`),
+    ]
+    const twice = [...texts, ...texts.toReversed()]
+    expect(decode(encode(twice), LIMITS)).toEqual(twice)
+  })
+
+  test('a short text that was read before is malformed where it ends early', () => {
+    expect(decode(hex('62 6100'), LIMITS)).toBe('a\0')
+    expect(codeOf(() => decode(hex('62 61'), LIMITS))).toBe('MESSAGE_MALFORMED')
+  })
+
   test('Buffers are bytes, and bytes come back as a copy', () => {
     const bytes = encode({ data: Buffer.from('abc') })
     const { data } = decode(bytes, LIMITS) as { data: Uint8Array }
