@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 
 /**
  * Networks of a test, made of network namespaces: a public one whose hosts reach each other, and homes behind a router with NAT, which
@@ -138,7 +138,8 @@ function sweep(): void {
     try {
       process.kill(Number(pid), 0)
     } catch {
-      run('ip', 'netns', 'del', name)
+      // Another test that begins now may have been quicker.
+      spawnSync('ip', ['netns', 'del', name])
     }
   }
 }
