@@ -1,5 +1,6 @@
-import { Tokenizer, Type, type Token } from 'cborg'
+import { Type, type Token } from 'cborg'
 import { RoostError } from '../../overlay/index.ts'
+import { WordTokenizer } from './word-tokenizer.ts'
 
 /** Lists and tables inside each other. The deepest message of ours has seven; the bound keeps the reader's stack flat. */
 export const DEPTH_MAX = 32
@@ -11,13 +12,13 @@ export const DEPTH_MAX = 32
 export const ITEMS_MAX = 200_000
 
 /** Counts values and depth while the reader pulls them, so that both bounds hold before anything is built from what is beyond. */
-export class BoundedTokenizer extends Tokenizer {
+export class BoundedTokenizer extends WordTokenizer {
   #itemsLeft = ITEMS_MAX
   /** How many values each open list or table still expects, the innermost last. */
   readonly #expected: number[] = []
 
   override next(): Token {
-    const token = this.#word() ?? super.next()
+    const token = super.next()
     if (this.#itemsLeft-- === 0) throw new RoostError('MESSAGE_MALFORMED', `more than ${ITEMS_MAX} values`)
     const innermost = this.#expected.length - 1
     if (innermost >= 0) this.#expected[innermost]!--
@@ -32,34 +33,4 @@ export class BoundedTokenizer extends Tokenizer {
       throw new RoostError('MESSAGE_MALFORMED', `lists and tables more than ${DEPTH_MAX} deep`)
     this.#expected.push(valuesCount)
   }
-
-  /** The next token, where it is a short text of ASCII. Most are keys, which V8 would have to look up each time that they were made anew. */
-  #word(): Token | undefined {
-    const { data, _pos: head } = this
-    const end = head + 1 + data[head]! - TEXT_HEAD
-    if (!(end > head && end <= Math.min(head + 1 + WORD_BYTES_MAX, data.length))) return undefined
-    let slot = 0
-    for (let at = head + 1; at < end; at++) {
-      if (data[at]! > 0x7f) return undefined
-      slot = (31 * slot + data[at]!) % WORDS_COUNT_MAX
-    }
-    const known = words[slot]
-    if (known === undefined || !spells(known.value, data, head + 1, end)) return (words[slot] = super.next())
-    this._pos = end
-    return known
-  }
-}
-
-/** A text of up to 23 bytes begins with this and its length in one byte (RFC 8949, 3.1). */
-const TEXT_HEAD = 0x60
-const WORD_BYTES_MAX = 23
-const WORDS_COUNT_MAX = 1_024
-
-/** By a hash of its bytes the one that was read last. */
-const words = Array.from<Token | undefined>({ length: WORDS_COUNT_MAX })
-
-function spells(word: string, bytes: Uint8Array, start: number, end: number): boolean {
-  if (word.length !== end - start) return false
-  for (let at = start; at < end; at++) if (word.charCodeAt(at - start) !== bytes[at]) return false
-  return true
 }
