@@ -87,7 +87,7 @@ export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/admission/1': 'admission-1',
   '/roost/join/1': 'join-1-request, join-1-reply',
   '/roost/tunnel/1': 'tunnel-1; afterwards the bytes are not ours',
-  '/roost/http/1': 'node:http reads it; test/node/daemon/wire.test.ts sends it nonsense',
+  '/roost/http/1': 'node:http reads it; test/node/daemon/wire.e2e.test.ts sends it nonsense',
   '/roost/kad/1': 'kad-dht reads it; its values are job-record',
 }
 

@@ -141,7 +141,7 @@ test('every protocol that the daemon speaks is one that is tried here', async ()
 describe('a member that keeps no rules', () => {
   test('sends random and nearly right bytes to every protocol (ROOST_TEST_RUNS times)', async () => {
     const seed = Number(process.env['ROOST_TEST_SEED'] ?? Date.now() % 1_000_000)
-    console.info(`replay: ROOST_TEST_SEED=${seed} ROOST_TEST_RUNS=${runs} vitest run test/node/daemon/wire.test.ts`)
+    console.info(`replay: ROOST_TEST_SEED=${seed} ROOST_TEST_RUNS=${runs} vitest run test/node/daemon/wire.e2e.test.ts`)
     const before = residentBytes()
     let connection = await connect()
     await fc.assert(
