@@ -11,7 +11,7 @@ export function parseDurationMs(text: string, flag: string): number {
 
 /** `2h` from now, or a time as ISO 8601 has it, of this machine where it names no zone; in Unix time. `USAGE` otherwise, naming the flag. */
 export function parseTimeMs(text: string, flag: string): number {
-  const isSpan = /^[\d.]+[a-z]+$/.test(text)
+  const isSpan = /^([\d.]+[a-z]+)+$/.test(text)
   const atMs = isSpan ? Date.now() + parseDurationMs(text, flag) : Date.parse(text)
   if (isSpan || (/^\d{4}-\d{2}-\d{2}/.test(text) && !Number.isNaN(atMs))) return atMs
   throw new RoostError('USAGE', `${flag}: "${text}" is no time`, { hint: 'write 2h, 2026-11-22 or 2026-11-22T08:00' })

@@ -1,8 +1,10 @@
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+import { parseDurationMs } from '../../overlay/index.ts'
 
-/** `500ms`, `5s`, `90m`, `24h`, `7d` in milliseconds, at least one; undefined where it is none of these. */
+/**
+ * Parses the duration in a setting or flag, such as `500ms` or `1h30m`. Unlike in a job file, it needs a unit, has no
+ * spaces and is at least 1 ms. Returns undefined for anything else.
+ */
 export function durationMs(text: string): number | undefined {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim())
-  const ms = match ? Math.round(Number(match[1]) * UNIT_MS[match[2]!]!) : 0
-  return ms >= 1 && Number.isSafeInteger(ms) ? ms : undefined
+  const ms = /^[\d.a-z]+[a-z]$/.test(text.trim()) ? parseDurationMs(text.trim()) : undefined
+  return ms === 0 ? undefined : ms
 }

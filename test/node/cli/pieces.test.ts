@@ -174,6 +174,8 @@ describe('quantities', () => {
     ['500ms', 500],
     ['5s', 5_000],
     ['1.5h', 5_400_000],
+    ['1h30m', 5_400_000],
+    ['90min', 5_400_000],
     ['7d', 604_800_000],
   ])('%s is %d ms', (text, ms) => {
     expect(parseDurationMs(text, '--ttl')).toBe(ms)
