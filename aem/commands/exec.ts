@@ -1,4 +1,4 @@
-import { RoostError } from '../../overlay/index.ts'
+import { Mutex, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { EXEC_ACTION, OUTPUT_STREAMS } from '../protocol/index.ts'
 import { ask, findJob, linesOf } from './daemon.ts'
@@ -75,7 +75,7 @@ interface Said {
 /** What is typed here, or comes through a pipe, in order and no faster than it is taken. */
 class Input {
   readonly #say: (told: Said) => Promise<unknown>
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #isOpen = false
   #hasTerminal = false
 
@@ -108,7 +108,7 @@ class Input {
   readonly #onData = (bytes: Uint8Array): void => {
     process.stdin.pause()
     this.#send({ input: Buffer.from(bytes).toString('base64') })
-    void this.#last.then(() => this.#isOpen && process.stdin.resume())
+    void this.#mutex.idle().then(() => this.#isOpen && process.stdin.resume())
   }
 
   readonly #onEnd = (): void => this.#send({ isOver: true })
@@ -117,7 +117,7 @@ class Input {
 
   /** A program that has ended takes nothing more, and its end is told otherwise. */
   #send(told: Said): void {
-    this.#last = this.#last.then(() => this.#say(told)).catch(() => undefined)
+    void this.#mutex.run(() => this.#say(told)).catch(() => undefined)
   }
 }
 

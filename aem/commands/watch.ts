@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
-import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError, Semaphore } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { elementIdOf, OUTPUT_STREAMS, Places, type JobEvent, type OutputStream } from '../protocol/index.ts'
+import { elementIdOf, OUTPUT_STREAMS, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import { jobEvents, unitOutput, type UnitName } from './daemon.ts'
 import { readingHeaders } from './reading.ts'
 import { unitName } from './elements.ts'
@@ -44,7 +44,7 @@ class UnitFollowers {
   readonly #context: CommandContext
   readonly #options: WatchOptions
   readonly #units = new Map<string, UnitFollower>()
-  readonly #places = new Places(FOLLOWED_COUNT_MAX)
+  readonly #semaphore = new Semaphore(FOLLOWED_COUNT_MAX)
 
   constructor(context: CommandContext, options: WatchOptions) {
     this.#context = context
@@ -86,7 +86,7 @@ class UnitFollowers {
     const placedId = element === undefined ? id : elementIdOf(id, element)
     const key = `${placedId}.${attempt}.${index}`
     const about = { id: placedId, ...unitOfJob }
-    const unit = this.#units.get(key) ?? new UnitFollower(this.#context, about, this.#places, this.#options)
+    const unit = this.#units.get(key) ?? new UnitFollower(this.#context, about, this.#semaphore, this.#options)
     this.#units.set(key, unit)
     return unit
   }
@@ -102,16 +102,16 @@ class UnitFollower {
   done: Promise<unknown> = Promise.resolve()
   readonly #context: CommandContext
   readonly #unit: FollowedUnit
-  readonly #places: Places
+  readonly #semaphore: Semaphore
   readonly #options: WatchOptions
   readonly #cursors = { stdout: { offset: 0 }, stderr: { offset: 0 } }
   #empty: readonly OutputStream[] = []
   #following: AbortController | undefined
 
-  constructor(context: CommandContext, unit: FollowedUnit, places: Places, options: WatchOptions) {
+  constructor(context: CommandContext, unit: FollowedUnit, semaphore: Semaphore, options: WatchOptions) {
     this.#context = context
     this.#unit = unit
-    this.#places = places
+    this.#semaphore = semaphore
     this.#options = options
   }
 
@@ -121,7 +121,7 @@ class UnitFollower {
     if (this.#following) return
     this.#following = new AbortController()
     const signal = AbortSignal.any([this.#options.signal, this.#following.signal])
-    const printing = this.#places.with(async () => {
+    const printing = this.#semaphore.run(async () => {
       // The end of a quick unit comes with its beginning.
       await turn()
       const streams = OUTPUT_STREAMS.filter((stream) => !this.#empty.includes(stream))

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { RoostError } from '../../overlay/index.ts'
+import { Mutex, RoostError } from '../../overlay/index.ts'
 import { spawnApart } from './spawn-apart.ts'
 
 /** Paths that one process is given. */
@@ -14,7 +14,7 @@ const SCRIPT = 'rm -rf -- "$@" || { chmod -R -- u+rwx "$@"; rm -rf -- "$@"; }'
  * would stand still. Those that come together go together, one process at a time.
  */
 export class Remover {
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   /** Those that wait for the process before theirs. */
   #next: { readonly paths: string[]; readonly tried: Promise<unknown> } | undefined
 
@@ -22,8 +22,8 @@ export class Remover {
   async remove(path: string): Promise<void> {
     if (this.#next === undefined || this.#next.paths.length === PATHS_COUNT_MAX) {
       const paths: string[] = []
-      this.#last = this.#last.then(() => this.#try(paths)).catch((cause: unknown) => cause)
-      this.#next = { paths, tried: this.#last }
+      const tried = this.#mutex.run(() => this.#try(paths)).catch((cause: unknown) => cause)
+      this.#next = { paths, tried }
     }
     this.#next.paths.push(path)
     const cause = await this.#next.tried

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Semaphore } from '../../overlay/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import {
   Backoff,
   isFinal,
   noticesIn,
-  Places,
   UNTOLD,
   type JobId,
   type JobService,
@@ -41,7 +41,7 @@ const AGAIN = { firstMs: 2_000, lastMs: 300_000 }
  */
 export class Notifier {
   readonly #dependencies: NotifierDependencies
-  readonly #places = new Places(AT_ONCE_COUNT)
+  readonly #semaphore = new Semaphore(AT_ONCE_COUNT)
   readonly #telling = new Map<JobId, { isLate: boolean }>()
   /** Up to which event nothing is left to tell. */
   readonly #done = new Map<JobId, number>()
@@ -137,7 +137,7 @@ export class Notifier {
     const backoff = new Backoff(surroundings.rng, AGAIN)
     while (!signal.aborted)
       try {
-        return await this.#places.with(tell)
+        return await this.#semaphore.run(tell)
       } catch (error) {
         if (signal.aborted) return
         const isGivenUp = error instanceof Unwanted || surroundings.wallMs - atMs > TELL_FOR_MS

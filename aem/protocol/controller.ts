@@ -1,4 +1,4 @@
-import { asRoostError, RoostError, type PeerId, type Plain } from '../../overlay/index.ts'
+import { asRoostError, RoostError, Semaphore, type PeerId, type Plain } from '../../overlay/index.ts'
 import { countOf, positionOf } from './array/index.ts'
 import { afterUnits } from './attempt-end.ts'
 import { Backoff } from './backoff.ts'
@@ -64,7 +64,6 @@ import {
   STAND_MS,
 } from './timing.ts'
 import { WAITED_IN_VAIN } from './unit-log.ts'
-import { Places } from './waiting.ts'
 import { kindOf, WaitingJobs } from './waiting-jobs.ts'
 
 export interface JobOptions {
@@ -114,7 +113,7 @@ export class Controller {
   readonly #keys: Keys
   /** Submissions whose first event is being written. */
   readonly #accepting = new Map<JobId, Promise<JobView>>()
-  readonly #places = new Places(PLACING_COUNT_MAX)
+  readonly #semaphore = new Semaphore(PLACING_COUNT_MAX)
   readonly #waiting = new WaitingJobs()
   /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
   readonly #unplaced = new Set<JobId>()
@@ -172,7 +171,7 @@ export class Controller {
       const event = { type: 'taken-over', from, controller: this.#world.surroundings.self } as const
       const say = (): Promise<unknown> =>
         surely(this.#world, job.id, () => job.append((view) => (isFinal(view.state) ? undefined : event)))
-      await (this.#unplaced.has(job.id) && !job.view.array ? this.#places.with(say) : say())
+      await (this.#unplaced.has(job.id) && !job.view.array ? this.#semaphore.run(say) : say())
     }
     await this.#drive(job)
   }
@@ -808,7 +807,7 @@ export class Controller {
   async #seek(job: JobRecord): Promise<string | undefined> {
     const isOffered = this.#placer.hasOffers(job)
     const kind = job.view.state === 'submitted' || isOffered ? undefined : kindOf(job)
-    const reason = isOffered ? await this.#attempt(job) : await this.#places.with(() => this.#attempt(job))
+    const reason = isOffered ? await this.#attempt(job) : await this.#semaphore.run(() => this.#attempt(job))
     // Where it has found room that nobody offered, there may be more.
     if (kind !== undefined && !isLooking(job.view)) for (const next of this.#waiting.after(kind)) next.placing.poke()
     return reason
@@ -817,7 +816,7 @@ export class Controller {
   /** Has it wait, in the queues of nodes where it can. Says for how long; nothing where that is long, and the lookout wakes it in time. */
   async #lineUp(job: JobRecord, backoff: Backoff, untilMs: number): Promise<number | undefined> {
     const standMs = Math.max(isGang(job.view) ? GANG_STAND_MS : STAND_MS, this.#waiting.count * LOOK_GAP_MS)
-    const isQueued = await this.#places.with(() => this.#placer.queue(job, standMs))
+    const isQueued = await this.#semaphore.run(() => this.#placer.queue(job, standMs))
     if (isQueued) backoff.reset()
     const seekMs = (): number => Math.max(backoff.next(), this.#waiting.countOf(kindOf(job)) * SEEK_GAP_MS)
     const restMs = isQueued ? standMs : (this.#placer.restMs(job) ?? seekMs())

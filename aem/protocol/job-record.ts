@@ -1,10 +1,10 @@
-import type { PeerId, Plain, Surroundings } from '../../overlay/index.ts'
+import { Mutex, type PeerId, type Plain, type Surroundings } from '../../overlay/index.ts'
 import type { JobEvent, JobHappening } from './events.ts'
 import type { JobId, UnitId } from './ids.ts'
 import { applyEvent, isUnitWanted, viewOf, type JobView } from './job-view.ts'
 import type { JobStore } from './stores.ts'
 import { LEASE_DRIFT_SHARE, LEASE_STOP_MS } from './timing.ts'
-import { Turns, Waker, Wishes, type Sleep } from './waiting.ts'
+import { Waker, Wishes, type Sleep } from './waiting.ts'
 
 /** What is to be written about a job that stands so; nothing where it does not apply any more. */
 export type Decision = (view: JobView) => JobHappening | undefined
@@ -17,7 +17,7 @@ export class JobRecord {
   readonly #store: Pick<JobStore, 'append'>
   readonly #surroundings: Surroundings
   readonly #onEvent: (event: JobEvent, view: JobView) => void
-  readonly #turns = new Turns()
+  readonly #mutex = new Mutex()
   readonly #sleep: Sleep
   #view: JobView
   /** Wakes who looks for nodes for it. */
@@ -58,7 +58,7 @@ export class JobRecord {
    * the numbers of what may have landed.
    */
   append(...decisions: readonly Decision[]): Promise<boolean> {
-    return this.#turns.take(async () => {
+    return this.#mutex.run(async () => {
       const atMs = Math.floor(this.#surroundings.wallMs)
       const steps: { readonly event: JobEvent; readonly view: JobView }[] = []
       let view = this.#view
@@ -93,7 +93,7 @@ export class JobRecord {
    * either lost or leased.
    */
   renew({ index, unitId, node }: { index: number; unitId: UnitId; node: PeerId }): Promise<boolean> {
-    return this.#turns.take(async () => {
+    return this.#mutex.run(async () => {
       const unit = this.#view.units[index]
       const isWanted = unit?.unitId === unitId && unit.node === node && isUnitWanted(this.#view, unit)
       if (isWanted) this.#leasedMs[index] = this.#surroundings.nowMs

@@ -1,4 +1,4 @@
-import { asRoostError, attributeOf, shuffle, type PeerId } from '../../overlay/index.ts'
+import { asRoostError, attributeOf, Semaphore, shuffle, type PeerId } from '../../overlay/index.ts'
 import { arranged, unarrangedText } from './arrangement.ts'
 import { inBackground, isStopping, reasonOf, surely } from './background.ts'
 import type { BadNodes } from './bad-nodes.ts'
@@ -24,7 +24,6 @@ import type { Tenure } from './tenure.ts'
 import { AVOID_MS, FIND_MS, HOLD_MS, LEASE_MS } from './timing.ts'
 import { Vacancies } from './vacancies.ts'
 import { volumeInputsOf } from './volume-files.ts'
-import { Places } from './waiting.ts'
 import { conditionsOf, wantedOf } from './why/index.ts'
 
 /** Nodes asked for beyond those needed, to stand in where one refuses. */
@@ -608,8 +607,8 @@ export class Placer {
   }
 
   async #each(indexes: readonly number[], work: (index: number) => Promise<void>): Promise<void> {
-    const places = new Places(ASKED_AT_ONCE)
-    await Promise.all(indexes.map((index) => places.with(() => work(index))))
+    const semaphore = new Semaphore(ASKED_AT_ONCE)
+    await Promise.all(indexes.map((index) => semaphore.run(() => work(index))))
   }
 }
 

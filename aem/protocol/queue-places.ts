@@ -1,4 +1,4 @@
-import type { PeerId } from '../../overlay/index.ts'
+import { Semaphore, type PeerId } from '../../overlay/index.ts'
 import { inBackground, unlessStopping } from './background.ts'
 import { promisedBytes } from './description.ts'
 import type { JobRecord } from './job-record.ts'
@@ -6,7 +6,6 @@ import { lackOf } from './lack.ts'
 import { WAIT_MS_MAX, type Claim, type JobReply, type QueuePlace } from './messages.ts'
 import type { JobWorld } from './ports.ts'
 import { PREEMPT_WORD_MS } from './timing.ts'
-import { Places } from './waiting.ts'
 
 /** Nodes at which a job waits beyond those that it needs. More find room sooner, and make more messages when it starts. */
 export const SPARE_PLACES_COUNT = 3
@@ -197,8 +196,8 @@ export class QueuePlaces {
   }
 
   async #each(nodes: readonly PeerId[], work: (node: PeerId) => Promise<void>): Promise<void> {
-    const places = new Places(ASKED_AT_ONCE)
-    await Promise.all(nodes.map((node) => places.with(() => work(node))))
+    const semaphore = new Semaphore(ASKED_AT_ONCE)
+    await Promise.all(nodes.map((node) => semaphore.run(() => work(node))))
   }
 }
 

@@ -1,4 +1,4 @@
-import { shuffle, type PeerId } from '../../overlay/index.ts'
+import { Semaphore, shuffle, type PeerId } from '../../overlay/index.ts'
 import { arranged, unarrangedText, type Placed } from './arrangement.ts'
 import { isStopping, reasonOf } from './background.ts'
 import { promisedBytes, requirementOf } from './description.ts'
@@ -13,7 +13,6 @@ import { shorten } from './shapes.ts'
 import { runningUnits } from './size.ts'
 import { FIND_MS, REPLACE_MS } from './timing.ts'
 import { utcText } from './utc.ts'
-import { Places } from './waiting.ts'
 import { conditionsOf, wantedOf } from './why/index.ts'
 
 /** What of a reservation concerns the jobs that run in it. */
@@ -190,10 +189,10 @@ export class ReservedNodes {
       owner,
       reserved: spanOf(reserved),
     } as const
-    const places = new Places(ASKED_AT_ONCE)
+    const semaphore = new Semaphore(ASKED_AT_ONCE)
     return Promise.all(
       nodes.map(({ id }) =>
-        places.with(async (): Promise<Answer> => {
+        semaphore.run(async (): Promise<Answer> => {
           try {
             const reply = await this.#world.ask(id, request)
             return reply.type === 'free-from' ? reply : { isSilent: true }

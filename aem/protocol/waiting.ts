@@ -52,36 +52,3 @@ export class Wishes {
 }
 
 const WISHES_KEPT_MAX = 64
-
-/** Runs what it is given one after the other. What fails fails for its caller alone. */
-export class Turns {
-  #last: Promise<unknown> = Promise.resolve()
-
-  take<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#last.then(work)
-    this.#last = result.catch(() => undefined)
-    return result
-  }
-}
-
-/** Lets `count` work at a time; the others wait in the order in which they came. */
-export class Places {
-  #free: number
-  readonly #queue: (() => void)[] = []
-
-  constructor(count: number) {
-    this.#free = count
-  }
-
-  async with<Result>(work: () => Promise<Result>): Promise<Result> {
-    if (this.#free > 0) this.#free--
-    else await new Promise<void>((resolve) => this.#queue.push(resolve))
-    try {
-      return await work()
-    } finally {
-      const next = this.#queue.shift()
-      if (next) next()
-      else this.#free++
-    }
-  }
-}

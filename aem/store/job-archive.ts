@@ -1,5 +1,5 @@
 import { decode, encode } from 'cborg'
-import { RoostError } from '../../overlay/index.ts'
+import { Mutex, RoostError } from '../../overlay/index.ts'
 import {
   parseJobEvent,
   pastKeyOf,
@@ -43,7 +43,7 @@ export class DiskArchive implements JobArchive {
   readonly #waiting = new Map<JobId, readonly JobEvent[]>()
   /** The write that those who come now will go with. */
   #next: Promise<void> | undefined
-  #last: Promise<void> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #bytesSinceTrim = 0
   #lastEndMs = -Infinity
   /** Who wants the output of one element mostly wants that of the others too. */
@@ -100,7 +100,8 @@ export class DiskArchive implements JobArchive {
   /** Removes what is too old, or beyond the bound. Never rejects. */
   trim(): Promise<void> {
     this.#bytesSinceTrim = 0
-    return this.#inTurn(() => this.#removeOld())
+    return this.#mutex
+      .run(() => this.#removeOld())
       .then(() => this.#write())
       .catch(this.#options.onTrouble)
   }
@@ -108,17 +109,11 @@ export class DiskArchive implements JobArchive {
   /** What was put is written when it resolves. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
-    for (let last; last !== this.#last;) await (last = this.#last)
+    await this.#mutex.idle()
   }
 
   #write(): Promise<void> {
-    return (this.#next ??= this.#inTurn(() => this.#writeWaiting()))
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#last.then(work)
-    this.#last = done.catch(() => {})
-    return done
+    return (this.#next ??= this.#mutex.run(() => this.#writeWaiting()))
   }
 
   async #writeWaiting(): Promise<void> {

@@ -1,4 +1,4 @@
-import { RoostError, type Attributes, type Surroundings } from '../../overlay/index.ts'
+import { Mutex, RoostError, type Attributes, type Surroundings } from '../../overlay/index.ts'
 import type { Maintenance, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import type { MaintenanceRequest } from '../surface/index.ts'
 import type { Keepsakes } from './kept.ts'
@@ -11,8 +11,7 @@ export class MaintenancePlan implements Maintenance {
   readonly #keepsakes: Pick<Keepsakes, 'maintenance' | 'keepMaintenance'>
   readonly #surroundings: Pick<Surroundings, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
-  /** The last change, after which the next is made. */
-  #changing: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(
     keepsakes: Pick<Keepsakes, 'maintenance' | 'keepMaintenance'>,
@@ -64,13 +63,11 @@ export class MaintenancePlan implements Maintenance {
 
   /** On the disk first; when that fails, nothing is changed. */
   #change(changed: (windows: readonly MaintenanceWindow[]) => readonly MaintenanceWindow[]): Promise<void> {
-    const changing = this.#changing.then(async () => {
+    return this.#mutex.run(async () => {
       const windows = changed(this.windows())
       await this.#keepsakes.keepMaintenance(windows)
       this.#windows = windows
     })
-    this.#changing = changing.catch(() => {})
-    return changing
   }
 
   get #current(): MaintenanceWindow | undefined {

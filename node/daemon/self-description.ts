@@ -1,4 +1,4 @@
-import type { Attributes, AttributeValue } from '../../overlay/index.ts'
+import { Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
 import { measureStatic, withLabels } from '../measure/index.ts'
 import type { Keepsakes, LabelChanges } from './kept.ts'
 import type { MaintenancePlan } from './maintenance.ts'
@@ -11,7 +11,7 @@ export class SelfDescription {
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
   #measured: Attributes = {}
   #changes: LabelChanges = { set: {}, removed: [] }
-  #changing = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(
     keepsakes: Keepsakes,
@@ -45,9 +45,7 @@ export class SelfDescription {
 
   /** On the disk first; when that fails, nothing is changed. One after another: each adds to what is there by then. */
   change(changes: LabelChanges): Promise<void> {
-    const changed = this.#changing.then(() => this.#keep(changes))
-    this.#changing = changed.catch(() => {})
-    return changed
+    return this.#mutex.run(() => this.#keep(changes))
   }
 
   async #keep(changes: LabelChanges): Promise<void> {

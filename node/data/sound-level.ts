@@ -1,7 +1,7 @@
 import { readdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
-import { RoostError } from '../../overlay/index.ts'
+import { Mutex, RoostError } from '../../overlay/index.ts'
 import type { DatabaseMemory } from './open-database.ts'
 
 /** What a database does for its public methods: what implementations of `abstract-level` override. */
@@ -31,7 +31,7 @@ const REOPEN_RETRY_MS = 1_000
  * a new one. That takes space; until there is some, writes are refused and reads go on.
  */
 export class SoundLevel extends (Level as unknown as Base) {
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #isTorn = false
   #isEnded = false
   #timer: NodeJS.Timeout | undefined
@@ -40,7 +40,7 @@ export class SoundLevel extends (Level as unknown as Base) {
   async end(): Promise<void> {
     this.#isEnded = true
     clearTimeout(this.#timer)
-    await this.#last
+    await this.#mutex.idle()
     clearTimeout(this.#timer)
     await this.close()
   }
@@ -62,7 +62,7 @@ export class SoundLevel extends (Level as unknown as Base) {
   }
 
   #write(run: () => Promise<void>): Promise<void> {
-    const mine = this.#last.then(async () => {
+    return this.#mutex.run(async () => {
       if (this.#isTorn) await this.#reopen()
       try {
         await run()
@@ -71,8 +71,6 @@ export class SoundLevel extends (Level as unknown as Base) {
         throw error
       }
     })
-    this.#last = mine.catch(() => undefined)
-    return mine
   }
 
   async #reopen(): Promise<void> {

@@ -1,7 +1,7 @@
 import { lstat, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { RoostError } from '../../overlay/index.ts'
+import { Mutex, RoostError } from '../../overlay/index.ts'
 import { isSameProcess, type ProcessIdentity } from '../client/index.ts'
 import type { Environment } from '../config/index.ts'
 
@@ -61,16 +61,14 @@ export async function writeGrid(dir: string, grid: DevGrid): Promise<void> {
 
 /** Notes how one daemon is now. Notes of one process follow each other, however many daemons it starts at once. */
 export function noteDaemon(dir: string, daemon: DevDaemon): Promise<void> {
-  const noted = noting.then(async () => {
+  return mutex.run(async () => {
     const daemons = (await readGrid(dir))?.daemons ?? []
     const others = daemons.filter(({ number }) => number !== daemon.number)
     await writeGrid(dir, { version: 1, daemons: [...others, daemon].toSorted((one, two) => one.number - two.number) })
   })
-  noting = noted.catch(() => {})
-  return noted
 }
 
-let noting: Promise<void> = Promise.resolve()
+const mutex = new Mutex()
 
 export function isRunning(daemon: DevDaemon): boolean {
   return isSameProcess(daemon.process)

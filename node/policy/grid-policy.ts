@@ -4,6 +4,7 @@ import {
   charterShape,
   charterWire,
   isCharterOf,
+  Mutex,
   RoostError,
   type Charter,
   type CharterEnv,
@@ -37,7 +38,7 @@ export class GridPolicy implements Policy {
   #charter: Charter | undefined
   /** Absent where nothing is forbidden. */
   #objection: ((request: PolicyRequest) => string | undefined) | undefined
-  #changes: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   /** `kept` is what an earlier life has kept; that of a grid which this node has left is passed over. */
   constructor(dependencies: GridPolicyDependencies, kept: unknown) {
@@ -73,7 +74,7 @@ export class GridPolicy implements Policy {
 
   /** Has the whole grid go by this text: on this node's disk when it resolves. `POLICY_INVALID`; `DENIED` where the authority is elsewhere. */
   set(policy: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const { vo, network, keep } = this.#dependencies
       // By the clock too: an authority whose disk is from a backup has forgotten editions that others hold.
       const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.surroundings.wallMs))
@@ -93,21 +94,15 @@ export class GridPolicy implements Policy {
     const { network, keep, log } = this.#dependencies
     if (event.type === 'refused') return network.blame(event.peer, { protocol: 'charter', reason: event.reason })
     this.#obey(event.charter)
-    this.#inTurn(() => keep(event.charter)).catch((error: unknown) =>
-      log.error({ error }, 'the policy of the grid could not be kept on disk'),
-    )
+    this.#mutex
+      .run(() => keep(event.charter))
+      .catch((error: unknown) => log.error({ error }, 'the policy of the grid could not be kept on disk'))
   }
 
   #obey(charter: Charter): void {
     this.#charter = charter
     this.#objection = charter.policy === '' ? undefined : objectionsOf(charter.policy)
     this.#dependencies.log.info({ edition: charter.edition }, 'going by a policy of the grid')
-  }
-
-  #inTurn(change: () => Promise<void>): Promise<void> {
-    const changed = this.#changes.then(change)
-    this.#changes = changed.catch(() => {})
-    return changed
   }
 }
 

@@ -8,6 +8,7 @@ import type {
 } from '../../overlay/contract/index.ts'
 import {
   asRoostError,
+  Mutex,
   replicaCallWire,
   Replicas,
   replicaWire,
@@ -54,7 +55,7 @@ export class DaemonGroups {
   readonly #opening = new Set<string>()
   readonly #published = new Set<string>()
   readonly #reopenings = new Map<string, { readonly timer: NodeJS.Timeout; readonly delayMs: number }>()
-  #publishing: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #isStopped = false
 
   constructor(parts: DaemonGroupsParts) {
@@ -158,7 +159,7 @@ export class DaemonGroups {
         throw new RoostError('GROUP_UNREACHABLE', `group ${called} does not lead yet`, { certain: false })
       await this.#env.sleep(CREATE_POLL_MS)
     }
-    await this.#publishing
+    await this.#mutex.idle()
     return group
   }
 
@@ -273,7 +274,7 @@ export class DaemonGroups {
 
   /** One after another: what is said last is what stands. */
   #inTurn(group: string, act: () => Promise<void>): void {
-    this.#publishing = this.#publishing.then(act).catch((thrown: unknown) => {
+    void this.#mutex.run(act).catch((thrown: unknown) => {
       const error = asRoostError(thrown)
       // Nobody took it yet, who will be told again; or there was nothing to take back.
       const isExpected = error.code === 'RECORD_REFUSED' || error.code === 'APPLICATION_NOT_FOUND'

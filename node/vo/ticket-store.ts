@@ -1,4 +1,4 @@
-import { RoostError, shape } from '../../overlay/index.ts'
+import { Mutex, RoostError, shape } from '../../overlay/index.ts'
 import type { PeerId } from '../../overlay/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import { DURABLE, mapDiskError } from '../data/index.ts'
@@ -28,7 +28,7 @@ const TICKET_BYTES_MAX = 1_024
  */
 export class TicketStore {
   readonly #store: Store
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #waitingCount = 0
 
   constructor(store: Store) {
@@ -85,10 +85,8 @@ export class TicketStore {
   async #oneAtATime<Result>(change: () => Promise<Result>): Promise<Result> {
     if (this.#waitingCount >= WAITING_COUNT_MAX) throw new RoostError('BUSY', 'too many tickets are being redeemed')
     this.#waitingCount++
-    const mine = this.#last.then(change)
-    this.#last = mine.catch(() => undefined)
     try {
-      return await mine
+      return await this.#mutex.run(change)
     } catch (error) {
       throw mapDiskError(error, 'the store of tickets')
     } finally {

@@ -27,4 +27,4 @@ export {
   type VolumeId,
 } from './objects.ts'
 export { placesFor, type StoreOffer } from './placement.ts'
-export { AtOnce, Batches, InTurn, several } from './turns/index.ts'
+export { Batches, several } from './turns/index.ts'

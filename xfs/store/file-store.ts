@@ -1,8 +1,7 @@
 import { join } from 'node:path'
-import { RoostError } from '../../overlay/index.ts'
+import { KeyedMutex, RoostError } from '../../overlay/index.ts'
 import {
   checkObjectName,
-  InTurn,
   STORED_BYTES_MAX,
   type GetOptions,
   type ObjectName,
@@ -46,7 +45,7 @@ export class FileStore implements ObjectStore {
   readonly #dependencies: FileStoreDependencies
   readonly #onDamaged: StoreOptions['onDamaged']
   readonly #packer: Packer
-  readonly #turns = new InTurn()
+  readonly #mutex = new KeyedMutex()
   #waitingBytes = 0
   #lookedMs = -Infinity
 
@@ -165,12 +164,12 @@ export class FileStore implements ObjectStore {
 
   async close(): Promise<void> {
     this.closing.abort()
-    await this.#turns.idle()
+    await this.#mutex.idle()
     await this.#dependencies.index.close()
   }
 
   #inTurn<Result>(name: ObjectName, action: () => Promise<Result>): Promise<Result> {
-    return this.#turns.run(`${name.volume}/${name.hash}`, action)
+    return this.#mutex.run(`${name.volume}/${name.hash}`, action)
   }
 
   async #keep(name: ObjectName, bytes: Uint8Array): Promise<void> {

@@ -1,6 +1,6 @@
 import { Level } from 'level'
-import { diskFault } from '../../overlay/index.ts'
-import { Batches, InTurn, type ObjectName, type VolumeId } from '../protocol/index.ts'
+import { diskFault, KeyedMutex } from '../../overlay/index.ts'
+import { Batches, type ObjectName, type VolumeId } from '../protocol/index.ts'
 import type { PackId } from './layout.ts'
 
 /** Where an object is, and what is known of it. Times are Unix time. */
@@ -40,7 +40,7 @@ const BEHIND = '~'
  */
 export class ObjectIndex {
   readonly #level: Level<string, string>
-  readonly #turns = new InTurn()
+  readonly #mutex = new KeyedMutex()
   readonly #lookups = new Batches({ ...LOOKUPS, run: (keys: readonly string[]) => this.#level.getMany([...keys]) })
   #isTorn = false
   #objectsCount = 0
@@ -76,7 +76,7 @@ export class ObjectIndex {
       sync = false,
     }: { readonly added?: { readonly pack: PackId; readonly fileBytes: number }; readonly sync?: boolean } = {},
   ): Promise<ReadonlyMap<PackId, PackEntry>> {
-    return this.#turns.run('', async () => {
+    return this.#mutex.run('', async () => {
       if (this.#isTorn) await this.#reopen()
       const before = (await this.#level.getMany(changes.map(([name]) => keyOf(name)))).map(parseObject)
       const packs = new Map<PackId, PackEntry>()
@@ -149,7 +149,7 @@ export class ObjectIndex {
   }
 
   async close(): Promise<void> {
-    await this.#turns.idle()
+    await this.#mutex.idle()
     await this.#level.close()
   }
 

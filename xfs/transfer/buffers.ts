@@ -1,4 +1,5 @@
-import { AtOnce, STORED_BYTES_MAX, type MakeRoom } from '../protocol/index.ts'
+import { Semaphore } from '../../overlay/index.ts'
+import { STORED_BYTES_MAX, type MakeRoom } from '../protocol/index.ts'
 
 /** Objects that are in memory at once, on their way between the disk and others. More wait. */
 const BUFFERS_COUNT_MAX = 32
@@ -9,12 +10,12 @@ const SMALL_BYTES_MAX = 65_536
 
 /** Memory for objects, used again and again: making and forgetting a mebibyte costs as much as encrypting it. */
 export class Buffers {
-  readonly #turns = new AtOnce(BUFFERS_COUNT_MAX)
+  readonly #semaphore = new Semaphore(BUFFERS_COUNT_MAX)
   readonly #free: Uint8Array[] = []
 
   /** Lends room for one object to `use`, until it is done. */
   async lend<Result>(use: (makeRoom: MakeRoom) => Promise<Result>): Promise<Result> {
-    return this.#turns.run(async () => {
+    return this.#semaphore.run(async () => {
       let buffer: Uint8Array | undefined
       try {
         return await use((bytesCount) => {

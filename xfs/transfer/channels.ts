@@ -1,6 +1,6 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { asRoostError, errorFromRecord, type PeerId } from '../../overlay/index.ts'
-import { AtOnce, type ObjectRequest } from '../protocol/index.ts'
+import { asRoostError, errorFromRecord, Semaphore, type PeerId } from '../../overlay/index.ts'
+import { type ObjectRequest } from '../protocol/index.ts'
 import { isSmallPut } from './batch.ts'
 import { Connection } from './connection.ts'
 import type { Frame } from './frame.ts'
@@ -16,7 +16,7 @@ const CONNECTION_MS_MAX = GRANT_MS / 2 - REQUEST_MS
 const SHUT_MS = 300_000
 
 interface Channel {
-  readonly turns: AtOnce
+  readonly semaphore: Semaphore
   readonly smallPuts: SmallPuts
   readonly idle: { readonly connection: Connection; readonly openedMs: number }[]
   shutUntilMs: number
@@ -66,7 +66,7 @@ export class Channels {
         if (open.connection.isOpen) channel.idle.push(open)
       }
     }
-    return channel.turns.run(async () => {
+    return channel.semaphore.run(async () => {
       const idle = this.#takeIdle(channel)
       try {
         if (idle) return await askOn(idle)
@@ -83,7 +83,7 @@ export class Channels {
     const known = this.#channels.get(peer)
     if (known !== undefined) return known
     const channel: Channel = {
-      turns: new AtOnce(CONNECTIONS_PER_PEER_MAX),
+      semaphore: new Semaphore(CONNECTIONS_PER_PEER_MAX),
       smallPuts: new SmallPuts((requests, signal) => this.#askAll(peer, requests, signal)),
       idle: [],
       shutUntilMs: 0,

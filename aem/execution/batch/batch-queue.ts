@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { RoostError } from '../../../overlay/index.ts'
+import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, Place } from './batch-system.ts'
 
 /** How long a program of the batch system may take; most try for a while where nobody answers them. */
@@ -29,7 +29,7 @@ export class BatchQueue {
   readonly #system: BatchSystem
   readonly #place: Place
   #isSpreadAbove = Infinity
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(system: BatchSystem, place: Place) {
     this.#system = system
@@ -105,9 +105,7 @@ export class BatchQueue {
 
   /** One program at a time: whoever runs a batch system asks for that. */
   #run(command: Command): Promise<string> {
-    const running = this.#last.then(() => this.#runNow(command))
-    this.#last = running.catch(() => undefined)
-    return running
+    return this.#mutex.run(() => this.#runNow(command))
   }
 
   #runNow({ program, arguments: words, nothing, isHeardOnStderr }: Command): Promise<string> {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { RoostError } from '../../../overlay/index.ts'
+import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 
 /** How long the other side may take: it looks every second, and a network's file system may show it later. */
@@ -18,7 +18,7 @@ export type Wish = `signal ${string}` | 'suspend' | 'resume'
  */
 export class Wishes {
   readonly #path: string
-  #last: Promise<void> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #waitingCount = 0
 
   constructor({ path }: UnitDirectory) {
@@ -30,9 +30,7 @@ export class Wishes {
     if (this.#waitingCount === WAITING_COUNT_MAX)
       throw new RoostError('BUSY', 'the host of the unit is told much already')
     this.#waitingCount++
-    const sending = this.#last.then(() => this.#send(wish, hasEnded)).finally(() => void this.#waitingCount--)
-    this.#last = sending.catch(() => undefined)
-    return sending
+    return this.#mutex.run(() => this.#send(wish, hasEnded)).finally(() => void this.#waitingCount--)
   }
 
   async #send(wish: Wish, hasEnded: () => boolean): Promise<void> {

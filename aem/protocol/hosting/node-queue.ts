@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../overlay/index.ts'
+import { Semaphore, type PeerId } from '../../../overlay/index.ts'
 import { Backoff } from '../backoff.ts'
 import { inBackground, isStopping, unlessStopping } from '../background.ts'
 import { PRIORITY_MAX } from '../description.ts'
@@ -16,7 +16,7 @@ import {
 } from '../scheduling/index.ts'
 import { shorten } from '../shapes.ts'
 import { OFFER_BACKOFF, OFFER_MS_MAX, OFFER_SILENCE_MS, QUEUE_LOOK_MS } from '../timing.ts'
-import { Places, Waker } from '../waiting.ts'
+import { Waker } from '../waiting.ts'
 import type { RoomOfNext } from '../why/index.ts'
 import type { PlannedPreemption } from './preemptor.ts'
 
@@ -237,11 +237,11 @@ export class NodeQueue {
    * node out.
    */
   #sendAway(): void {
-    const places = new Places(SENT_AWAY_AT_ONCE)
+    const semaphore = new Semaphore(SENT_AWAY_AT_ONCE)
     for (const { id, request, jobId, controller } of this.#entries.values()) {
       if (this.#node.keepsFromWaiting(request) === undefined) continue
       this.#forget(id)
-      const telling = places.with(() => this.#world.ask(controller, { type: 'offer', jobId }))
+      const telling = semaphore.run(() => this.#world.ask(controller, { type: 'offer', jobId }))
       inBackground(this.#world, jobId, telling.catch(unlessStopping))
     }
   }

@@ -1,18 +1,18 @@
-import type { Attributes, Surroundings } from '../../../overlay/index.ts'
+import { Mutex, type Attributes, type Surroundings } from '../../../overlay/index.ts'
 import type { UsageRecord } from '../accounting/index.ts'
 import type { UnitId } from '../ids.ts'
 import type { UnitOrder } from '../launcher.ts'
 import type { UnitStore } from '../stores.ts'
 import { newsOf, type JobReply, type UnitNews } from '../messages.ts'
 import { applyUnitEvent, hasEnded, type UnitEvent, type UnitHappening, type UnitStatus } from '../unit-log.ts'
-import { Turns, Waker, Wishes, type Sleep } from '../waiting.ts'
+import { Waker, Wishes, type Sleep } from '../waiting.ts'
 
 /** One unit on its node: its log as far as it is durable, and what is under way for it. */
 export class UnitRecord {
   readonly id: UnitId
   readonly #store: UnitStore
   readonly #surroundings: Surroundings
-  readonly #turns = new Turns()
+  readonly #mutex = new Mutex()
   #status: UnitStatus
   /** The log without its order: a handful of small events. */
   readonly news: UnitNews[]
@@ -67,7 +67,7 @@ export class UnitRecord {
    * store fails nothing has happened as far as anybody here knows, and the next event takes the number.
    */
   append(decide: (status: UnitStatus) => UnitHappening | undefined): Promise<boolean> {
-    return this.#turns.take(async () => {
+    return this.#mutex.run(async () => {
       const happening = decide(this.#status)
       if (!happening) return false
       const event: UnitEvent = {

@@ -1,8 +1,7 @@
-import { asRoostError, RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, type VolumeId } from '../objects.ts'
 import { placesFor, stripedPlacesFor, type StoreOffer } from '../placement.ts'
-import { AtOnce } from '../turns/index.ts'
 import { ORPHAN_MS } from './collector.ts'
 import { cut } from './cut.ts'
 import type { DataHost } from './data-host.ts'
@@ -78,8 +77,8 @@ export interface Sent extends Kept {
  */
 export class FileWriter {
   readonly #dependencies: FileWriterDependencies
-  readonly #underWay = new AtOnce(UNDER_WAY_COUNT_MAX)
-  readonly #smallUnderWay = new AtOnce(SMALL_UNDER_WAY_COUNT_MAX)
+  readonly #underWay = new Semaphore(UNDER_WAY_COUNT_MAX)
+  readonly #smallUnderWay = new Semaphore(SMALL_UNDER_WAY_COUNT_MAX)
   /** Memory of pieces that are on their stores, for those that come. */
   readonly #free: Uint8Array[] = []
 

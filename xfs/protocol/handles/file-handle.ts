@@ -1,4 +1,4 @@
-import { asRoostError, type AbortSignalLike } from '../../../overlay/index.ts'
+import { asRoostError, KeyedMutex, type AbortSignalLike } from '../../../overlay/index.ts'
 import {
   BLOCK_STORES_COUNT_MAX,
   COPIES_COUNT_MAX,
@@ -24,7 +24,6 @@ import {
 } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
-import { InTurn } from '../turns/index.ts'
 import { ChangedPiece } from './changed-piece.ts'
 import { lockFile, RENEW_MS, type LockOptions, type LockRange } from './file-locks.ts'
 import { SeenPieces } from './seen-pieces.ts'
@@ -75,7 +74,7 @@ export class FileHandle {
   /** By which it was opened. */
   readonly #path: string
   readonly #ending: Ending
-  readonly #turn = new InTurn()
+  readonly #mutex = new KeyedMutex()
   readonly #mode: number | undefined
   readonly #number: number
   /** Its inode, as soon as it has one. */
@@ -214,7 +213,7 @@ export class FileHandle {
   }
 
   #do<Result>(act: () => Promise<Result>): Promise<Result> {
-    return this.#turn.run('', async () => {
+    return this.#mutex.run('', async () => {
       if (this.#ending.aborted) throw posixError('EINVAL', 'this handle', 'it is closed')
       if (this.#isOld || this.#isWriteThrough) await this.#lookAgain()
       return act()
