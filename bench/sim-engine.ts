@@ -177,7 +177,7 @@ async function measure(name: Name, nodesCount: number, cyclesCount: number, seed
   for (const [self, id] of ids.entries()) {
     const view = new Set<number>()
     while (view.size < Math.min(VIEW_SIZE, nodesCount - 1)) {
-      const peer = simulation.chance.below(nodesCount)
+      const peer = simulation.rng.below(nodesCount)
       if (peer !== self) view.add(peer)
     }
     const peers = Array.from(view, (peer) => ids[peer]!)

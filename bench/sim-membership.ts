@@ -84,11 +84,11 @@ class Grid {
       simulation.act(STALL_EVERY_MS, () => stall(id))
     }
     for (const id of simulation.ids) {
-      const draw = simulation.chance.real()
+      const draw = simulation.rng.real()
       if (draw < slowShare) this.slow.add(id)
       else if (draw < slowShare + stallingShare) {
         this.stalling.add(id)
-        simulation.act(simulation.chance.real() * STALL_EVERY_MS, () => stall(id))
+        simulation.act(simulation.rng.real() * STALL_EVERY_MS, () => stall(id))
       }
     }
   }
@@ -99,7 +99,7 @@ class Grid {
     for (let turn = 0; turn < turnCount; turn++) {
       for (const group of this.#groups) {
         const candidates = group.ids.filter((id) => this.simulation.isUp(id) && this.isWell(id))
-        const id = candidates[this.simulation.chance.below(candidates.length)]!
+        const id = candidates[this.simulation.rng.below(candidates.length)]!
         const never = Number.POSITIVE_INFINITY
         this.deaths.set(id, { atMs: this.simulation.nowMs, firstMs: never, knownMs: never, knowingCount: 0 })
         this.simulation.crash(id)

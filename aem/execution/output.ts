@@ -1,7 +1,7 @@
 import { watch } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { diskError } from '../disk/index.ts'
-import { demandKept } from './rotation.ts'
+import { requireKept } from './rotation.ts'
 
 export interface ReadOutputOptions {
   /** The first byte wanted, from 0. One beyond the end waits for it, or ends at once. */
@@ -53,7 +53,7 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
       const next = changes.next()
       const { bytesRead, buffer } = await handle.read(new Uint8Array(CHUNK_BYTES), 0, CHUNK_BYTES, position)
       if (bytesRead > 0) {
-        if (buffer.subarray(0, bytesRead).includes(0)) await demandKept(file, position)
+        if (buffer.subarray(0, bytesRead).includes(0)) await requireKept(file, position)
         position += bytesRead
         yield buffer.subarray(0, bytesRead)
       } else if (isLastLook) return

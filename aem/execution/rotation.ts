@@ -29,7 +29,7 @@ export async function rotate(file: string, bytesMax: number): Promise<boolean> {
 }
 
 /** `OUTPUT_ROTATED`, with the first offset that is kept as `data.from`, where this one is before it. */
-export async function demandKept(file: string, offset: number): Promise<void> {
+export async function requireKept(file: string, offset: number): Promise<void> {
   const from = await keptFrom(file)
   if (offset < from)
     throw new RoostError('OUTPUT_ROTATED', `this output is kept from byte ${from} on`, { data: { from } })

@@ -23,7 +23,7 @@ import type { HostOf } from './peers.ts'
 import { savableCommand } from './process-checkpointers.ts'
 import { unpackSandbox } from './sandbox-archive.ts'
 import type { ShimOptions } from './shim.ts'
-import { demandWanted, type Unit } from './unit.ts'
+import { requireWanted, type Unit } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'
 
@@ -81,7 +81,7 @@ export class UnitSetup {
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
-    demandWanted(unit)
+    requireWanted(unit)
     if (order.workdir === undefined) return directory.work
     return makeWorkdir(directory.work, order.workdir)
   }
@@ -122,7 +122,7 @@ export class UnitSetup {
     if (confinement === undefined) return
     const contained = this.#confinements.contain(confinement, order, directory!.work)
     await Promise.race([contained, once(preparation.signal, 'abort')])
-    demandWanted(unit)
+    requireWanted(unit)
     unit.confinement = await contained
     await directory!.writeConfinement(unit.confinement)
   }

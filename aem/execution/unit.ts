@@ -54,7 +54,7 @@ export function runningAmong<Known extends Unit>(units: ReadonlyMap<UnitId, Know
 }
 
 /** `CANCELLED` where it was stopped while it is prepared. */
-export function demandWanted({ preparation }: Unit): void {
+export function requireWanted({ preparation }: Unit): void {
   if (preparation.signal.aborted) throw new RoostError('CANCELLED', 'the unit was stopped before it began')
 }
 

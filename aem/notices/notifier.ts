@@ -19,7 +19,7 @@ import { mail } from './mail.ts'
 import { post } from './web.ts'
 
 export interface NotifierDependencies {
-  readonly host: Pick<Host, 'log' | 'surroundings' | 'trust'>
+  readonly host: Pick<Host, 'log' | 'runtime' | 'trust'>
   readonly service: Pick<JobService, 'views' | 'view' | 'events'>
   readonly store: ToldStore
   /** What sends mail: a text for the shell that reads a message. Without it none is sent. */
@@ -61,7 +61,7 @@ export class Notifier {
   /** All jobs that may have something to tell. */
   look(): void {
     const { service, host } = this.#dependencies
-    const { wallMs } = host.surroundings
+    const { wallMs } = host.runtime
     const views = service.views().filter(({ description }) => description.notify)
     const known = new Set(views.map(({ id }) => id))
     for (const id of this.#done.keys()) if (!known.has(id)) this.#done.delete(id)
@@ -88,7 +88,7 @@ export class Notifier {
     const { host, service, store } = this.#dependencies
     try {
       const before = await store.get(id)
-      const sinceMs = before ? -Infinity : host.surroundings.wallMs - TAKEN_OVER_MS
+      const sinceMs = before ? -Infinity : host.runtime.wallMs - TAKEN_OVER_MS
       let told: Told = before ?? UNTOLD
       let isKept = before !== undefined
       for (;;) {
@@ -97,14 +97,14 @@ export class Notifier {
         for (const event of events) {
           const isOld = event.atMs < sinceMs
           // Written down before anything is told: from here on it is this node's to tell, however long that takes.
-          if (!isOld && !isKept) await store.put(id, told, host.surroundings)
+          if (!isOld && !isKept) await store.put(id, told, host.runtime)
           isKept ||= !isOld
           const next = noticesIn(event, notify, told)
           const notices = isOld ? [] : next.notices
           for (const notice of notices) await this.#tell(id, notify, notice)
           if (this.#stopping.signal.aborted) return
           told = next.told
-          if (notices.length > 0) await store.put(id, told, host.surroundings)
+          if (notices.length > 0) await store.put(id, told, host.runtime)
           this.#done.set(id, event.number)
         }
       }
@@ -132,15 +132,15 @@ export class Notifier {
 
   /** Tries again and again, until it is told, or too old, or unwanted. */
   async #until({ job, event, atMs }: Letter, tell: () => Promise<void>): Promise<void> {
-    const { log, surroundings } = this.#dependencies.host
+    const { log, runtime } = this.#dependencies.host
     const { signal } = this.#stopping
-    const backoff = new Backoff(surroundings.rng, AGAIN)
+    const backoff = new Backoff(runtime.rng, AGAIN)
     while (!signal.aborted)
       try {
         return await this.#semaphore.run(tell)
       } catch (error) {
         if (signal.aborted) return
-        const isGivenUp = error instanceof Unwanted || surroundings.wallMs - atMs > TELL_FOR_MS
+        const isGivenUp = error instanceof Unwanted || runtime.wallMs - atMs > TELL_FOR_MS
         log[isGivenUp ? 'warn' : 'debug']({ job, event, error }, isGivenUp ? 'an event is not told' : 'told again soon')
         if (isGivenUp) return
         await sleep(backoff.next(), undefined, { signal }).catch(() => {})

@@ -42,7 +42,7 @@ export class Checkpointer {
   }
 
   #dueInMs(view: JobView): number {
-    const { wallMs } = this.#world.surroundings
+    const { wallMs } = this.#world.runtime
     const everyMs = Math.max(view.description.checkpoint!.everyMs ?? Infinity, checkpointGapMs(view, wallMs))
     if (!isRunning(view) || everyMs === Infinity) return Infinity
     const lastAtMs = Math.max(view.startedAtMs!, view.checkpoints?.lastAtMs ?? 0)
@@ -73,24 +73,24 @@ export class Checkpointer {
     { index, unitId, node }: UnitView,
     { place, round }: { readonly place: number; readonly round: Round },
   ): Promise<number> {
-    const { surroundings } = this.#world
+    const { runtime } = this.#world
     const { checkpoint, keepers } = round
-    const backoff = new Backoff(surroundings.rng, SAVE_BACKOFF)
+    const backoff = new Backoff(runtime.rng, SAVE_BACKOFF)
     const fail = (reason: string): number => {
       round.failure ??= `unit ${index}: ${reason}`
       return 0
     }
-    let heardMs = surroundings.nowMs
+    let heardMs = runtime.nowMs
     while (round.failure === undefined && isMaking(job.view, checkpoint)) {
       try {
         const reply = await this.#world.ask(node!, { type: 'save', unitId: unitId!, checkpoint, place, keepers })
         if (reply.type === 'saved') return reply.bytes
         if (reply.type === 'refused') return fail(reply.reason)
-        heardMs = surroundings.nowMs
+        heardMs = runtime.nowMs
       } catch (thrown) {
         if (isStopping(thrown)) throw thrown
         const isGone = asRoostError(thrown).code === 'UNIT_NOT_FOUND'
-        if (isGone || surroundings.nowMs - heardMs > SAVE_SILENCE_MS) return fail(reasonOf(thrown))
+        if (isGone || runtime.nowMs - heardMs > SAVE_SILENCE_MS) return fail(reasonOf(thrown))
       }
       await this.#world.sleep(backoff.next())
     }

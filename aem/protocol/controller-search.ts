@@ -21,13 +21,13 @@ export interface SearchPorts {
  * the directory knows, is waited for: `GROUP_UNREACHABLE` where nobody takes it over in time, `JOB_NOT_FOUND` where there is no sign of it.
  */
 export async function findController(jobId: JobId, world: JobWorld, ports: SearchPorts): Promise<PeerId> {
-  const { surroundings } = world
-  const untilMs = surroundings.nowMs + TAKEOVER_MS
+  const { runtime } = world
+  const untilMs = runtime.nowMs + TAKEOVER_MS
   const search = new Search(jobId, world)
   do {
     const living = ports.living()
     const around = async (): Promise<PeerId | undefined> =>
-      search.among([surroundings.self, ...living.slice(0, CONTROLLERS_ASKED_MAX)])
+      search.among([runtime.self, ...living.slice(0, CONTROLLERS_ASKED_MAX)])
     const pointed = async (): Promise<PeerId | undefined> => search.pointedTo(await ports.pointers(jobId))
     const controller =
       living.length <= CONTROLLERS_ASKED_MAX
@@ -36,7 +36,7 @@ export async function findController(jobId: JobId, world: JobWorld, ports: Searc
     if (controller !== undefined) return controller
     if (!search.isKept && !search.isPointedTo) break
     await world.sleep(LOOK_AGAIN_MS)
-  } while (surroundings.nowMs < untilMs)
+  } while (runtime.nowMs < untilMs)
   if (!search.isKept) throw new RoostError('JOB_NOT_FOUND', `no node that answers controls job ${jobId}`)
   throw new RoostError('GROUP_UNREACHABLE', `job ${jobId} is there, but nobody controls it at the moment`, {
     certain: true,

@@ -131,8 +131,8 @@ export class Controller {
     this.#world = world
     this.#ports = ports
     this.#tenure = tenure
-    this.#keys = new Keys(world.surroundings.crypto)
-    this.#looks = new Backoff(world.surroundings.rng, LOOK_BACKOFF)
+    this.#keys = new Keys(world.runtime.crypto)
+    this.#looks = new Backoff(world.runtime.rng, LOOK_BACKOFF)
     this.#gate = new Gate(world, ports.ends)
     this.#placer = new Placer(world, ports, tenure, { leaseMs })
     this.#checkpointer = new Checkpointer(world, tenure)
@@ -168,7 +168,7 @@ export class Controller {
   async #takeUp(job: JobRecord): Promise<void> {
     const { predecessor: from } = this.#tenure
     if (from !== undefined) {
-      const event = { type: 'taken-over', from, controller: this.#world.surroundings.self } as const
+      const event = { type: 'taken-over', from, controller: this.#world.runtime.self } as const
       const say = (): Promise<unknown> =>
         surely(this.#world, job.id, () => job.append((view) => (isFinal(view.state) ? undefined : event)))
       await (this.#unplaced.has(job.id) && !job.view.array ? this.#semaphore.run(say) : say())
@@ -230,7 +230,7 @@ export class Controller {
   }
 
   async cancel(jobId: JobId, statement: Plain): Promise<JobView> {
-    const { owned: job, by, reason = 'cancelled by its owner' } = this.#demandOwner(jobId, statement, CANCEL_ACTION)
+    const { owned: job, by, reason = 'cancelled by its owner' } = this.#requireOwner(jobId, statement, CANCEL_ACTION)
     if (jobId !== job.id)
       return (await this.#arrays.get(job.id)?.cancel(jobId, { by, reason })) ?? this.#pastElement(jobId)
     await job.append((view) =>
@@ -241,7 +241,7 @@ export class Controller {
   }
 
   async hold(jobId: JobId, statement: Plain): Promise<JobView> {
-    const { owned: job, by, reason = 'by its owner' } = this.#demandOwner(jobId, statement, HOLD_ACTION)
+    const { owned: job, by, reason = 'by its owner' } = this.#requireOwner(jobId, statement, HOLD_ACTION)
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is held with its array, not alone')
     await job.append((view) => (isHoldable(view) ? { type: 'held', by, reason } : undefined))
     if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} does not wait: it is ${job.view.state}`)
@@ -250,7 +250,7 @@ export class Controller {
   }
 
   async release(jobId: JobId, statement: Plain): Promise<JobView> {
-    const { owned: job, by } = this.#demandOwner(jobId, statement, RELEASE_ACTION)
+    const { owned: job, by } = this.#requireOwner(jobId, statement, RELEASE_ACTION)
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is released with its array, not alone')
     await job.append((view) => (view.held && !isFinal(view.state) ? { type: 'released', by } : undefined))
     for (const one of [job, ...this.#under(job, jobId)]) one.placing.poke()
@@ -259,8 +259,8 @@ export class Controller {
 
   /** Of an array those of its elements that run. */
   async suspend(jobId: JobId, statement: Plain): Promise<JobView> {
-    const { owned, by, reason = 'by its owner' } = this.#demandOwner(jobId, statement, SUSPEND_ACTION)
-    for (const job of this.#demandRunning(owned, jobId)) {
+    const { owned, by, reason = 'by its owner' } = this.#requireOwner(jobId, statement, SUSPEND_ACTION)
+    for (const job of this.#requireRunning(owned, jobId)) {
       const isNew = await job.append((view) =>
         isRunning(view) && !view.suspension?.isOn ? { type: 'suspended', by, reason } : undefined,
       )
@@ -270,7 +270,7 @@ export class Controller {
   }
 
   async resume(jobId: JobId, statement: Plain): Promise<JobView> {
-    const { owned, by } = this.#demandOwner(jobId, statement, RESUME_ACTION)
+    const { owned, by } = this.#requireOwner(jobId, statement, RESUME_ACTION)
     for (const job of this.#under(owned, jobId)) {
       const isNew = await job.append((view) =>
         isRunning(view) && view.suspension?.isOn ? { type: 'resumed', by } : undefined,
@@ -285,13 +285,13 @@ export class Controller {
    * others have it.
    */
   async signal(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    const { owned, by, body } = this.#demandOwner(jobId, statement, SIGNAL_ACTION)
+    const { owned, by, body } = this.#requireOwner(jobId, statement, SIGNAL_ACTION)
     const { signal, units: wanted } = readSignal(body)
-    const wish = jobIdOf(statement, this.#world.surroundings.crypto)
+    const wish = jobIdOf(statement, this.#world.runtime.crypto)
     const silent: PeerId[] = []
     const isMeant = ({ index, state }: UnitView): boolean =>
       state === 'running' && (wanted === undefined || wanted.includes(index))
-    const jobs = this.#demandRunning(owned, jobId)
+    const jobs = this.#requireRunning(owned, jobId)
     if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isMeant)))
       throw new RoostError('CONFLICT', `job ${jobId} has no unit ${wanted.join(' or ')} that runs`)
     for (const job of jobs) {
@@ -320,9 +320,9 @@ export class Controller {
 
   /** Gives a running job another size, for its owner: in its log when this resolves. The same wish again changes nothing. */
   async resize(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    const wish = jobIdOf(statement, this.#world.surroundings.crypto)
+    const wish = jobIdOf(statement, this.#world.runtime.crypto)
     const isKnown = this.view(jobId)?.resizes?.includes(wish) === true
-    const { owned, by, body } = this.#demandOwner(jobId, statement, RESIZE_ACTION, { isNew: !isKnown })
+    const { owned, by, body } = this.#requireOwner(jobId, statement, RESIZE_ACTION, { isNew: !isKnown })
     await this.#resize(owned, readSize(body), { by, wish })
     return owned.view
   }
@@ -336,27 +336,27 @@ export class Controller {
 
   /** Has the units of a running job saved, for its owner. */
   async checkpoint(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    const { owned, by, reason = 'its owner wants one' } = this.#demandOwner(jobId, statement, CHECKPOINT_ACTION)
+    const { owned, by, reason = 'its owner wants one' } = this.#requireOwner(jobId, statement, CHECKPOINT_ACTION)
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, { reason, by }))
   }
 
   /** The same, and has it go on elsewhere. */
   async migrate(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    const { owned, by, body, reason = 'its owner moves it' } = this.#demandOwner(jobId, statement, MIGRATE_ACTION)
+    const { owned, by, body, reason = 'its owner moves it' } = this.#requireOwner(jobId, statement, MIGRATE_ACTION)
     const wish = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, wish))
   }
 
   /** Has it begin anew with a checkpoint that it has. */
   async restart(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    const { owned, body } = this.#demandOwner(jobId, statement, RESTART_ACTION)
+    const { owned, body } = this.#requireOwner(jobId, statement, RESTART_ACTION)
     const { checkpoint } = readRestart(body)
     return this.#change(owned, jobId, (view) => restarted(view, checkpoint))
   }
 
   /** Writes down what is wanted of a job that runs, or of each element of an array that does. */
   async #change(owned: JobRecord, jobId: JobId, decide: Decision): Promise<JobView> {
-    for (const job of this.#demandRunning(owned, jobId)) if (await job.append(decide)) job.wakeAll()
+    for (const job of this.#requireRunning(owned, jobId)) if (await job.append(decide)) job.wakeAll()
     return this.find(jobId)
   }
 
@@ -401,7 +401,7 @@ export class Controller {
 
   /** Gives a reservation another time, for its owner: all of its nodes have it when this resolves. `CONFLICT` where it stays as it is. */
   async modify(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    const { owned: job, body } = this.#demandOwner(jobId, statement, MODIFY_ACTION)
+    const { owned: job, body } = this.#requireOwner(jobId, statement, MODIFY_ACTION)
     const { reserved } = readModification(body)
     if (!job.view.reserved || !isGoingOn(job.view))
       throw new RoostError('CONFLICT', `${jobId} is no reservation that is confirmed: it is ${job.view.state}`)
@@ -419,7 +419,7 @@ export class Controller {
 
   /** Writes an event of its owner into the log of a job, or of each element of an array that has begun: whoever listens has it from there. */
   async event(jobId: JobId, statement: Plain): Promise<JobView> {
-    const { owned, by, body } = this.#demandOwner(jobId, statement, EVENT_ACTION)
+    const { owned, by, body } = this.#requireOwner(jobId, statement, EVENT_ACTION)
     const happening = { type: 'sent', by, ...readEvent(body) } as const
     const jobs = this.#under(owned, jobId).filter(({ view }) => !isFinal(view.state))
     if (jobs.length === 0)
@@ -496,14 +496,14 @@ export class Controller {
   /** A node tells what became of a unit. Who was taken over and has not noticed knows nothing of what was placed since, and may end none of it. */
   async unitReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
     const reply = await this.#takeReport(from, report)
-    if (reply.type === 'given-up') await this.#ports.jobs.demandHeld?.()
+    if (reply.type === 'given-up') await this.#ports.jobs.requireHeld?.()
     return reply
   }
 
   async #takeReport(from: PeerId, { unitId, events }: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
     const { jobId, index } = parseUnitId(unitId)!
     const job = this.#record(jobId)
-    if (!job) return { type: 'given-up', reason: `${this.#world.surroundings.self} has no job ${jobId}` }
+    if (!job) return { type: 'given-up', reason: `${this.#world.runtime.self} has no job ${jobId}` }
     if (this.#placer.isConfirming(job, unitId, from)) return { type: 'noted' }
     const unit = job.view.units[index]
     if (unit?.unitId !== unitId || unit.node !== from)
@@ -516,7 +516,7 @@ export class Controller {
    * outlast what his follower waits for.
    */
   async renew(from: PeerId, { units }: JobRequest & { type: 'renew' }): Promise<JobReply> {
-    await this.#ports.jobs.demandHeld?.()
+    await this.#ports.jobs.requireHeld?.()
     const areWanted = await Promise.all(
       units.map((unitId) => {
         const { jobId, index } = parseUnitId(unitId)!
@@ -552,7 +552,7 @@ export class Controller {
   }
 
   /** What its owner signed about a job here, or an element of it. */
-  #demandOwner(
+  #requireOwner(
     jobId: JobId,
     statement: Plain,
     action: string,
@@ -579,7 +579,7 @@ export class Controller {
     return jobId === owned.id ? active : active.filter(({ id }) => id === jobId)
   }
 
-  #demandRunning(owned: JobRecord, jobId: JobId): readonly JobRecord[] {
+  #requireRunning(owned: JobRecord, jobId: JobId): readonly JobRecord[] {
     const running = this.#under(owned, jobId).filter(({ view }) => isRunning(view))
     if (running.length === 0)
       throw new RoostError('CONFLICT', `job ${jobId} does not run: it is ${(this.view(jobId) ?? owned.view).state}`)
@@ -597,7 +597,7 @@ export class Controller {
       body,
       statement,
       number: 1,
-      atMs: Math.floor(this.#world.surroundings.wallMs),
+      atMs: Math.floor(this.#world.runtime.wallMs),
     }
     try {
       await this.#ports.jobs.append(jobId, [event])
@@ -623,8 +623,8 @@ export class Controller {
   }
 
   #keep(events: readonly JobEvent[]): JobRecord {
-    const { surroundings, sleep } = this.#world
-    const job = new JobRecord(events, { store: this.#ports.jobs, surroundings, sleep, onEvent: this.#onEvent })
+    const { runtime, sleep } = this.#world
+    const job = new JobRecord(events, { store: this.#ports.jobs, runtime, sleep, onEvent: this.#onEvent })
     this.#count(job.view)
     this.#jobs.set(job.id, job)
     const [first] = events
@@ -669,11 +669,11 @@ export class Controller {
       this.#arrays.delete(job.id)
       return
     }
-    const backoff = new Backoff(this.#world.surroundings.rng, RETRY_BACKOFF)
-    const { surroundings } = this.#world
+    const backoff = new Backoff(this.#world.runtime.rng, RETRY_BACKOFF)
+    const { runtime } = this.#world
     for (; ; saidMs = -Infinity) {
       if ((await this.#place(job, saidMs)) === 'parked') return
-      const beganMs = surroundings.nowMs
+      const beganMs = runtime.nowMs
       await Promise.all([
         this.#run(job),
         job.view.description.checkpoint && this.#checkpointer.keep(job, () => this.#advance(job)),
@@ -682,7 +682,7 @@ export class Controller {
       if (isFinal(job.view.state)) return
       // One that goes on with a checkpoint has come further, unless it does little else.
       const restMs = isGettingOn(job.view)
-        ? Math.max(backoff.next(), checkpointGapMs(job.view, surroundings.wallMs)) - (surroundings.nowMs - beganMs)
+        ? Math.max(backoff.next(), checkpointGapMs(job.view, runtime.wallMs)) - (runtime.nowMs - beganMs)
         : backoff.next()
       await this.#rest(job, restMs)
     }
@@ -690,16 +690,16 @@ export class Controller {
 
   /** Between two attempts, unless the job is cancelled. */
   async #rest(job: JobRecord, restMs: number): Promise<void> {
-    const { surroundings } = this.#world
-    const untilMs = surroundings.nowMs + restMs
-    while (!job.view.cancelling && surroundings.nowMs < untilMs) await job.placing.wait(untilMs - surroundings.nowMs)
+    const { runtime } = this.#world
+    const untilMs = runtime.nowMs + restMs
+    while (!job.view.cancelling && runtime.nowMs < untilMs) await job.placing.wait(untilMs - runtime.nowMs)
   }
 
   /** Until the job has nodes, or has ended without. */
   async #place(job: JobRecord, saidMs: number): Promise<'parked' | undefined> {
     let waitingSinceMs = this.#waitingSinceMs(job.view)
     let timeoutMs = this.#queueTimeoutMs(job.view)
-    const backoff = new Backoff(this.#world.surroundings.rng, PLACE_BACKOFF)
+    const backoff = new Backoff(this.#world.runtime.rng, PLACE_BACKOFF)
     // An attempt of an earlier life: some node may have confirmed, none was told to start. It ends here, and its nodes hear so when they ask.
     if (job.view.placement === 'matched')
       await surely(this.#world, job.id, () =>
@@ -720,7 +720,7 @@ export class Controller {
       }
       const reason = await this.#seek(job)
       if (!isLooking(job.view)) continue
-      const { nowMs } = this.#world.surroundings
+      const { nowMs } = this.#world.runtime
       if (nowMs >= timeoutMs) {
         await surely(this.#world, job.id, () => job.append((view) => timedOut(view, reason)))
         continue
@@ -768,7 +768,7 @@ export class Controller {
 
   /** Finds nodes for more units where the job is to have some, as long as it runs. */
   async #grow(job: JobRecord): Promise<void> {
-    const backoff = new Backoff(this.#world.surroundings.rng, PLACE_BACKOFF)
+    const backoff = new Backoff(this.#world.runtime.rng, PLACE_BACKOFF)
     const { length: unitsCount } = job.view.units
     let saidMs = -Infinity
     const hasMore = (): boolean =>
@@ -788,7 +788,7 @@ export class Controller {
         continue
       }
       if (!isLooking(job.view)) continue
-      const { nowMs } = this.#world.surroundings
+      const { nowMs } = this.#world.runtime
       if (
         reason !== undefined &&
         job.view.growth!.reason !== shorten(reason) &&
@@ -820,7 +820,7 @@ export class Controller {
     if (isQueued) backoff.reset()
     const seekMs = (): number => Math.max(backoff.next(), this.#waiting.countOf(kindOf(job)) * SEEK_GAP_MS)
     const restMs = isQueued ? standMs : (this.#placer.restMs(job) ?? seekMs())
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     this.#waiting.add(job, nowMs + restMs)
     this.#lookOut()
     const isPatient = isQueued && restMs >= STAND_MS && untilMs === Infinity
@@ -835,7 +835,7 @@ export class Controller {
 
   /** When a job has waited for nodes long enough. What it waited in an earlier life, or elsewhere, is known by clocks that may be wrong. */
   #queueTimeoutMs(view: JobView): number {
-    const { nowMs, wallMs } = this.#world.surroundings
+    const { nowMs, wallMs } = this.#world.runtime
     return nowMs + (view.description.queueTimeoutMs ?? Infinity) - Math.max(0, wallMs - this.#waitingSinceMs(view))
   }
 
@@ -917,7 +917,7 @@ export class Controller {
 
   /** What follows for a job from how its units stand. */
   #after(view: JobView): JobHappening | undefined {
-    return view.reserved ? afterReserved(view, this.#world.surroundings.wallMs) : afterUnits(view)
+    return view.reserved ? afterReserved(view, this.#world.runtime.wallMs) : afterUnits(view)
   }
 
   /** There may be room now: those who wait longest look at once, the others when their time comes. Who stands in queues is told. */
@@ -937,7 +937,7 @@ export class Controller {
     const looking = async (): Promise<void> => {
       while (this.#waiting.count > 0) {
         await this.#world.sleep(this.#looks.next())
-        for (const job of this.#waiting.due(this.#world.surroundings.nowMs)) job.placing.poke()
+        for (const job of this.#waiting.due(this.#world.runtime.nowMs)) job.placing.poke()
         this.#tryFirsts()
       }
       this.#isLooking = false

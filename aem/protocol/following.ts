@@ -38,7 +38,7 @@ export class Follower {
   /** Until the unit has exited or its attempt is over. */
   async follow(job: JobRecord, index: number): Promise<void> {
     const waker = job.following[index]!
-    const backoff = new Backoff(this.#world.surroundings.rng, REPEAT_BACKOFF)
+    const backoff = new Backoff(this.#world.runtime.rng, REPEAT_BACKOFF)
     const told: Told = { start: false, stop: false, isSuspended: undefined, asOf: undefined }
     const { unitId } = job.view.units[index]!
     let awaySinceMs: number | undefined
@@ -56,7 +56,7 @@ export class Follower {
         if (isAllTold(job.view, index, told)) await waker.wait(FOLLOW_MS)
         continue
       }
-      const { nowMs } = this.#world.surroundings
+      const { nowMs } = this.#world.runtime
       awaySinceMs = this.#isAway(unit, job.view) ? (awaySinceMs ?? nowMs) : undefined
       const givenUpMs = this.#givenUpMs(job, index, awaySinceMs)
       if (nowMs >= givenUpMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, awaySinceMs))
@@ -123,7 +123,7 @@ export class Follower {
       const unit = view.units[index]
       if (isFinal(view.state) || !unit || unit.unitId !== unitId || isUnitOver(unit)) return false
       // It may have been renewed a moment ago.
-      return !isLeased(view, index) || this.#world.surroundings.nowMs >= job.leaseEndsMs(index)
+      return !isLeased(view, index) || this.#world.runtime.nowMs >= job.leaseEndsMs(index)
     }
     await surely(this.#world, job.id, () => job.append((view) => (isStill(view) ? lost : undefined)))
     this.#onLost(job)
@@ -131,14 +131,14 @@ export class Follower {
 
   /** A cluster goes on without the machine that speaks for it: as long as that one is remembered, only who wants the unit no more gives it up. */
   #isAway(unit: UnitView, view: JobView): boolean {
-    if (unit.node === this.#world.surroundings.self) return false
+    if (unit.node === this.#world.runtime.self) return false
     const { state, attributes } = this.#nodes.get(unit.node!) ?? {}
     if (attributes?.['BatchSystem'] !== undefined && !isUnwanted(view, unit)) return false
     return state !== 'alive' && state !== 'suspect'
   }
 
   #silenceOf(node: PeerId, awaySinceMs: number | undefined): string {
-    const { nowMs, wallMs } = this.#world.surroundings
+    const { nowMs, wallMs } = this.#world.runtime
     if (awaySinceMs === undefined) return `${node} does not answer`
     return `${node} has been away since ${utcText(wallMs - (nowMs - awaySinceMs))}`
   }

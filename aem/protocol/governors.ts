@@ -40,7 +40,7 @@ export class Governors {
   }
 
   /** Refuses who does not control the jobs of this home, as far as this node knows: `CONTROLLER_UNKNOWN`. */
-  demand(home: PeerId, from: PeerId): void {
+  require(home: PeerId, from: PeerId): void {
     if (this.of(home) === from) return
     throw new RoostError('CONTROLLER_UNKNOWN', `the jobs of ${home} are controlled by ${this.of(home)}, not by ${from}`)
   }

@@ -1,11 +1,4 @@
-import {
-  parseExpression,
-  rankOf,
-  referencedNames,
-  type PeerId,
-  type Plain,
-  type Surroundings,
-} from '../../overlay/index.ts'
+import { parseExpression, rankOf, referencedNames, type PeerId, type Plain, type Runtime } from '../../overlay/index.ts'
 import { submittedIdOf, type JobId } from './ids.ts'
 import type { JobRecord } from './job-record.ts'
 import type { FindAnswer, JobWorld } from './ports.ts'
@@ -82,13 +75,13 @@ export function ranksByInput(rank: string | undefined): boolean {
 export function nearestFirst(
   candidates: FindAnswer['candidates'],
   input: InputBytes,
-  { rank, surroundings }: { readonly rank: string | undefined; readonly surroundings: Surroundings },
+  { rank, runtime }: { readonly rank: string | undefined; readonly runtime: Runtime },
 ): FindAnswer['candidates'] {
   if (input.size === 0) return candidates
   const expression = ranksByInput(rank) ? parseExpression(rank!) : undefined
   const ranked = candidates.map((candidate) => {
     const attributes = { ...candidate.attributes, [INPUT_ATTRIBUTE]: input.get(candidate.id) ?? 0 }
-    return { attributes, candidate, rank: expression ? rankOf(expression, attributes, surroundings) : candidate.rank }
+    return { attributes, candidate, rank: expression ? rankOf(expression, attributes, runtime) : candidate.rank }
   })
   const bytesOf = ({ attributes }: (typeof ranked)[number]): number => attributes[INPUT_ATTRIBUTE]
   ranked.sort((one, other) => other.rank - one.rank || bytesOf(other) - bytesOf(one))

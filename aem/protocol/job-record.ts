@@ -1,4 +1,4 @@
-import { Mutex, type PeerId, type Plain, type Surroundings } from '../../overlay/index.ts'
+import { Mutex, type PeerId, type Plain, type Runtime } from '../../overlay/index.ts'
 import type { JobEvent, JobHappening } from './events.ts'
 import type { JobId, UnitId } from './ids.ts'
 import { applyEvent, isUnitWanted, viewOf, type JobView } from './job-view.ts'
@@ -15,7 +15,7 @@ export class JobRecord {
   /** What the user signed: shown to every node that is asked to confirm a unit. */
   readonly statement: NonNullable<Plain>
   readonly #store: Pick<JobStore, 'append'>
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #onEvent: (event: JobEvent, view: JobView) => void
   readonly #mutex = new Mutex()
   readonly #sleep: Sleep
@@ -31,7 +31,7 @@ export class JobRecord {
   /** When the lease of each unit was renewed for the last time. What an earlier life has granted began before this one. */
   readonly #leasedMs: number[]
 
-  constructor(events: readonly JobEvent[], { store, surroundings, sleep, onEvent }: JobRecordPorts) {
+  constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: JobRecordPorts) {
     const [first] = events
     if (first?.type !== 'submitted' || first.statement === undefined)
       throw new TypeError('a log begins with a signed submission')
@@ -39,13 +39,13 @@ export class JobRecord {
     this.id = first.jobId
     this.statement = first.statement
     this.#store = store
-    this.#surroundings = surroundings
+    this.#runtime = runtime
     this.#onEvent = onEvent
     this.placing = new Waker(sleep)
     this.saving = new Waker(sleep)
     this.#sleep = sleep
     this.following = this.#view.units.map(() => new Waker(sleep))
-    this.#leasedMs = this.#view.units.map(() => surroundings.nowMs)
+    this.#leasedMs = this.#view.units.map(() => runtime.nowMs)
   }
 
   get view(): JobView {
@@ -59,7 +59,7 @@ export class JobRecord {
    */
   append(...decisions: readonly Decision[]): Promise<boolean> {
     return this.#mutex.run(async () => {
-      const atMs = Math.floor(this.#surroundings.wallMs)
+      const atMs = Math.floor(this.#runtime.wallMs)
       const steps: { readonly event: JobEvent; readonly view: JobView }[] = []
       let view = this.#view
       for (const decide of decisions) {
@@ -83,8 +83,8 @@ export class JobRecord {
     this.#view = view
     this.#makeRoom()
     // Every node has confirmed by now, and counts from then.
-    if (event.type === 'placed') this.#leasedMs.fill(this.#surroundings.nowMs)
-    if (event.type === 'joined') for (const index of event.units) this.#leasedMs[index] = this.#surroundings.nowMs
+    if (event.type === 'placed') this.#leasedMs.fill(this.#runtime.nowMs)
+    if (event.type === 'joined') for (const index of event.units) this.#leasedMs[index] = this.#runtime.nowMs
     this.#onEvent(event, view)
   }
 
@@ -96,7 +96,7 @@ export class JobRecord {
     return this.#mutex.run(async () => {
       const unit = this.#view.units[index]
       const isWanted = unit?.unitId === unitId && unit.node === node && isUnitWanted(this.#view, unit)
-      if (isWanted) this.#leasedMs[index] = this.#surroundings.nowMs
+      if (isWanted) this.#leasedMs[index] = this.#runtime.nowMs
       return isWanted
     })
   }
@@ -111,7 +111,7 @@ export class JobRecord {
   #makeRoom(): void {
     while (this.following.length < this.#view.units.length) {
       this.following.push(new Waker(this.#sleep))
-      this.#leasedMs.push(this.#surroundings.nowMs)
+      this.#leasedMs.push(this.#runtime.nowMs)
     }
   }
 
@@ -135,7 +135,7 @@ export class JobRecord {
 
 export interface JobRecordPorts {
   readonly store: Pick<JobStore, 'append'>
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly sleep: Sleep
   readonly onEvent: (event: JobEvent, view: JobView) => void
 }

@@ -60,7 +60,7 @@ export class JobService implements Service<JobRequest, JobReply> {
     const refusals = (this.#refusals = new Refusals(() => env.nowMs))
     this.#badNodes = new BadNodes(() => env.nowMs)
     const world: JobWorld = (this.#world = {
-      surroundings: env,
+      runtime: env,
       ask: refusals.watching((to, request) =>
         to === env.self ? this.answer(to, request) : env.call(to, request, { timeoutMs: CALL_MS }),
       ),
@@ -112,7 +112,7 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Who controls the jobs of a home, as far as this node was told. */
   controllerOf(home: PeerId): PeerId {
-    return this.#held.has(home) ? this.#world!.surroundings.self : (this.#host?.controllerOf(home) ?? home)
+    return this.#held.has(home) ? this.#world!.runtime.self : (this.#host?.controllerOf(home) ?? home)
   }
 
   /** Who controls a job, wherever that is. Fails as `findController` does. */
@@ -170,24 +170,24 @@ export class JobService implements Service<JobRequest, JobReply> {
         // Without a tenure nobody here knows what became of the job: no reason to end a unit of it.
         return this.#takeReport(from, request)
       case 'unit-sample':
-        return this.#demandTenure(request.home).controller.unitSample(from, request)
+        return this.#requireTenure(request.home).controller.unitSample(from, request)
       case 'keep-usage':
         await this.#ledger!.keep(from, request)
         return { type: 'noted' }
       case 'unit-event':
-        return this.#demandTenure(request.home).controller.unitEvent(from, request)
+        return this.#requireTenure(request.home).controller.unitEvent(from, request)
       case 'unit-resize':
-        return this.#demandTenure(request.home).controller.unitResize(from, request)
+        return this.#requireTenure(request.home).controller.unitResize(from, request)
       case 'unit-move':
-        return this.#demandTenure(request.home).controller.unitMove(from, request)
+        return this.#requireTenure(request.home).controller.unitMove(from, request)
       case 'unit-preempt':
-        return this.#demandTenure(request.home).controller.unitPreempt(from, request)
+        return this.#requireTenure(request.home).controller.unitPreempt(from, request)
       case 'renew':
-        return this.#demandTenure(request.home).controller.renew(from, request)
+        return this.#requireTenure(request.home).controller.renew(from, request)
       case 'who-controls': {
         const holders = this.#held.has(request.home) ? [] : (this.#ports.holdersOf?.(request.home) ?? [])
         if (holders.length > 0) return { type: 'holders', holders }
-        const { epoch, mandate } = this.#demandTenure(request.home).tenure
+        const { epoch, mandate } = this.#requireTenure(request.home).tenure
         return { type: 'controls', epoch, ...(mandate && { mandate }) }
       }
       case 'who-has': {
@@ -200,7 +200,7 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Its node tells it again until both its log and its usage record are kept. */
   async #takeReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
-    const { controller, tenure } = this.#demandTenure(report.home ?? this.#world!.surroundings.self)
+    const { controller, tenure } = this.#requireTenure(report.home ?? this.#world!.runtime.self)
     const ownerOf = (jobId: JobId): string | undefined => controller.view(jobId)?.owner
     const [reply] = await Promise.all([
       controller.unitReport(from, report),
@@ -221,16 +221,16 @@ export class JobService implements Service<JobRequest, JobReply> {
    */
   async submit(statement: NonNullable<Plain>): Promise<JobView> {
     this.#openHost()
-    demandShort(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
+    requireShort(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
     const submitted = this.#controlled(statement)
     if (submitted) return submitted
-    const { crypto, self } = this.#world!.surroundings
+    const { crypto, self } = this.#world!.runtime
     const jobId = jobIdOf(statement, crypto)
     const { body } = this.#ports.check(statement, SUBMIT_ACTION, { fresh: false })
     const { controller: home } = readSubmission(body)
     // Before it is asked whether the statement is new, which may be asked once: what is refused here is sent again.
-    const { controller, tenure } = this.#demandHome(home, self)
-    if (tenure.mandate) demandShort(statement, BOARD_STATEMENT_BYTES_MAX)
+    const { controller, tenure } = this.#requireHome(home, self)
+    if (tenure.mandate) requireShort(statement, BOARD_STATEMENT_BYTES_MAX)
     const checked = this.#checked.get(jobId) ?? this.#ports.check(statement, SUBMIT_ACTION, { fresh: true })
     this.#checked.set(jobId, checked)
     if (this.#checked.size > CHECKED_COUNT_MAX) this.#checked.delete(this.#checked.keys().next().value!)
@@ -241,14 +241,14 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** The job here that this statement stands for: its own, or the one that was submitted under its key. Fails as `submit` does. */
   async submitted(statement: NonNullable<Plain>): Promise<JobView | undefined> {
-    const { crypto } = this.#world!.surroundings
+    const { crypto } = this.#world!.runtime
     const signed = (): CheckedStatement => this.#ports.check(statement, SUBMIT_ACTION, { fresh: false })
     return this.#controlled(statement) ?? this.#past.submitted(jobIdOf(statement, crypto), signed(), crypto)
   }
 
   /** The same among those that are controlled here. */
   #controlled(statement: NonNullable<Plain>): JobView | Promise<JobView> | undefined {
-    const jobId = jobIdOf(statement, this.#world!.surroundings.crypto)
+    const jobId = jobIdOf(statement, this.#world!.runtime.crypto)
     for (const controller of this.#controllers()) {
       const submitted = controller.submitted(jobId)
       if (submitted) return submitted
@@ -346,7 +346,7 @@ export class JobService implements Service<JobRequest, JobReply> {
   ): Promise<void> {
     const order = this.#openHost().get(unitId)?.order
     if (!order) throw new RoostError('UNIT_NOT_FOUND', `no unit ${unitId} runs here`)
-    const { crypto, rng } = this.#world!.surroundings
+    const { crypto, rng } = this.#world!.runtime
     const wish = jobIdOf([unitId, rng.real(), rng.real()], crypto)
     const request = requestOf({ unitId, home: order.controller, wish })
     const reply = await this.#world!.ask(this.controllerOf(order.controller), request)
@@ -482,14 +482,14 @@ export class JobService implements Service<JobRequest, JobReply> {
     return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ controller }) => controller)
   }
 
-  #demandHome(home: PeerId, self: PeerId): Held {
-    if (home === self || this.#held.has(home)) return this.#demandTenure(home)
+  #requireHome(home: PeerId, self: PeerId): Held {
+    if (home === self || this.#held.has(home)) return this.#requireTenure(home)
     throw new RoostError('DENIED', `this job was signed for ${home} to control, not for ${self}`, {
       hint: 'submit it at that node, or sign it anew',
     })
   }
 
-  #demandTenure(home: PeerId): Held {
+  #requireTenure(home: PeerId): Held {
     const held = this.#held.get(home)
     if (!held?.isReady) throw new RoostError('CONTROLLER_SUPERSEDED', `the jobs of ${home} are not controlled here`)
     return held
@@ -513,7 +513,7 @@ export class JobService implements Service<JobRequest, JobReply> {
   }
 }
 
-function demandShort(statement: NonNullable<Plain>, bytesMax: number): void {
+function requireShort(statement: NonNullable<Plain>, bytesMax: number): void {
   if (plainBytes(statement, bytesMax) > bytesMax)
     throw new RoostError('JOB_MALFORMED', `a signed job has at most ${bytesMax} bytes`, {
       data: { path: [] },

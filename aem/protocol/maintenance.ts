@@ -1,4 +1,4 @@
-import type { Surroundings } from '../../overlay/index.ts'
+import type { Runtime } from '../../overlay/index.ts'
 import { openFrom, type Closure, type Limited } from './scheduling/index.ts'
 import type { Span } from './reserving/index.ts'
 import { closingText } from './why/index.ts'
@@ -18,14 +18,11 @@ export interface MaintenanceWindow {
  * starts only what ends in time: by its limit, or, where it has none, as `UNLIMITED_MS` says.
  */
 export class Maintenance {
-  readonly #surroundings: Pick<Surroundings, 'nowMs' | 'wallMs'>
+  readonly #runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
   readonly #windows: () => readonly MaintenanceWindow[]
 
-  constructor(
-    surroundings: Pick<Surroundings, 'nowMs' | 'wallMs'>,
-    windows: () => readonly MaintenanceWindow[] = () => [],
-  ) {
-    this.#surroundings = surroundings
+  constructor(runtime: Pick<Runtime, 'nowMs' | 'wallMs'>, windows: () => readonly MaintenanceWindow[] = () => []) {
+    this.#runtime = runtime
     this.#windows = windows
   }
 
@@ -67,7 +64,7 @@ export class Maintenance {
 
   /** Why the node is not there for all of that time. */
   closedDuring({ fromMs, untilMs }: Span): string | undefined {
-    const { wallMs } = this.#surroundings
+    const { wallMs } = this.#runtime
     const isMeant = (window: MaintenanceWindow): boolean =>
       window.fromMs < untilMs && (window.untilMs ?? Infinity) > Math.max(fromMs, wallMs)
     const window = this.#windows().find(isMeant)
@@ -76,7 +73,7 @@ export class Maintenance {
 
   /** What is not over, by one look at clocks that go on. */
   #look(): { readonly nowMs: number; readonly ahead: readonly Ahead[] } {
-    const { nowMs, wallMs } = this.#surroundings
+    const { nowMs, wallMs } = this.#runtime
     const ahead = this.#windows().map(({ fromMs, untilMs = Infinity, reason, movesOut = false }) => ({
       fromMs: nowMs + fromMs - wallMs,
       untilMs: nowMs + untilMs - wallMs,

@@ -86,7 +86,7 @@ export class Placer {
     this.#queues = new QueuePlaces(world)
     this.#reserved = new ReservedNodes(world, ports)
     this.#inputs = new InputPlaces(world, ports.inputs)
-    this.#vacancies = new Vacancies(world.surroundings)
+    this.#vacancies = new Vacancies(world.runtime)
   }
 
   /** One attempt. Afterwards the job is placed or ended, or has more units, or the result says why it has to wait. */
@@ -318,7 +318,7 @@ export class Placer {
     const { description, checkpoints } = job.view
     const { rank, arrangement } = description
     const { countMin: count, taken } = lackOf(job.view)
-    const { rng } = this.#world.surroundings
+    const { rng } = this.#world.runtime
     const where = takersOf(description)
     const sized = largeEnough(where, description)
     const unfit = new Set([...taken, ...this.#avoidedBy(job), ...(checkpoints?.move?.from ?? [])])
@@ -402,7 +402,7 @@ export class Placer {
           shortage,
         )
       if (shortage !== undefined) return shortage
-      const candidates = nearestFirst(answer.candidates, await input, { rank, surroundings: this.#world.surroundings })
+      const candidates = nearestFirst(answer.candidates, await input, { rank, runtime: this.#world.runtime })
       const found = this.#arranged(job, candidates, count).map(({ id }) => id)
       if (found.length < countMin) {
         const free = `${count} nodes wanted, ${answer.candidates.length} free that match`
@@ -447,7 +447,7 @@ export class Placer {
     const spares = found.slice(count)
     const nodes = found.slice(0, count)
     const refusals: string[] = []
-    let missing = shuffle([...nodes.keys()], this.#world.surroundings.rng)
+    let missing = shuffle([...nodes.keys()], this.#world.runtime.rng)
     while (missing.length > 0) {
       const refused: number[] = []
       await this.#each(missing, async (place) => {
@@ -557,7 +557,7 @@ export class Placer {
    * daemon.
    */
   #isBound(node: PeerId): boolean {
-    return node === this.#world.surroundings.self && this.#tenure.mandate === undefined
+    return node === this.#world.runtime.self && this.#tenure.mandate === undefined
   }
 
   /** Best effort: a hold ends by itself, and a node that has confirmed asks. */
@@ -593,7 +593,7 @@ export class Placer {
 
   #avoid(job: JobRecord, node: PeerId): void {
     const avoided = this.#avoided.get(job) ?? new Map<PeerId, number>()
-    this.#avoided.set(job, avoided.set(node, this.#world.surroundings.nowMs + AVOID_MS))
+    this.#avoided.set(job, avoided.set(node, this.#world.runtime.nowMs + AVOID_MS))
   }
 
   #isAvoided(job: JobRecord, node: PeerId): boolean {
@@ -601,7 +601,7 @@ export class Placer {
   }
 
   #avoidedBy(job: JobRecord): ReadonlySet<PeerId> {
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const avoided = [...(this.#avoided.get(job) ?? [])].filter(([, untilMs]) => untilMs > nowMs)
     return new Set(avoided.map(([node]) => node))
   }

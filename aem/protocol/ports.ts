@@ -1,4 +1,4 @@
-import type { Attributes, PeerId, Surroundings } from '../../overlay/index.ts'
+import type { Attributes, PeerId, Runtime } from '../../overlay/index.ts'
 import type { FinalState, JobEvent } from './events.ts'
 import type { JobId } from './ids.ts'
 import type { JobInputs } from './input-places.ts'
@@ -78,7 +78,7 @@ export interface FindAnswer {
 
 /** What both sides, the node's and the controller's, work with while the daemon runs. */
 export interface JobWorld {
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   /** Asks a node, which may be this one. Fails as `CallEnv.call` does. */
   ask(to: PeerId, request: JobRequest): Promise<JobReply>
   /** Rejects with `CANCELLED` when the daemon stops. */

@@ -49,7 +49,7 @@ export class QueuePlaces {
   /** Whether it need not come again yet. */
   isFresh(job: JobRecord): boolean {
     const { joinedMs = 0, restMs = 0 } = this.#standing.get(job) ?? {}
-    return this.isStanding(job) && this.#world.surroundings.nowMs < joinedMs + restMs
+    return this.isStanding(job) && this.#world.runtime.nowMs < joinedMs + restMs
   }
 
   /** Its places, as the nodes say when they are asked now. */
@@ -82,7 +82,7 @@ export class QueuePlaces {
   couldPreempt(job: JobRecord, node: PeerId): boolean {
     const place = this.#places.get(job)?.get(node)
     if (!place) return false
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const sinceMs = place.preempting && place.preempting.untilMs > nowMs ? place.preempting.sinceMs : nowMs
     place.preempting = { sinceMs, untilMs: nowMs + PREEMPT_WORD_MS }
     place.isOffered = false
@@ -91,7 +91,7 @@ export class QueuePlaces {
   }
 
   #makingRoom(job: JobRecord): readonly Place[] {
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const places = [...this.get(job).values()]
     const lackCount = lackOf(job.view).countMin - places.filter(({ isOffered }) => isOffered).length
     const willing = places.filter(({ isOffered, preempting }) => !isOffered && preempting && preempting.untilMs > nowMs)
@@ -103,7 +103,7 @@ export class QueuePlaces {
   async join(job: JobRecord, nodes: readonly PeerId[], restMs: number): Promise<void> {
     const places = this.#places.get(job) ?? new Map<PeerId, Place>()
     this.#places.set(job, places)
-    this.#standing.set(job, { joinedMs: this.#world.surroundings.nowMs, restMs })
+    this.#standing.set(job, { joinedMs: this.#world.runtime.nowMs, restMs })
     const count = lackOf(job.view).countMin + SPARE_PLACES_COUNT
     const others = nodes.filter((node) => !places.has(node))
     // For each that refuses the next is asked.
@@ -140,7 +140,7 @@ export class QueuePlaces {
   async #agree(job: JobRecord): Promise<void> {
     const { countMin: count } = lackOf(job.view)
     if (count === 1 || !this.isStanding(job)) return
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const makingRoom = new Set(this.#makingRoom(job))
     const readyMs = (place: Place): number =>
       place.isOffered || makingRoom.has(place) ? nowMs : Math.max(nowMs, place.roomAtMs ?? Infinity)
@@ -165,7 +165,7 @@ export class QueuePlaces {
     const place = this.#places.get(job)?.get(node)
     if (!place) return undefined
     const { description } = job.view
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const notBeforeInMs = Math.min(WAIT_MS_MAX, Math.ceil((place.notBeforeMs ?? 0) - nowMs))
     try {
       const reply = await this.#world.ask(node, {
@@ -202,14 +202,14 @@ export class QueuePlaces {
 }
 
 /** As what a job's units come to a node. */
-export function claimOf({ view }: JobRecord, { surroundings }: Pick<JobWorld, 'surroundings'>): Claim {
+export function claimOf({ view }: JobRecord, { runtime }: Pick<JobWorld, 'runtime'>): Claim {
   const { owner, description } = view
   const { limits, priority = 0 } = description
   const { countMin, sinceMs } = lackOf(view)
   return {
     owner,
     priority,
-    waitedMs: Math.max(0, Math.floor(surroundings.wallMs - sinceMs)),
+    waitedMs: Math.max(0, Math.floor(runtime.wallMs - sinceMs)),
     ...(limits.timeMs !== undefined && { limitMs: limits.timeMs }),
     ...(countMin > 1 && { gangSinceMs: sinceMs }),
   }

@@ -77,7 +77,7 @@ export class ReservedNodes {
     }
     const free = await this.#freeOf(job, candidates, { span, countMin })
     if (!isFound(free)) return free
-    const inOrder = rank === undefined ? shuffle([...free], this.#world.surroundings.rng) : free
+    const inOrder = rank === undefined ? shuffle([...free], this.#world.runtime.rng) : free
     const how = description.reserve!
     const chosen = arranged(inOrder, count, how, placedAmong(this.#ports.nodes, except))
     if (chosen.length >= countMin) return chosen.map(({ id }) => id)
@@ -102,7 +102,7 @@ export class ReservedNodes {
       if (isStopping(thrown)) throw thrown
       return `nobody says how its reservation stands: ${reasonOf(thrown)}`
     }
-    const { wallMs, nowMs, rng } = this.#world.surroundings
+    const { wallMs, nowMs, rng } = this.#world.runtime
     const { reserved, state } = reservation
     if (!reserved) return refused(`${description.reservation} is a job, and no reservation`)
     if (reservation.owner !== owner) return refused('its reservation belongs to another member')
@@ -113,7 +113,7 @@ export class ReservedNodes {
     const conditions = conditionsOf(wantedOf(description)).filter(({ isLive }) => !isLive)
     const isFit = (node: PeerId): boolean => {
       const { attributes } = this.#ports.nodes.get(node) ?? {}
-      return !attributes || conditions.every((condition) => condition.holds(attributes, this.#world.surroundings))
+      return !attributes || conditions.every((condition) => condition.holds(attributes, this.#world.runtime))
     }
     const kept = reservation.units.filter(({ state, isGivenBack }) => state === 'running' && !isGivenBack)
     const fitting = kept.map(({ node }) => node!).filter((node) => !taken.has(node) && isFit(node))
@@ -129,7 +129,7 @@ export class ReservedNodes {
   /** How long a job rests that waits for its reservation to begin, or is one that lacks a node; undefined of every other. */
   restMs(job: JobRecord): number | undefined {
     if (job.view.reserved && job.view.placement === 'placed') return REPLACE_MS
-    const leftMs = (this.#beginMs.get(job) ?? 0) - this.#world.surroundings.nowMs
+    const leftMs = (this.#beginMs.get(job) ?? 0) - this.#world.runtime.nowMs
     return leftMs > 0 ? Math.min(leftMs, REST_MS_MAX) : undefined
   }
 
@@ -139,7 +139,7 @@ export class ReservedNodes {
     wanted: Wanted,
   ): Promise<Found<Node>> {
     const { span, countMin } = wanted
-    const fault = spanFault(span, this.#world.surroundings.wallMs)
+    const fault = spanFault(span, this.#world.runtime.wallMs)
     if (fault !== undefined) return refused(fault)
     const answers = await this.#ask(job, nodes, span)
     const free = nodes.filter((_, index) => answers[index]!.atMs === span.fromMs)

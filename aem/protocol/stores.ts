@@ -22,7 +22,7 @@ export interface JobStore {
    * Resolves where nobody else could write these logs when it was called; `CONTROLLER_SUPERSEDED` where somebody can. Absent: nobody else ever
    * does.
    */
-  demandHeld?(): Promise<void>
+  requireHeld?(): Promise<void>
   /** The log and everything kept with it. */
   remove(jobId: JobId): Promise<void>
 }

@@ -27,8 +27,8 @@ export class TenureWorld implements JobWorld {
     this.#tenure = tenure
   }
 
-  get surroundings(): JobWorld['surroundings'] {
-    return this.#world.surroundings
+  get runtime(): JobWorld['runtime'] {
+    return this.#world.runtime
   }
 
   end(): void {
@@ -36,31 +36,31 @@ export class TenureWorld implements JobWorld {
   }
 
   readonly ask: JobWorld['ask'] = async (to, request) => {
-    this.#demandTenure()
+    this.#requireTenure()
     try {
       return await this.#world.ask(to, request)
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'CONTROLLER_UNKNOWN') throw thrown
-      this.#demandTenure()
+      this.#requireTenure()
       const { home, epoch, mandate } = this.#tenure
       await this.#world.ask(to, { type: 'govern', home, epoch, ...(mandate && { mandate }) })
       return await this.#world.ask(to, request)
     } finally {
-      this.#demandTenure()
+      this.#requireTenure()
     }
   }
 
   readonly sleep: JobWorld['sleep'] = async (delayMs, woken) => {
-    this.#demandTenure()
+    this.#requireTenure()
     await this.#world.sleep(delayMs, woken)
-    this.#demandTenure()
+    this.#requireTenure()
   }
 
   readonly trouble: JobWorld['trouble'] = (about, error) => {
     if (!this.#isOver) this.#world.trouble(about, error)
   }
 
-  #demandTenure(): void {
+  #requireTenure(): void {
     if (this.#isOver) throw new RoostError('CANCELLED', 'another node controls these jobs now')
   }
 }

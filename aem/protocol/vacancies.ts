@@ -1,4 +1,4 @@
-import type { PeerId, Surroundings } from '../../overlay/index.ts'
+import type { PeerId, Runtime } from '../../overlay/index.ts'
 import { VACANCY_MS } from './timing.ts'
 
 /** Kinds of jobs of which it is remembered where they fit; the oldest is forgotten first. */
@@ -19,12 +19,12 @@ interface Found {
  * none had room, that is shared too, and so are the busy nodes in whose queues they wait.
  */
 export class Vacancies {
-  readonly #clock: Pick<Surroundings, 'nowMs'>
+  readonly #clock: Pick<Runtime, 'nowMs'>
   readonly #found = new Map<string, Found>()
   /** How many jobs are asking each at this moment. */
   readonly #askingCounts = new Map<PeerId, number>()
 
-  constructor(clock: Pick<Surroundings, 'nowMs'>) {
+  constructor(clock: Pick<Runtime, 'nowMs'>) {
     this.#clock = clock
   }
 

@@ -56,7 +56,7 @@ export class Checkpoints {
   /** Fetches and keeps a sandbox of a job whose log this node has, from the node that runs that unit. */
   async take(jobId: JobId, unit: SavedSandbox, peer: PeerId | undefined): Promise<void> {
     const { controllers } = this.#dependencies
-    const { node, unitId } = savedUnits(this.#demandView(jobId))[unit.place] ?? {}
+    const { node, unitId } = savedUnits(this.#requireView(jobId))[unit.place] ?? {}
     if (peer === undefined || node !== peer || unitId !== unit.unitId)
       throw new RoostError('DENIED', `${unit.unitId} does not run there in place ${unit.place} of job ${jobId}`)
     const path = `/units/${unit.unitId}/checkpoints/${unit.checkpoint}`
@@ -68,7 +68,7 @@ export class Checkpoints {
 
   /** What is kept of a job here, for the nodes that run it now. */
   async kept(unit: SavedUnit, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
-    const view = this.#demandView(unit.jobId)
+    const view = this.#requireView(unit.jobId)
     if (peer === undefined || !view.units.some(({ node }) => node === peer))
       throw new RoostError('DENIED', 'checkpoints are for the nodes that run the job')
     return this.#answer(unit, part)
@@ -79,7 +79,7 @@ export class Checkpoints {
     const { owner, body } = this.#dependencies.check(decodeStatement(statement), SUBMIT_ACTION, { fresh: false })
     const { job, checkpoint } = readSubmission(body).description.checkpoint?.from ?? {}
     const isAsked = job === unit.jobId && checkpoint === unit.checkpoint
-    if (!isAsked || this.#demandView(unit.jobId).owner !== owner)
+    if (!isAsked || this.#requireView(unit.jobId).owner !== owner)
       throw new RoostError('DENIED', `what was saved of job ${unit.jobId} is for its owner's jobs that name it`)
     return this.#answer(unit, part)
   }
@@ -173,7 +173,7 @@ export class Checkpoints {
     await files.keep({ jobId, ...unit }, unit, write)
   }
 
-  #demandView(jobId: JobId): JobView {
+  #requireView(jobId: JobId): JobView {
     const view = this.#dependencies.view(jobId)
     if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not keep job ${jobId}`)
     return view

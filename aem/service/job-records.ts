@@ -20,7 +20,7 @@ const ENDED_KEPT_MS = 2 * 24 * 3_600_000
  * keepers are all away: there jobs get one that last, and the others when the grid has grown.
  */
 export class JobRecords {
-  readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'surroundings'>
+  readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'>
   readonly #service: Pick<JobService, 'views' | 'tenures'>
   readonly #grid: Pick<Controllers, 'isSmallGrid'>
   /** When the record of a job is to be put again; at once where there is none. */
@@ -30,7 +30,7 @@ export class JobRecords {
   #isPutting = false
 
   constructor(
-    host: Pick<Host, 'self' | 'directory' | 'log' | 'surroundings'>,
+    host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'>,
     service: Pick<JobService, 'views' | 'tenures'>,
     grid: Pick<Controllers, 'isSmallGrid'>,
   ) {
@@ -65,7 +65,7 @@ export class JobRecords {
 
   /** What goes on comes before what has ended. */
   #nextDue(): JobView | undefined {
-    const { nowMs, wallMs } = this.#host.surroundings
+    const { nowMs, wallMs } = this.#host.runtime
     const views = this.#service
       .views()
       .filter((view) => !isFinal(view.state) || wallMs - (view.endedAtMs ?? wallMs) < ENDED_KEPT_MS)
@@ -86,16 +86,16 @@ export class JobRecords {
   }
 
   async #put(view: JobView): Promise<void> {
-    const { directory, log, self, surroundings } = this.#host
+    const { directory, log, self, runtime } = this.#host
     try {
       const tenure = this.#service.tenures.find(({ home }) => home === view.controller)
       const others = (tenure?.mandate?.holders ?? []).filter((holder) => holder !== self)
       const epoch = tenure?.epoch ?? 1
       await directory.publishJob({ jobId: view.id, controllers: [self, ...others], epoch, owner: view.owner })
-      this.#dueMs.set(view.id, surroundings.nowMs + REPUBLISH_MS)
+      this.#dueMs.set(view.id, runtime.nowMs + REPUBLISH_MS)
     } catch (error) {
       // Alone in the grid, or cut off.
-      this.#dueMs.set(view.id, surroundings.nowMs + TICK_MS)
+      this.#dueMs.set(view.id, runtime.nowMs + TICK_MS)
       log.debug({ job: view.id, error }, 'job record not put')
     }
   }

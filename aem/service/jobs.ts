@@ -2,7 +2,7 @@ import { Readable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { asRoostError, RoostError, type Attributes, type Crypto, type PeerId } from '../../overlay/index.ts'
 import type { Caller, JobCaller } from '../../overlay/contract/index.ts'
-import { demandKept, listOutputs, openOutput, Patterns, readOutput, type BackEnd } from '../execution/index.ts'
+import { requireKept, listOutputs, openOutput, Patterns, readOutput, type BackEnd } from '../execution/index.ts'
 import {
   elementReader,
   isJobId,
@@ -142,7 +142,7 @@ export class Jobs {
       ...(description?.notify?.mail !== undefined && !sendsMail && { lacks: NO_MAIL }),
     })
     if (caller.via === 'peer') {
-      this.#demandHeld(caller.peer)
+      this.#requireHeld(caller.peer)
       const view = await submitJob(form, this.#dependencies)
       return submitted(view, view.controller)
     }
@@ -164,7 +164,7 @@ export class Jobs {
   }
 
   /** A home that asks whom it takes for the holder of its board may be wrong for a moment. */
-  #demandHeld(home: PeerId | undefined): void {
+  #requireHeld(home: PeerId | undefined): void {
     const { boards, service, self } = this.#dependencies
     if (home === undefined || !boards.holdersOf(home).includes(self)) return
     if (!service.tenures.some((tenure) => tenure.home === home))
@@ -230,7 +230,7 @@ export class Jobs {
       const response = await elsewhere.ask(id, `/jobs/${id}/description`, passedOn(asking))
       return (await boundedJson(response, JOB_BYTES_MAX)) as Record<string, unknown>
     }
-    readers.demand(await service.find(id), asking)
+    readers.require(await service.find(id), asking)
     const [first] = await service.events(submittedIdOf(id), 1)
     const { body } = first as JobEvent & { readonly type: 'submitted' }
     return (body as { readonly description: Record<string, unknown> }).description
@@ -398,16 +398,16 @@ export class Jobs {
   }
 
   async unitWait(unitId: UnitId, asking: Asking): Promise<UnitWait | undefined> {
-    this.#demandReader(unitId, { ...asking, isPassedOn: true })
+    this.#requireReader(unitId, { ...asking, isPassedOn: true })
     return this.#dependencies.launcher.waitOf(unitId)
   }
 
   async unitOutput(unitId: UnitId, query: OutputQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
     const { launcher } = this.#dependencies
     const { signal } = asking
-    this.#demandReader(unitId, asking)
+    this.#requireReader(unitId, asking)
     const file = launcher.directoryOf(unitId).stream(query.stream)
-    await demandKept(file, query.from)
+    await requireKept(file, query.from)
     return readOutput(file, {
       from: query.from,
       signal,
@@ -417,23 +417,23 @@ export class Jobs {
 
   async unitFiles(unitId: UnitId, asking: Asking): Promise<OutputFiles> {
     const { launcher } = this.#dependencies
-    this.#demandReader(unitId, asking)
+    this.#requireReader(unitId, asking)
     return listOutputs(launcher.directoryOf(unitId).work, launcher.orderOf(unitId)?.outputs ?? [])
   }
 
   async unitFile(unitId: UnitId, name: string, asking: Asking): Promise<ReadableStream<Uint8Array>> {
     const { launcher } = this.#dependencies
-    this.#demandReader(unitId, asking)
+    this.#requireReader(unitId, asking)
     const outputs = launcher.orderOf(unitId)?.outputs ?? []
     const handle = await openOutput(launcher.directoryOf(unitId).work, outputs, name)
     return Readable.toWeb(handle.createReadStream()) as ReadableStream<Uint8Array>
   }
 
   /** What a unit has left here is its owner's; one that has left nothing is `UNIT_NOT_FOUND`. */
-  #demandReader(unitId: UnitId, asking: Asking): void {
+  #requireReader(unitId: UnitId, asking: Asking): void {
     const { launcher, readers } = this.#dependencies
     const order = launcher.orderOf(unitId)
-    if (order !== undefined) readers.demand({ id: order.jobId, owner: order.owner }, asking)
+    if (order !== undefined) readers.require({ id: order.jobId, owner: order.owner }, asking)
     else launcher.directoryOf(unitId)
   }
 

@@ -1,4 +1,4 @@
-import { asRoostError, type Crypto, type PeerId, type Surroundings } from '../../overlay/index.ts'
+import { asRoostError, type Crypto, type PeerId, type Runtime } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import { isTrueRecord, type UsageRecord } from '../protocol/index.ts'
 import type { UsageLedger } from '../store/index.ts'
@@ -16,7 +16,7 @@ export interface PastUsageDependencies {
   readonly ledger: UsageLedger
   readonly controllers: Pick<Controllers, 'ask'>
   readonly crypto: Pick<Crypto, 'verify'>
-  readonly surroundings: Pick<Surroundings, 'nowMs' | 'wallMs'>
+  readonly runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
   readonly log: Log
   readonly kept: () => readonly Kept[]
 }
@@ -68,8 +68,8 @@ export class PastUsage {
   }
 
   #lookWhereDue(): void {
-    const { kept, surroundings } = this.#dependencies
-    const now = { atMs: surroundings.nowMs, homesCount: kept().length }
+    const { kept, runtime } = this.#dependencies
+    const now = { atMs: runtime.nowMs, homesCount: kept().length }
     const isDue = now.homesCount > this.#lastLook.homesCount || now.atMs - this.#lastLook.atMs >= LOOK_MS
     if (!isDue || this.#isLooking) return
     this.#lastLook = now
@@ -77,9 +77,9 @@ export class PastUsage {
   }
 
   async #lookAt({ home, holders }: Kept): Promise<void> {
-    const { self, ledger, surroundings } = this.#dependencies
+    const { self, ledger, runtime } = this.#dependencies
     const others = holders.filter((holder) => holder !== self)
-    const { wallMs } = surroundings
+    const { wallMs } = runtime
     const wholeMs = await ledger.wholeUntil(home)
     if (wholeMs !== undefined && wallMs - wholeMs < AWAY_MS / 2) return
     if (wholeMs === undefined || wallMs - wholeMs > AWAY_MS) {

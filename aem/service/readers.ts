@@ -3,7 +3,7 @@ import {
   STATEMENT_AGE_MS_MAX,
   STATEMENT_AHEAD_MS_MAX,
   type PeerId,
-  type Surroundings,
+  type Runtime,
 } from '../../overlay/index.ts'
 import type { Caller, SignedStatement } from '../../overlay/contract/index.ts'
 import {
@@ -41,11 +41,11 @@ export function comesBy(via: PeerId, caller: Caller, self: PeerId): boolean {
  */
 export class Readers {
   readonly #check: CheckStatement
-  readonly #surroundings: Pick<Surroundings, 'wallMs' | 'self'>
+  readonly #runtime: Pick<Runtime, 'wallMs' | 'self'>
 
-  constructor(check: CheckStatement, surroundings: Pick<Surroundings, 'wallMs' | 'self'>) {
+  constructor(check: CheckStatement, runtime: Pick<Runtime, 'wallMs' | 'self'>) {
     this.#check = check
-    this.#surroundings = surroundings
+    this.#runtime = runtime
   }
 
   /** Whether a request comes from who may read all of a job; who may read an array may read its elements. A statement that is not in order is refused as such. */
@@ -53,15 +53,15 @@ export class Readers {
     if (statement === undefined) return false
     const value = decodeStatement(Buffer.from(statement, 'base64'))
     const { owner, body } = this.#check(value, READ_ACTION, { fresh: false })
-    const ageMs = this.#surroundings.wallMs - (value as unknown as SignedStatement).statement.atMs
+    const ageMs = this.#runtime.wallMs - (value as unknown as SignedStatement).statement.atMs
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
       throw new RoostError('STATEMENT_STALE', 'this signed request is not taken: it is not of now')
     const { jobId, via } = readReading(body)
-    if (!isPassedOn && !comesBy(via, caller, this.#surroundings.self)) return false
+    if (!isPassedOn && !comesBy(via, caller, this.#runtime.self)) return false
     return jobId === submittedIdOf(job.id) && owner === job.owner
   }
 
-  demand(job: { readonly id: JobId; readonly owner: PeerId }, reading: Reading): void {
+  require(job: { readonly id: JobId; readonly owner: PeerId }, reading: Reading): void {
     if (this.mayRead(job, reading)) return
     throw new RoostError('DENIED', `only its owner may read this of job ${job.id}`, {
       hint: '`roost show JOB` says whose it is and how it stands',

@@ -68,17 +68,17 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const jobLogs = openJobLogs(database)
   const archive = new DiskArchive(database, {
     ageMaxMs: Math.max(JOB_RETENTION.ageMaxMs, keep.keepMs ?? 0),
-    wallMs: () => host.surroundings.wallMs,
+    wallMs: () => host.runtime.wallMs,
     onTrouble: (error) => log.warn({ error }, 'old jobs stay in the archive'),
   })
   const loneJobs = new LoneJobs(withInputs(withArchive(jobLogs, archive), inputs), await openBoardMark(database))
   const ledger = await UsageLedger.open(database)
-  const toldStore = await ToldStore.open(database, host.surroundings)
+  const toldStore = await ToldStore.open(database, host.runtime)
   const mailCommand = mailCommandOf(host)
   const growth = new Growth()
   const controllers: Controllers = new Controllers(host, (jobId, search) => service.findController(jobId, search))
   const check = checkWith(trust)
-  if (!loneJobs.isClosed) await forgetOldJobs(loneJobs, { wallMs: host.surroundings.wallMs, log })
+  if (!loneJobs.isClosed) await forgetOldJobs(loneJobs, { wallMs: host.runtime.wallMs, log })
 
   const fetchInput: FetchInput = async (order, name, signal) => {
     const input = order.inputs.find((file) => file.name === name)!
@@ -107,7 +107,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     view: (jobId) => service.view(jobId) ?? boards.view(jobId),
     elsewhere: { look: (jobId) => elsewhere.look(jobId) },
     check,
-    wallMs: () => host.surroundings.wallMs,
+    wallMs: () => host.runtime.wallMs,
   })
   const sandboxCopies = new SandboxCopies({
     self,
@@ -166,7 +166,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     },
     homeOf,
     archive: (jobId, events) => archive.put(jobId, events),
-    expired: (ended) => expiredJobs(ended, host.surroundings.wallMs),
+    expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
   })
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, elsewhere, check })
   await service.start(env)
@@ -194,18 +194,18 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     growth,
     check,
     sendsMail: mailCommand !== undefined,
-    readers: new Readers(check, host.surroundings),
-    crypto: host.surroundings.crypto,
+    readers: new Readers(check, host.runtime),
+    crypto: host.runtime.crypto,
     hasVolumes: files !== undefined,
     elsewhere,
-    sessions: new ExecSessions(launcher, check, host.surroundings.self),
+    sessions: new ExecSessions(launcher, check, host.runtime.self),
   })
-  const { nodes, surroundings } = host
+  const { nodes, runtime } = host
   const watch = new Watch({ self, nodes, service, launcher, controllers })
-  const { crypto } = surroundings
-  const pastUsage = new PastUsage({ self, ledger, controllers, crypto, surroundings, log, kept: () => boards.kept })
+  const { crypto } = runtime
+  const pastUsage = new PastUsage({ self, ledger, controllers, crypto, runtime, log, kept: () => boards.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
-  const whyNot = new WhyNot({ self, nodes, surroundings, service, boards, controllers, jobs })
+  const whyNot = new WhyNot({ self, nodes, runtime, service, boards, controllers, jobs })
   return {
     routes: asRoutes(jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxCopies, sandboxFiles })),
     checks: () => launcher.checks(),

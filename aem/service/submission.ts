@@ -45,7 +45,7 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
         hint: 'submit it at a node that has: `roost fs ls` lists volumes there',
       },
     )
-  demandFeasible(description)
+  requireFeasible(description)
   const submitted = await service.submitted(form.statement)
   if (submitted) return submitted
   await inputs.write(jobId, files, bytesByName(files, form))
@@ -61,7 +61,7 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
 }
 
 /** Not where descriptions are read: so are the logs of jobs that were taken without this. */
-function demandFeasible({ arrangement, nodes, stage }: JobDescription): void {
+function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
   if ((arrangement?.placesMin ?? 0) > nodes)
     throw malformedJob(['spread', 'min'], `${nodes} nodes cannot be in more places than that`)
   const fault = patternsFault(stage.out)

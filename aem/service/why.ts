@@ -56,7 +56,7 @@ const WHY_BYTES_MAX = 4_194_304
 export interface WhyDependencies {
   readonly self: PeerId
   readonly nodes: Host['nodes']
-  readonly surroundings: Host['surroundings']
+  readonly runtime: Host['runtime']
   readonly service: Pick<
     JobService,
     'answersFor' | 'view' | 'find' | 'refusals' | 'places' | 'room' | 'avoided' | 'forgive' | 'tenures'
@@ -116,14 +116,14 @@ export class WhyNot {
 
   /** Nodes that get no jobs from this one for a while, or from who controls its jobs in its place. */
   async avoided(asking: Asking): Promise<AvoidedNodes> {
-    const { service, nodes, surroundings } = this.#dependencies
+    const { service, nodes, runtime } = this.#dependencies
     const answer = await this.#askHolder('GET', '/avoided', asking)
     const there = answer === undefined ? [] : avoidedSchema.parse(answer).nodes
     const here = [...service.avoided].map(([id, { jobs, untilMs }]) => ({
       id,
       name: nodes.get(id)?.name ?? '',
       jobs: [...jobs],
-      leftMs: untilMs - surroundings.nowMs,
+      leftMs: untilMs - runtime.nowMs,
     }))
     return { nodes: [...here, ...there.filter(({ id }) => !service.avoided.has(id))] }
   }
@@ -164,17 +164,17 @@ export class WhyNot {
       throw new RoostError('BUSY', 'others ask why, too, at this moment', { hint: 'try again in a few seconds' })
     this.#underWayCount++
     try {
-      const { surroundings } = this.#dependencies
+      const { runtime } = this.#dependencies
       const { facts, isWhole } = await this.#look(description, { jobId, signal })
       const coverage = { nodesCount: facts.length, isWhole }
-      const first = explain(description, facts, { coverage, surroundings, lack })
+      const first = explain(description, facts, { coverage, runtime, lack })
       const asked = ['busy', 'free'].flatMap((wanted) =>
         first.nodes.filter(({ kind }) => kind === wanted).slice(0, ROOMS_ASKED_MAX),
       )
       if (asked.length === 0) return first
       const rooms = await this.#rooms(asked.map(({ id }) => id))
       const informed = facts.map((node) => (rooms.has(node.id) ? { ...node, room: rooms.get(node.id)! } : node))
-      return explain(description, informed, { coverage, surroundings, lack })
+      return explain(description, informed, { coverage, runtime, lack })
     } finally {
       this.#underWayCount--
     }
@@ -185,7 +185,7 @@ export class WhyNot {
     description: JobDescription,
     { jobId, signal }: { readonly jobId: JobId | undefined; readonly signal: AbortSignal },
   ): Promise<{ facts: readonly NodeFacts[]; isWhole: boolean }> {
-    const { self, nodes, service, surroundings } = this.#dependencies
+    const { self, nodes, service, runtime } = this.#dependencies
     const limits = { timeoutMs: ASK_MS, signal }
     const everyone = await nodes.find({ where: 'true', count: WHY_NODES_MAX }, limits)
     const isWhole = everyone.explanation.complete
@@ -207,8 +207,8 @@ export class WhyNot {
         attributes,
         hasAnswered: true,
         ...(queued && { queued }),
-        ...(refusal && { refusal: { reason: refusal.reason, agoMs: surroundings.nowMs - refusal.atMs } }),
-        ...(bad && { avoided: { jobsCount: bad.jobs.length, leftMs: bad.untilMs - surroundings.nowMs } }),
+        ...(refusal && { refusal: { reason: refusal.reason, agoMs: runtime.nowMs - refusal.atMs } }),
+        ...(bad && { avoided: { jobsCount: bad.jobs.length, leftMs: bad.untilMs - runtime.nowMs } }),
       })
     }
     const silent = new Set(everyone.rejections.filter(({ reason }) => reason === 'silent').map(({ id }) => id))

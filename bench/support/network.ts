@@ -1,4 +1,4 @@
-import { createSurroundings, generateKey, rawPrivateKey } from '../../node/keys/index.ts'
+import { createRuntime, generateKey, rawPrivateKey } from '../../node/keys/index.ts'
 import { createNetwork, type Network } from '../../node/net/index.ts'
 
 /** A daemon's network that everybody may join. */
@@ -8,7 +8,7 @@ export async function startNetwork(): Promise<Network> {
   return await createNetwork(
     { privateKey: rawPrivateKey(key), listen: ['/ip4/127.0.0.1/tcp/0'] },
     {
-      surroundings: createSurroundings(key),
+      runtime: createRuntime(key),
       admission: { present: () => 'member', check: () => ({ untilMs: Date.now() + 3_600_000 }) },
       vo: () => '0'.repeat(64),
       log: { debug: nothing, info: nothing, warn: console.error, error: console.error },

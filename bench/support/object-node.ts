@@ -27,7 +27,7 @@ export async function startObjectNode(directory: string, capacityBytes: number):
   const known = new Map([[network.self, network.addresses()]])
   const host = {
     self: network.self,
-    surroundings: network.surroundings,
+    runtime: network.runtime,
     peerFetch: (peer: PeerId) => network.peerFetch(peer),
     nodes: { get: (id: PeerId) => ({ id, addresses: known.get(id) ?? [] }) as unknown as NodeInfo } as Host['nodes'],
   }

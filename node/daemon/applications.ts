@@ -71,7 +71,7 @@ export class DaemonApplications {
         checkMember: (statement) => trust.check(statement, PUBLISH_ACTION, { fresh: false }),
         onRefused: (peer, reason) => network.blame(peer, { protocol: 'applications', reason }),
       },
-      network.surroundings,
+      network.runtime,
     )
     this.#directory.start(network.serve(applicationsWire, this.#directory))
   }
@@ -153,7 +153,7 @@ export class DaemonApplications {
   /** Nodes that are not known to be gone. Looked up anew after a moment: sixteen shards may ask at once, each second. */
   #living(): readonly PeerId[] {
     const { discovery, network } = this.#parts
-    const { nowMs } = network.surroundings
+    const { nowMs } = network.runtime
     if (nowMs - this.#known.atMs >= KNOWN_MS)
       this.#known = { atMs: nowMs, ids: discovery.list().flatMap(({ id, state }) => (isGone(state) ? [] : [id])) }
     return this.#known.ids
@@ -168,7 +168,7 @@ export class DaemonApplications {
       attributes: publication.attributes ?? {},
       ttlMs: publication.ttlMs ?? APPLICATION_TTL_MS_DEFAULT,
     })
-    this.#demandOwn(fields, owner)
+    this.#requireOwn(fields, owner)
     const kept: KeptPublication = { fields, owner, ...(statement !== undefined && { statement }) }
     const replaced = this.#kept.get(keyOf(fields))
     try {
@@ -195,7 +195,7 @@ export class DaemonApplications {
     await Promise.all(own.map((kept) => this.#takeBack(kept)))
   }
 
-  #demandOwn(fields: PublicationFields, owner: Owner): void {
+  #requireOwn(fields: PublicationFields, owner: Owner): void {
     const known = this.#kept.get(keyOf(fields))
     if (known !== undefined && owner.type !== 'node' && !isSame(known.owner, owner))
       throw new RoostError('CONFLICT', `${fields.name} is published here by somebody else`, {

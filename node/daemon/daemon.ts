@@ -3,7 +3,7 @@ import type { Logger } from 'pino'
 import type { Discovery } from '../../overlay/index.ts'
 import { openDataDirectory } from '../data/index.ts'
 import type { BuiltInPlugins, PluginHost } from '../host/index.ts'
-import { createSurroundings, loadOrCreateKey } from '../keys/index.ts'
+import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
 import { measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import type { Network } from '../net/index.ts'
@@ -78,8 +78,8 @@ async function start(
   const data = await openDataDirectory(options.dataDir)
   ends.push(() => data.close())
   const nodeKey = await loadOrCreateKey(data.file('node.key'))
-  const surroundings = createSurroundings(nodeKey)
-  const { vo, network, contacts } = await enterGrid(options, { data, nodeKey, surroundings, log })
+  const runtime = createRuntime(nodeKey)
+  const { vo, network, contacts } = await enterGrid(options, { data, nodeKey, runtime, log })
   ends.push(() => network.stop())
 
   const keepsakes = new Keepsakes(data, log)
@@ -87,7 +87,7 @@ async function start(
     { vo, network, keep: (charter) => keepsakes.keepCharter(charter), log },
     await keepsakes.charter(),
   )
-  const maintenance = new MaintenancePlan(keepsakes, surroundings)
+  const maintenance = new MaintenancePlan(keepsakes, runtime)
   await maintenance.load()
   const self = new SelfDescription(keepsakes, options, maintenance)
   await self.load()

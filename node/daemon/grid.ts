@@ -1,4 +1,4 @@
-import type { PeerId, Plain, Surroundings } from '../../overlay/index.ts'
+import type { PeerId, Plain, Runtime } from '../../overlay/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
@@ -22,9 +22,9 @@ export interface InGrid {
  */
 export async function enterGrid(
   options: DaemonOptions,
-  parts: { data: DataDirectory; nodeKey: Key; surroundings: Surroundings; log: Log },
+  parts: { data: DataDirectory; nodeKey: Key; runtime: Runtime; log: Log },
 ): Promise<InGrid> {
-  const { data, nodeKey, surroundings, log } = parts
+  const { data, nodeKey, runtime, log } = parts
   const dependencies: VoDependencies = { data, nodeKey, user: await openUser(options.userDir) }
   let vo = options.ticket === undefined ? await loadOrCreate(dependencies, options) : undefined
   const entered = (): Vo => {
@@ -42,7 +42,7 @@ export async function enterGrid(
       listen: options.listen.map((address) => multiaddrOf(address, options.port)),
       store: data.db,
     },
-    { admission, surroundings, vo: () => entered().fingerprint, log },
+    { admission, runtime, vo: () => entered().fingerprint, log },
   )
   try {
     vo ??= await redeem(dependencies, options, network)

@@ -1,4 +1,4 @@
-import { Mutex, RoostError, type Attributes, type Surroundings } from '../../overlay/index.ts'
+import { Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/index.ts'
 import type { Maintenance, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import type { MaintenanceRequest } from '../surface/index.ts'
 import type { Keepsakes } from './kept.ts'
@@ -9,16 +9,13 @@ const WINDOWS_COUNT_MAX = 100
 /** When this node takes no work, as its owner said: on its disk, so that a restart takes nothing back. */
 export class MaintenancePlan implements Maintenance {
   readonly #keepsakes: Pick<Keepsakes, 'maintenance' | 'keepMaintenance'>
-  readonly #surroundings: Pick<Surroundings, 'wallMs'>
+  readonly #runtime: Pick<Runtime, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
   readonly #mutex = new Mutex()
 
-  constructor(
-    keepsakes: Pick<Keepsakes, 'maintenance' | 'keepMaintenance'>,
-    surroundings: Pick<Surroundings, 'wallMs'>,
-  ) {
+  constructor(keepsakes: Pick<Keepsakes, 'maintenance' | 'keepMaintenance'>, runtime: Pick<Runtime, 'wallMs'>) {
     this.#keepsakes = keepsakes
-    this.#surroundings = surroundings
+    this.#runtime = runtime
   }
 
   async load(): Promise<void> {
@@ -26,7 +23,7 @@ export class MaintenancePlan implements Maintenance {
   }
 
   windows(): readonly MaintenanceWindow[] {
-    const { wallMs } = this.#surroundings
+    const { wallMs } = this.#runtime
     return this.#windows.filter(({ untilMs = Infinity }) => wallMs < untilMs)
   }
 
@@ -42,7 +39,7 @@ export class MaintenancePlan implements Maintenance {
   /** Where it says no time it begins now, in place of what is on. `USAGE` where the time is past, `CONFLICT` where too much is planned. */
   add({ atMs, forMs, reason, movesOut }: MaintenanceRequest): Promise<void> {
     return this.#change((windows) => {
-      const { wallMs } = this.#surroundings
+      const { wallMs } = this.#runtime
       if (atMs !== undefined && atMs < wallMs)
         throw new RoostError('USAGE', 'maintenance cannot begin in the past', { hint: 'without a time it begins now' })
       const fromMs = atMs ?? Math.floor(wallMs)
@@ -75,6 +72,6 @@ export class MaintenancePlan implements Maintenance {
   }
 
   #isOn({ fromMs }: MaintenanceWindow): boolean {
-    return fromMs <= this.#surroundings.wallMs
+    return fromMs <= this.#runtime.wallMs
   }
 }

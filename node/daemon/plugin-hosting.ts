@@ -23,7 +23,7 @@ export interface PluginHostingDependencies {
   readonly network: Network
   readonly nodes: Nodes
   readonly trust: Trust
-  readonly policy: Policy
+  readonly policy: Omit<Policy, 'demand'>
   readonly maintenance: Maintenance
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
@@ -65,7 +65,8 @@ export async function leaseHost(
     dataDir,
     config,
     log: dependencies.log.child({ plugin: plugin.name }),
-    surroundings: network.surroundings,
+    runtime: network.runtime,
+    surroundings: network.runtime,
     nodes: {
       list: () => nodes.list(),
       get: (id) => nodes.get(id),
@@ -80,7 +81,11 @@ export async function leaseHost(
       subscribe: (key, options, listener) => noted(network.events.subscribe(key, options, listener)),
     },
     trust: dependencies.trust,
-    policy: { declare: (schema) => policy.declare(schema), demand: (request) => policy.demand(request) },
+    policy: {
+      declare: (schema) => policy.declare(schema),
+      authorize: (request) => policy.authorize(request),
+      demand: (request) => policy.authorize(request),
+    },
     maintenance: dependencies.maintenance,
     mount(wire, protocol, onEvent) {
       noted(() => network.unmount(wire.id))

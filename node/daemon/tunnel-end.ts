@@ -22,7 +22,7 @@ export interface TunnelAsked {
  * Who may connect: nodes that the VO has admitted, to what is published under it. The gate has let in nobody else; a finer policy has its
  * place here. Throws `DENIED`.
  */
-export function demandMayConnect({ record, vo }: TunnelAsked): void {
+export function requireMayConnect({ record, vo }: TunnelAsked): void {
   if (record.vo !== vo) throw new RoostError('DENIED', `${record.name} is published in another grid`)
 }
 
@@ -43,7 +43,7 @@ export async function connectToEndpoint(
   const address = signed?.record.endpoints[endpoint]
   if (signed === undefined || address === undefined)
     throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish that endpoint of ${name}`)
-  demandMayConnect({ peer, record: signed.record, vo })
+  requireMayConnect({ peer, record: signed.record, vo })
   const { hostname, port } = new URL(address)
   const host = hostname.replace(/^\[|\]$/g, '')
   if (!isHere(host))

@@ -179,7 +179,7 @@ class Listener {
     const nowMs = performance.now()
     for (const [key, untilMs] of this.#avoided) if (untilMs <= nowMs) this.#avoided.delete(key)
     const isAvoided = (target: TunnelTarget): boolean => this.#avoided.has(keyOf(target))
-    const shuffled = shuffle(targets, this.#parts.network.surroundings.rng)
+    const shuffled = shuffle(targets, this.#parts.network.runtime.rng)
     return [...shuffled.filter((target) => !isAvoided(target)), ...shuffled.filter(isAvoided)]
   }
 

@@ -75,7 +75,7 @@ export class SoundLevel extends (Level as unknown as Base) {
 
   async #reopen(): Promise<void> {
     if (this.#isEnded) throw new RoostError('STORE_FAILED', `the database ${this.location} is closed`)
-    await this.#demandRoom()
+    await this.#requireRoom()
     await this.close()
     await this.#openAgain()
   }
@@ -92,7 +92,7 @@ export class SoundLevel extends (Level as unknown as Base) {
   }
 
   /** A database that was closed and cannot be opened for want of space could not even be read. */
-  async #demandRoom(): Promise<void> {
+  async #requireRoom(): Promise<void> {
     let neededBytes = REOPEN_BYTES
     for (const name of await readdir(this.location))
       if (name.endsWith('.log')) neededBytes += (await stat(join(this.location, name))).size

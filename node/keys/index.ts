@@ -4,7 +4,7 @@ export { loadKey, loadOrCreateKey, readPrivateFile } from './key-file.ts'
 export { generateKey, importPublicKey, rawPrivateKey, rawPublicKey, spkiOf } from './key.ts'
 export type { Key } from './key.ts'
 export { peerIdOf, publicKeyOf } from './peer-id.ts'
-export { createSurroundings, systemRng } from './surroundings.ts'
+export { createRuntime, systemRng } from './runtime.ts'
 export {
   loadMemberCertificate,
   membershipsOf,

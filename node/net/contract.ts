@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
 import type { Events, Fetch, JobDirectory, Log } from '../../overlay/contract/index.ts'
-import type { CutOff, PeerId, Plain, ProtocolHost, Surroundings } from '../../overlay/index.ts'
+import type { CutOff, PeerId, Plain, ProtocolHost, Runtime } from '../../overlay/index.ts'
 import type { Misfit } from './versions.ts'
 
 /** What the daemon gets from the network and what it must bring: all that is known of libp2p outside this folder. */
@@ -25,7 +25,7 @@ export interface Admitted {
 }
 
 export interface NetworkOptions {
-  /** The node's ed25519 key: seed and public key, 64 bytes, as `rawPrivateKey` gives it. It must be that of `surroundings.self`. */
+  /** The node's ed25519 key: seed and public key, 64 bytes, as `rawPrivateKey` gives it. It must be that of `runtime.self`. */
   readonly privateKey: Uint8Array
   /** Multiaddrs to listen on, for example `/ip4/0.0.0.0/tcp/4510`; port 0 takes any free one. Empty: dials only. */
   readonly listen: readonly string[]
@@ -76,7 +76,7 @@ export interface Witness {
 export interface NetworkDependencies {
   readonly admission: Admission
   /** The node's name, clocks, chance and signatures: what protocols get in their `Env`. */
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   /** Fingerprint of the VO's authority, which stands in directory records. Read when it is needed, since a joining node has none yet. */
   readonly vo: () => string
   readonly log: Log
@@ -110,7 +110,7 @@ export interface Network extends ProtocolHost {
    * refused and not dialed for a while.
    */
   blame(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void
-  /** Peers that are cut off now; times are those of `surroundings.nowMs`. */
+  /** Peers that are cut off now; times are those of `runtime.nowMs`. */
   cutOffs(): readonly CutOff[]
   /** Protocols that peers speak in other versions only, met lately. */
   misfits(): readonly Misfit[]

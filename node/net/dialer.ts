@@ -26,7 +26,7 @@ const NEAR_MS = 1_500
 export interface DialerDependencies {
   readonly versions: Versions
   /** Throws for peers that are not dialed. */
-  readonly demandWelcome: (peer: PeerId) => void
+  readonly requireWelcome: (peer: PeerId) => void
   /** Knows the hosts of our subnets. */
   readonly isNear: (host: string) => boolean
   readonly nowMs: () => number
@@ -36,17 +36,17 @@ export class Dialer {
   readonly #libp2p: Libp2p
   readonly #gate: Gate
   readonly #versions: Versions
-  readonly #demandWelcome: (peer: PeerId) => void
+  readonly #requireWelcome: (peer: PeerId) => void
   readonly #isNear: (host: string) => boolean
   readonly #rebuffs: Rebuffs
   readonly #known = new Map<PeerId, readonly Multiaddr[]>()
 
-  constructor(libp2p: Libp2p, gate: Gate, { versions, demandWelcome, isNear, nowMs }: DialerDependencies) {
+  constructor(libp2p: Libp2p, gate: Gate, { versions, requireWelcome, isNear, nowMs }: DialerDependencies) {
     this.#rebuffs = new Rebuffs(nowMs)
     this.#versions = versions
     this.#libp2p = libp2p
     this.#gate = gate
-    this.#demandWelcome = demandWelcome
+    this.#requireWelcome = requireWelcome
     this.#isNear = isNear
   }
 
@@ -66,11 +66,11 @@ export class Dialer {
     const open = this.#gate.connectionTo(peer)
     if (open !== undefined) return open
     try {
-      this.#demandWelcome(peer)
+      this.#requireWelcome(peer)
     } catch (cause) {
       throw unreachable(peer, cause)
     }
-    this.#rebuffs.demandNone(peer)
+    this.#rebuffs.requireNone(peer)
     let connection = await this.#dial(peer, false)
     // It may be left from before we, or they, had the right credentials.
     if (this.#gate.isRefused(connection)) connection = await this.#dial(peer, true)

@@ -12,7 +12,7 @@ import type {
   Plain,
   Protocol,
   Service,
-  Surroundings,
+  Runtime,
   Wire,
 } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
@@ -20,7 +20,7 @@ import { after } from './clock.ts'
 import type { Counters } from './counters.ts'
 import { BODY_BYTES_MAX, decodeEnvelope, decodeError, encodeEnvelope, encodeError } from './envelope.ts'
 import type { Envelope } from './envelope.ts'
-import { Conversations } from './conversations.ts'
+import { RpcScope } from './rpc-scope.ts'
 import { protocolName } from './judge.ts'
 import { Link, cancelled } from './link.ts'
 import { Seat } from './seat.ts'
@@ -28,7 +28,7 @@ import type { Versions } from './versions.ts'
 import { askByVersion, newestCallWire, wordsFor } from './wording.ts'
 
 /**
- * Drives protocols and conversations on the real network: what `Env` and `CallEnv` promise, over one framed stream a peer. A frame
+ * Drives protocols and RPCs on the real network: what `Env` and `CallEnv` promise, over one framed stream a peer. A frame
  * is decoded in two steps, its envelope first, so that the bound of the wire that it is for holds before its body is looked
  * at. Whatever a peer sends ends in a parsed message, an answer, or a count against the peer, which is cut off when there are too
  * many (`Judge`).
@@ -42,7 +42,7 @@ const REFUSALS_COUNT_MAX = 64
 const REFUSAL_MS = 10_000
 
 export interface DriverDependencies {
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly log: Log
   readonly counters: Counters
   readonly versions: Versions
@@ -110,9 +110,9 @@ export class Driver {
     protocol: Protocol<Message, Timer, Event>,
     onEvent: (event: Event) => void,
   ): Env<Message, Timer, Event> {
-    const { surroundings, log, counters } = this.#dependencies
+    const { runtime, log, counters } = this.#dependencies
     const send = (to: PeerId, message: Message): void => this.#send(to, wire, message)
-    const seat = new Seat<Message, Timer, Event>(wire.id, protocol, onEvent, { surroundings, log, counters, send })
+    const seat = new Seat<Message, Timer, Event>(wire.id, protocol, onEvent, { runtime, log, counters, send })
     const { messageBytesMax } = wire
     this.#addChannels(
       [wire, ...(wire.older ?? [])].map(({ id, parse }) => ({
@@ -132,8 +132,8 @@ export class Driver {
   }
 
   serve<Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>): CallEnv<Request, Reply> {
-    const { surroundings } = this.#dependencies
-    const conversations = new Conversations(surroundings)
+    const { runtime } = this.#dependencies
+    const scope = new RpcScope(runtime)
     const { messageBytesMax } = wire
     const encodeReply = (reply: Plain | undefined): Uint8Array => {
       const body = encode(reply)
@@ -150,13 +150,13 @@ export class Driver {
           const request = this.#read(from, body, { id, messageBytesMax }, parseRequest)
           return encodeReply(expressReply(await service.answer(from, request)))
         },
-        leave: () => conversations.leave(),
+        leave: () => scope.leave(),
       })),
     )
-    return conversations.env<Request, Reply>(async (to, request, options) => {
+    return scope.env<Request, Reply>(async (to, request, options) => {
       const { id, reply: body } = await askByVersion(
         { to, request, versions, ...options },
-        { self: surroundings.self, nowMs: () => surroundings.nowMs, chosen: this.#dependencies.versions },
+        { self: runtime.self, nowMs: () => runtime.nowMs, chosen: this.#dependencies.versions },
         (version, words, limits) => this.#call(to, { id: version, messageBytesMax }, words, limits),
       )
       try {
@@ -236,7 +236,7 @@ export class Driver {
         'MESSAGE_TOO_LARGE',
         `a request of ${body.length} bytes where ${wire.messageBytesMax} are the bound`,
       )
-    if (to === this.#dependencies.surroundings.self) return await this.#answerSelf(wire.id, body, options)
+    if (to === this.#dependencies.runtime.self) return await this.#answerSelf(wire.id, body, options)
     const frameOf = (id: number): Uint8Array => encodeEnvelope({ channel: wire.id, kind: 'request', id, body })
     addTo(this.#openCallCounts, wire.id, 1)
     try {
@@ -247,7 +247,7 @@ export class Driver {
   }
 
   async #answerSelf(wireId: string, body: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
-    const { self } = this.#dependencies.surroundings
+    const { self } = this.#dependencies.runtime
     const limit = Promise.withResolvers<never>()
     const late = (): RoostError =>
       new RoostError('CALL_TIMEOUT', `no answer within ${timeoutMs} ms`, { certain: false })
@@ -268,9 +268,9 @@ export class Driver {
   #peer(id: PeerId): Peer {
     const known = this.#peers.get(id)
     if (known !== undefined) return known
-    const { surroundings, counters, open } = this.#dependencies
+    const { runtime, counters, open } = this.#dependencies
     const link = new Link(id, {
-      self: surroundings.self,
+      self: runtime.self,
       counters,
       open: () => open(id),
       onFrame: (frame) => this.#take(id, peer, frame),
@@ -316,12 +316,12 @@ export class Driver {
 
   /** Says what is spoken instead: a message waits for no answer, and who sent it would go on for ever. */
   #refuseMessage({ link, refusedMs }: Peer, channel: string): void {
-    const { counters, versions, surroundings } = this.#dependencies
+    const { counters, versions, runtime } = this.#dependencies
     counters.add('grid_unknown_protocol_frames')
     const lastMs = refusedMs.get(channel)
     if (lastMs === undefined && refusedMs.size >= REFUSALS_COUNT_MAX) return
-    if (lastMs !== undefined && surroundings.nowMs - lastMs < REFUSAL_MS) return
-    refusedMs.set(channel, surroundings.nowMs)
+    if (lastMs !== undefined && runtime.nowMs - lastMs < REFUSAL_MS) return
+    refusedMs.set(channel, runtime.nowMs)
     const body = encodeError(versions.refusal(channel))
     link.answer(encodeEnvelope({ channel, kind: 'error', id: MESSAGE_REFUSED_ID, body }))
   }
@@ -395,8 +395,8 @@ export class Driver {
   }
 
   #blame(peer: PeerId, protocol: string, reason: string): void {
-    const { surroundings, blame } = this.#dependencies
-    if (peer !== surroundings.self) blame(peer, protocol, reason)
+    const { runtime, blame } = this.#dependencies
+    if (peer !== runtime.self) blame(peer, protocol, reason)
   }
 }
 

@@ -41,7 +41,7 @@ export class Judge {
   }
 
   /** Throws `NOT_ADMITTED` for a peer that is cut off, and says for how long. */
-  demandWelcome(peer: PeerId): void {
+  requireWelcome(peer: PeerId): void {
     const nowMs = this.#dependencies.nowMs()
     const cutOff = this.#scores.cutOffOf(peer, nowMs)
     if (cutOff === undefined) return
@@ -57,7 +57,7 @@ export class Judge {
     return {
       present: () => admission.present(),
       check: (peer, presented) => {
-        this.demandWelcome(peer)
+        this.requireWelcome(peer)
         return admission.check(peer, presented)
       },
     }

@@ -12,7 +12,7 @@ import type {
   Plain,
   Protocol,
   Service,
-  Surroundings,
+  Runtime,
   Wire,
 } from '../../overlay/index.ts'
 import type { Events, Fetch, JobDirectory } from '../../overlay/contract/index.ts'
@@ -57,20 +57,20 @@ const REFRESH_AT_PEERS_COUNTS: readonly number[] = [1, 64]
  */
 export async function createNetwork(options: NetworkOptions, dependencies: NetworkDependencies): Promise<Network> {
   const counters = new Counters()
-  const { surroundings, log, admission } = dependencies
+  const { runtime, log, admission } = dependencies
   const judge: Judge = new Judge({
-    nowMs: () => surroundings.nowMs,
+    nowMs: () => runtime.nowMs,
     log,
     counters,
     disconnect: (peer, reason) => network.disconnect(peer, reason),
   })
   const versions = new Versions({
-    nowMs: () => surroundings.nowMs,
+    nowMs: () => runtime.nowMs,
     onMisfit: ({ peer, ours, theirs }) =>
       log.warn({ peer, ours, theirs }, 'a peer speaks other versions of a protocol'),
   })
   const gate = new Gate({ log, counters, versions, admission: judge.before(admission) })
-  const subnets = new Subnets(() => surroundings.nowMs)
+  const subnets = new Subnets(() => runtime.nowMs)
   const node = await makeNode(options, dependencies, {
     gate,
     counters,
@@ -90,7 +90,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
 
 async function makeNode(
   options: NetworkOptions,
-  { surroundings: { crypto }, vo }: NetworkDependencies,
+  { runtime: { crypto }, vo }: NetworkDependencies,
   parts: Pick<GridNodeDependencies, 'gate' | 'counters' | 'isReachable' | 'isNear'>,
 ): Promise<GridNode> {
   try {
@@ -107,7 +107,7 @@ async function makeNode(
 
 class Libp2pNetwork implements Network {
   readonly self: PeerId
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly #node: GridNode
   readonly #gate: Gate
   readonly #judge: Judge
@@ -137,16 +137,16 @@ class Libp2pNetwork implements Network {
       readonly versions: Versions
       readonly subnets: Subnets
     },
-    { admission, surroundings, vo, log }: NetworkDependencies,
+    { admission, runtime, vo, log }: NetworkDependencies,
   ) {
     const { gate, judge, counters, versions, subnets } = parts
     const blame = (peer: PeerId, protocol: string, reason: string): void => judge.blame(peer, protocol, reason)
     const { libp2p, records } = node
     const { dht, pubsub } = libp2p.services
-    const { self, crypto } = surroundings
-    assert.equal(libp2p.peerId.toString(), self, 'the key is not the one of the surroundings')
+    const { self, crypto } = runtime
+    assert.equal(libp2p.peerId.toString(), self, 'the key is not the one of the runtime')
     this.self = self
-    this.surroundings = surroundings
+    this.runtime = runtime
     this.#node = node
     this.#gate = gate
     this.#judge = judge
@@ -154,12 +154,12 @@ class Libp2pNetwork implements Network {
     this.#versions = versions
     this.#dialer = new Dialer(libp2p, gate, {
       versions,
-      demandWelcome: (peer) => judge.demandWelcome(peer),
+      requireWelcome: (peer) => judge.requireWelcome(peer),
       isNear: (host) => subnets.isNear(host),
-      nowMs: () => surroundings.nowMs,
+      nowMs: () => runtime.nowMs,
     })
     this.#driver = new Driver({
-      surroundings,
+      runtime,
       log,
       counters,
       versions,
@@ -168,7 +168,7 @@ class Libp2pNetwork implements Network {
     })
     this.#directory = new DhtDirectory({ self, crypto, vo, dht, records, counters, log })
     this.#events = new GossipEvents({ self, pubsub, counters, log, connect: (peer) => this.connect(peer), blame })
-    const guarding = { counters, blame, nowMs: () => surroundings.nowMs }
+    const guarding = { counters, blame, nowMs: () => runtime.nowMs }
     guardPubsub(pubsub, guarding)
     libp2p.addEventListener('connection:open', ({ detail }) => guardStreams(detail, guarding))
     this.#httpServer = new HttpServer(counters, blame)
@@ -177,7 +177,7 @@ class Libp2pNetwork implements Network {
       open: (peer) => this.#dialer.open(peer, HTTP_PROTOCOL, SOCKETS_PER_PEER_MAX),
     })
     this.#tunnels = new TunnelServer(counters, blame)
-    this.#closest = new ClosestPeers(dht, () => surroundings.nowMs)
+    this.#closest = new ClosestPeers(dht, () => runtime.nowMs)
     this.#joinDesk = new JoinDesk({ admission, counters, log })
     this.#reachability = new Reachability({
       node,
@@ -185,7 +185,7 @@ class Libp2pNetwork implements Network {
       dialer: this.#dialer,
       driver: this.#driver,
       subnets,
-      surroundings,
+      runtime,
       counters,
       log,
       disconnect: (peer, reason) => this.disconnect(peer, reason),
@@ -193,8 +193,8 @@ class Libp2pNetwork implements Network {
     })
     this.#pulse = new Pulse(counters)
     this.#wakeWatch = new WakeWatch({
-      nowMs: () => surroundings.nowMs,
-      wallMs: () => surroundings.wallMs,
+      nowMs: () => runtime.nowMs,
+      wallMs: () => runtime.wallMs,
       onWake: (sleptMs) => {
         log.info({ sleptMs }, 'this machine slept')
         this.#shake()

@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { CallEnv, PeerId, Surroundings } from '../../overlay/index.ts'
+import type { CallEnv, PeerId, Runtime } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Reach } from './contract.ts'
 import type { Counters } from './counters.ts'
@@ -35,7 +35,7 @@ export interface ReachabilityDependencies {
   readonly dialer: Dialer
   readonly driver: Driver
   readonly subnets: Subnets
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly counters: Counters
   readonly log: Log
   readonly disconnect: (peer: PeerId, reason: string) => void
@@ -54,10 +54,10 @@ export class Reachability {
 
   constructor(parts: ReachabilityDependencies) {
     this.#parts = parts
-    const { node, gate, subnets, surroundings, log, disconnect } = parts
-    const nowMs = (): number => surroundings.nowMs
+    const { node, gate, subnets, runtime, log, disconnect } = parts
+    const nowMs = (): number => runtime.nowMs
     this.#relays = new Relays({
-      self: surroundings.self,
+      self: runtime.self,
       store: node.reservations,
       nowMs,
       log,
@@ -87,9 +87,9 @@ export class Reachability {
   }
 
   start(): void {
-    const { gate, driver, dialer, surroundings, node } = this.#parts
+    const { gate, driver, dialer, runtime, node } = this.#parts
     const service = new DialBack({
-      nowMs: () => surroundings.nowMs,
+      nowMs: () => runtime.nowMs,
       hostOf: (peer) => this.#hostOf(peer),
       answersAt: (peer, host, port) =>
         dialer.answersAt(peer, `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}`, DIAL_BACK_MS),
@@ -114,8 +114,8 @@ export class Reachability {
   }
 
   addresses(): readonly string[] {
-    const { subnets, surroundings } = this.#parts
-    const { self } = surroundings
+    const { subnets, runtime } = this.#parts
+    const { self } = runtime
     const direct = this.#direct()
     // In a subnet of ours nobody stands between us and who saw us: an address there that is not ours was, before a change.
     const isOutdated = (host: string): boolean => subnets.isNear(host) && !direct.some((own) => hostOf(own) === host)
@@ -218,10 +218,10 @@ export class Reachability {
 
   /** In random order, so that relays share the load; those outside of our subnets first, whom others reach more likely. */
   #candidates(): PeerId[] {
-    const { subnets, surroundings } = this.#parts
+    const { subnets, runtime } = this.#parts
     const dialed = this.#directPeers().filter(({ isInbound }) => !isInbound)
     return dialed
-      .map(({ peer, host }) => ({ peer, rank: (subnets.isNear(host) ? 1_000 : 0) + surroundings.rng.below(1_000) }))
+      .map(({ peer, host }) => ({ peer, rank: (subnets.isNear(host) ? 1_000 : 0) + runtime.rng.below(1_000) }))
       .toSorted((left, right) => left.rank - right.rank)
       .map(({ peer }) => peer)
   }

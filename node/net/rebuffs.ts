@@ -21,7 +21,7 @@ export class Rebuffs {
   }
 
   /** Throws what the peer said, where that was a moment ago. */
-  demandNone(peer: PeerId): void {
+  requireNone(peer: PeerId): void {
     const heard = this.#heard.get(peer)
     if (heard !== undefined && this.#nowMs() - heard.atMs < REBUFF_MS) throw heard.error
   }

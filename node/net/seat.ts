@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Log } from '../../overlay/contract/index.ts'
-import type { Env, PeerId, Protocol, Surroundings } from '../../overlay/index.ts'
+import type { Env, PeerId, Protocol, Runtime } from '../../overlay/index.ts'
 import type { Counters } from './counters.ts'
 import { after } from './clock.ts'
 
@@ -13,7 +13,7 @@ import { after } from './clock.ts'
 const TIMERS_COUNT_MAX = 100_000
 
 export interface SeatDependencies<Message> {
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly log: Log
   readonly counters: Counters
   readonly send: (to: PeerId, message: Message) => void
@@ -36,7 +36,7 @@ export class Seat<Message, Timer, Event> {
     wireId: string,
     protocol: Protocol<Message, Timer, Event>,
     onEvent: (event: Event) => void,
-    { surroundings, log, counters, send }: SeatDependencies<Message>,
+    { runtime, log, counters, send }: SeatDependencies<Message>,
   ) {
     this.#wireId = wireId
     this.#protocol = protocol
@@ -47,17 +47,17 @@ export class Seat<Message, Timer, Event> {
       if (!this.#isLeft) run()
     }
     this.env = {
-      self: surroundings.self,
-      rng: surroundings.rng,
-      crypto: surroundings.crypto,
+      self: runtime.self,
+      rng: runtime.rng,
+      crypto: runtime.crypto,
       get nowMs() {
-        return surroundings.nowMs
+        return runtime.nowMs
       },
       get wallMs() {
-        return surroundings.wallMs
+        return runtime.wallMs
       },
       send(to, message) {
-        assert(to !== surroundings.self, 'a protocol sends nothing to itself')
+        assert(to !== runtime.self, 'a protocol sends nothing to itself')
         ifSeated(() => send(to, message))
       },
       wakeAfter: (delayMs, timer) => ifSeated(() => this.#wakeAfter(delayMs, timer)),

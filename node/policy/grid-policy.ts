@@ -23,14 +23,14 @@ const DECIDED_COUNT_MAX = 1_024
 
 export interface GridPolicyDependencies {
   readonly vo: Pick<Vo, 'authorityId' | 'signCharter'>
-  readonly network: Pick<Network, 'mount' | 'surroundings' | 'connected' | 'onAdmitted' | 'blame'>
+  readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'blame'>
   /** On disk when it resolves. */
   readonly keep: (charter: Charter) => Promise<void>
   readonly log: Log
 }
 
 /** The VO's policy on this node: heard of from others or set here, kept for the next start, and asked by plugins. */
-export class GridPolicy implements Policy {
+export class GridPolicy implements Omit<Policy, 'demand'> {
   readonly #dependencies: GridPolicyDependencies
   readonly #gossip: CharterGossip
   readonly #env: CharterEnv
@@ -44,7 +44,7 @@ export class GridPolicy implements Policy {
   constructor(dependencies: GridPolicyDependencies, kept: unknown) {
     const { vo, network } = (this.#dependencies = dependencies)
     const charter = kept === undefined ? undefined : charterShape(kept, 'charter')
-    if (charter && isCharterOf(vo.authorityId, charter, network.surroundings.crypto)) this.#obey(charter)
+    if (charter && isCharterOf(vo.authorityId, charter, network.runtime.crypto)) this.#obey(charter)
     this.#gossip = new CharterGossip(
       { authority: vo.authorityId, neighbours: () => network.connected() },
       this.#charter,
@@ -62,7 +62,7 @@ export class GridPolicy implements Policy {
     this.#schemas.add(schema.trim())
   }
 
-  demand(request: PolicyRequest): void {
+  authorize(request: PolicyRequest): void {
     const objection = this.#objection?.(request)
     if (objection === undefined) return
     const { action, resource } = request
@@ -77,7 +77,7 @@ export class GridPolicy implements Policy {
     return this.#mutex.run(async () => {
       const { vo, network, keep } = this.#dependencies
       // By the clock too: an authority whose disk is from a backup has forgotten editions that others hold.
-      const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.surroundings.wallMs))
+      const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.runtime.wallMs))
       const charter = vo.signCharter({ edition, policy })
       if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
       await keep(charter)

@@ -143,7 +143,7 @@ export class DaemonGroups {
     const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === called)
     if (isHere || (await applications.resolve(called)).length > 0)
       throw new RoostError('CONFLICT', `a group called ${called} is there already`)
-    const group = makeGroupId(name, network.surroundings.rng)
+    const group = makeGroupId(name, network.runtime.rng)
     this.#opening.add(group)
     try {
       await database.add(group, name.kind)

@@ -17,7 +17,7 @@ const JOB_ROUTES: readonly { readonly method: string; readonly path: RegExp }[] 
 ]
 
 /** Throws `DENIED` where a job asks for more than it may. Everybody else passes. */
-export function demandJobAccess({ method, url }: Request, caller: Caller): void {
+export function requireJobAccess({ method, url }: Request, caller: Caller): void {
   if (caller.via !== 'job') return
   const { pathname } = new URL(url)
   if (JOB_ROUTES.some((route) => route.method === method && route.path.test(pathname))) return

@@ -6,7 +6,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { applicationRoutes, type ApplicationSurface } from './application-routes.ts'
 import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
-import { demandJobAccess } from './job-access.ts'
+import { requireJobAccess } from './job-access.ts'
 
 /** The longest body of a request, but for those that a plugin reads as they come (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024
@@ -56,7 +56,7 @@ export function createSurface({ core, applications, plugins, metrics, version, l
   const ownNames = new Set(app.routes.map(({ path }) => path.split('/')[1]))
   return async (request, caller, chunks) => {
     try {
-      demandJobAccess(request, caller)
+      requireJobAccess(request, caller)
       const bindings = { caller, chunks }
       // Most requests are of this kind, and have no need to be routed twice.
       const [, , name = ''] = HEAD.exec(request.url) ?? []

@@ -16,7 +16,9 @@ export type {
   ApplyContext,
   AskOptions,
   ChangeOptions,
-  Given,
+  DefinedValue,
+  /** @deprecated Use `DefinedValue`. */
+  DefinedValue as Given,
   GroupAsker,
   Groups,
   GroupState,

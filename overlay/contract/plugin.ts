@@ -1,5 +1,5 @@
 import type { Hono } from 'hono'
-import type { Log, PeerId, ProtocolHost } from '../env/index.ts'
+import type { Log, PeerId, ProtocolHost, Runtime } from '../env/index.ts'
 import type { Groups } from '../replica/index.ts'
 import type { Policy } from '../vo/index.ts'
 import type { Directory } from './directory.ts'
@@ -107,6 +107,8 @@ export interface Host extends ProtocolHost {
   service<T>(name: string): T
   /** Counters and gauges of this plugin on `/metrics`, under `roost_<plugin>_`. */
   readonly metrics: Metrics
+  /** @deprecated Use `runtime`. */
+  readonly surroundings: Runtime
 }
 
 export interface JobSocket {

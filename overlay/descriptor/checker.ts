@@ -1,4 +1,4 @@
-import type { PeerId, Surroundings } from '../env/index.ts'
+import type { PeerId, Runtime } from '../env/index.ts'
 import { checkDescriptor, equalDescriptors, timeFault, type Descriptor, type DescriptorFault } from './descriptor.ts'
 import { HeldDescriptor } from './held.ts'
 
@@ -30,13 +30,13 @@ export class DescriptorChecker {
     return HeldDescriptor.isCheckedBy(descriptor, this) && timeFault(descriptor, wallMs) === undefined
   }
 
-  check(descriptor: Descriptor, surroundings: Surroundings): CheckResult {
+  check(descriptor: Descriptor, runtime: Runtime): CheckResult {
     const known = this.#verified.get(descriptor.peer)
     if (known !== undefined && (descriptor.sequence < known.sequence || equalDescriptors(known, descriptor))) {
-      const fault = timeFault(known, surroundings.wallMs)
+      const fault = timeFault(known, runtime.wallMs)
       return fault === undefined ? { ok: true, descriptor: known } : { ok: false, fault }
     }
-    const fault = checkDescriptor(descriptor, surroundings)
+    const fault = checkDescriptor(descriptor, runtime)
     if (fault !== undefined) return { ok: false, fault }
     if (known?.sequence === descriptor.sequence) return { ok: false, fault: 'conflict' }
     const held = HeldDescriptor.of(descriptor)

@@ -1,5 +1,5 @@
 import { equalAttributes, readAttributes, type Attributes } from '../attributes/index.ts'
-import { shape, type PeerId, type Plain, type Surroundings } from '../env/index.ts'
+import { shape, type PeerId, type Plain, type Runtime } from '../env/index.ts'
 import { HeldDescriptor } from './held.ts'
 
 /**
@@ -64,27 +64,27 @@ export const readDescriptor: shape.Shape<Descriptor> = shape.record({
 })
 
 /** A new descriptor of this node. The fields are bounded: `MESSAGE_MALFORMED` where they are not. */
-export function mintDescriptor(fields: DescriptorFields, surroundings: Surroundings): Descriptor {
+export function mintDescriptor(fields: DescriptorFields, runtime: Runtime): Descriptor {
   const unsigned = {
-    peer: surroundings.self,
+    peer: runtime.self,
     name: readName(fields.name, 'name'),
     sequence: fields.sequence,
-    expiresMs: Math.round(surroundings.wallMs) + DESCRIPTOR_LIFE_MS,
+    expiresMs: Math.round(runtime.wallMs) + DESCRIPTOR_LIFE_MS,
     addresses: readAddresses(fields.addresses, 'addresses'),
     attributes: readAttributes(fields.attributes, 'attributes'),
   }
-  return new HeldDescriptor({ ...unsigned, signature: surroundings.crypto.sign(CONTEXT, unsigned as Plain) })
+  return new HeldDescriptor({ ...unsigned, signature: runtime.crypto.sign(CONTEXT, unsigned as Plain) })
 }
 
 /** Why a descriptor is not taken. */
 export type DescriptorFault = 'expired' | 'lives-too-long' | 'forged'
 
 /** The fault of a descriptor, or undefined where there is none. It checks the signature each time; see `DescriptorChecker`. */
-export function checkDescriptor(descriptor: Descriptor, surroundings: Surroundings): DescriptorFault | undefined {
-  const untimely = timeFault(descriptor, surroundings.wallMs)
+export function checkDescriptor(descriptor: Descriptor, runtime: Runtime): DescriptorFault | undefined {
+  const untimely = timeFault(descriptor, runtime.wallMs)
   if (untimely !== undefined) return untimely
   const { signature, ...unsigned } = descriptor
-  return surroundings.crypto.verify(descriptor.peer, CONTEXT, unsigned as Plain, signature) ? undefined : 'forged'
+  return runtime.crypto.verify(descriptor.peer, CONTEXT, unsigned as Plain, signature) ? undefined : 'forged'
 }
 
 /** What the clock has against it. */

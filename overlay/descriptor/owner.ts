@@ -1,4 +1,4 @@
-import type { Surroundings } from '../env/index.ts'
+import type { Runtime } from '../env/index.ts'
 import {
   ADDRESS_CHARS_MAX,
   ADDRESS_COUNT_MAX,
@@ -17,25 +17,25 @@ const RENEW_MS = DESCRIPTOR_LIFE_MS / 2
  * must contradict what others say of it: always under a higher sequence number.
  */
 export class DescriptorOwner {
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #onMinted: (descriptor: Descriptor) => void
   #current: Descriptor
   #mintedAtMs: number
 
   /** `startSequence` is above each that this node has ever used; `onMinted` hears of every later descriptor, not of the first. */
   constructor(
-    dependencies: { readonly surroundings: Surroundings; readonly onMinted: (descriptor: Descriptor) => void },
+    dependencies: { readonly runtime: Runtime; readonly onMinted: (descriptor: Descriptor) => void },
     options: Omit<DescriptorFields, 'sequence'> & { readonly startSequence: number },
   ) {
-    this.#surroundings = dependencies.surroundings
+    this.#runtime = dependencies.runtime
     this.#onMinted = dependencies.onMinted
-    this.#current = mintDescriptor({ ...fitting(options), sequence: options.startSequence }, this.#surroundings)
-    this.#mintedAtMs = this.#surroundings.nowMs
+    this.#current = mintDescriptor({ ...fitting(options), sequence: options.startSequence }, this.#runtime)
+    this.#mintedAtMs = this.#runtime.nowMs
   }
 
   /** The one to give to others now. */
   current(): Descriptor {
-    if (this.#surroundings.nowMs - this.#mintedAtMs >= RENEW_MS) this.renewAbove(this.#current.sequence)
+    if (this.#runtime.nowMs - this.#mintedAtMs >= RENEW_MS) this.renewAbove(this.#current.sequence)
     return this.#current
   }
 
@@ -50,8 +50,8 @@ export class DescriptorOwner {
   }
 
   #mint(fields: DescriptorFields): Descriptor {
-    this.#current = mintDescriptor(fields, this.#surroundings)
-    this.#mintedAtMs = this.#surroundings.nowMs
+    this.#current = mintDescriptor(fields, this.#runtime)
+    this.#mintedAtMs = this.#runtime.nowMs
     this.#onMinted(this.#current)
     return this.#current
   }

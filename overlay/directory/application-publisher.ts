@@ -209,7 +209,7 @@ export class ApplicationPublisher {
 
   #check(signed: SignedApplicationRecord): void {
     const { vo, checkMember } = this.#ports
-    checkApplicationRecord(signed, { surroundings: this.#env, vo, checkMember })
+    checkApplicationRecord(signed, { runtime: this.#env, vo, checkMember })
   }
 
   /** Sends each holder what it has not taken; with news nobody is passed over for having been silent. Gives what went wrong last. */

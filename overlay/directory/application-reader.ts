@@ -263,7 +263,7 @@ class Newest {
     const known = this.#records.get(identity)?.record.sequence ?? this.#takenBackHere.get(identity) ?? -1
     if (known >= record.sequence || isGone(record.publisher)) return
     try {
-      checkApplicationRecord(signed, { surroundings: this.#env, vo, checkMember })
+      checkApplicationRecord(signed, { runtime: this.#env, vo, checkMember })
     } catch (thrown) {
       return onRefused(from, refusalOf(thrown))
     }

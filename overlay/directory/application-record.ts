@@ -1,7 +1,7 @@
 import { readAttributes } from '../attributes/index.ts'
 import type { Attributes } from '../attributes/index.ts'
 import { shape } from '../env/index.ts'
-import type { Crypto, PeerId, Plain, Shape, ShapeOf, Surroundings } from '../env/index.ts'
+import type { Crypto, PeerId, Plain, Shape, ShapeOf, Runtime } from '../env/index.ts'
 import { RoostError, asRoostError } from '../error/index.ts'
 import { CLOCK_TOLERANCE_MS, parseSignedStatement } from '../vo/index.ts'
 
@@ -148,7 +148,7 @@ export function signApplicationRecord(
 
 /** What a record is held against. */
 export interface RecordJudge {
-  readonly surroundings: Pick<Surroundings, 'crypto' | 'wallMs'>
+  readonly runtime: Pick<Runtime, 'crypto' | 'wallMs'>
   readonly vo: string
   /** The member who made this statement of `PUBLISH_ACTION`; throws where nobody did. */
   readonly checkMember: (statement: MemberStatement) => { readonly id: PeerId }
@@ -162,7 +162,7 @@ export function checkApplicationRecord(
   { record, signature, statement }: SignedApplicationRecord,
   judge: RecordJudge,
 ): void {
-  const { crypto, wallMs } = judge.surroundings
+  const { crypto, wallMs } = judge.runtime
   const about = `the record of ${record.name}`
   if (record.vo !== judge.vo) throw new RoostError('DENIED', `${about} is another grid's`)
   if (remainingMs(record, wallMs) <= 0) throw new RoostError('RECORD_STALE', `${about} is past its time`)
@@ -222,7 +222,7 @@ const RESERVED: ReadonlySet<string> = new Set(['name', 'owner', 'node', 'job', '
 function checkStatement(
   record: ApplicationRecordFields,
   statement: MemberStatement | undefined,
-  { surroundings: { crypto }, checkMember }: RecordJudge,
+  { runtime: { crypto }, checkMember }: RecordJudge,
 ): void {
   if (statement === undefined && (record.member === undefined || isTakenBack(record))) return
   const invalid = (why: string): RoostError =>

@@ -1,6 +1,6 @@
 import type { Attributes } from '../attributes/index.ts'
 import type { Expression } from '../classad/index.ts'
-import type { PeerId, Surroundings } from '../env/index.ts'
+import type { PeerId, Runtime } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { matches } from '../live/index.ts'
 import { PAGE_BYTES_MAX, PAGE_RECORDS_COUNT_MAX, SHARDS_COUNT, shardOf } from './application-messages.ts'
@@ -75,7 +75,7 @@ export interface Page {
   readonly next?: Place
 }
 
-type World = Pick<Surroundings, 'self' | 'nowMs' | 'wallMs' | 'rng' | 'crypto'>
+type World = Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'rng' | 'crypto'>
 
 export class ApplicationShelf {
   readonly #world: World

@@ -1,4 +1,4 @@
-import type { PeerId, Service, Surroundings } from '../env/index.ts'
+import type { PeerId, Service, Runtime } from '../env/index.ts'
 import { RoostError, asRoostError } from '../error/index.ts'
 import { ExpressionCache } from '../live/index.ts'
 import { RateLimit } from '../sampling/index.ts'
@@ -29,17 +29,17 @@ const REQUEST_MS = 20
 
 export class Applications implements Service<ApplicationRequest, ApplicationReply> {
   readonly #ports: ApplicationPorts
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #shelf: ApplicationShelf
   readonly #expressions = new ExpressionCache()
   readonly #rateLimit = new RateLimit({ intervalMs: REQUEST_MS, burstCount: REQUEST_BURST_COUNT })
   #publisher: ApplicationPublisher | undefined
   #reader: ApplicationReader | undefined
 
-  constructor(ports: ApplicationPorts, surroundings: Surroundings, limits: ShelfLimits = SHELF_LIMITS) {
+  constructor(ports: ApplicationPorts, runtime: Runtime, limits: ShelfLimits = SHELF_LIMITS) {
     this.#ports = ports
-    this.#surroundings = surroundings
-    this.#shelf = new ApplicationShelf(surroundings, limits)
+    this.#runtime = runtime
+    this.#shelf = new ApplicationShelf(runtime, limits)
   }
 
   /** `env` is what serving this gave. */
@@ -91,7 +91,7 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
   }
 
   answer(from: PeerId, request: ApplicationRequest): ApplicationReply {
-    if (!this.#rateLimit.allows(from, this.#surroundings.nowMs))
+    if (!this.#rateLimit.allows(from, this.#runtime.nowMs))
       throw new RoostError('BUSY', 'too many requests from one node')
     if (request.type === 'put')
       return { type: 'taken', refusals: request.records.map((signed) => this.#take(from, signed)) }
@@ -106,7 +106,7 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
     try {
       // Nobody puts another's record: neither an older one again, nor one that was taken back.
       if (signed.record.publisher !== from) throw new RoostError('SIGNATURE_INVALID', "another node's record")
-      checkApplicationRecord(signed, { surroundings: this.#surroundings, vo, checkMember })
+      checkApplicationRecord(signed, { runtime: this.#runtime, vo, checkMember })
     } catch (thrown) {
       onRefused(from, refusalOf(thrown))
       return asRoostError(thrown).code

@@ -1,4 +1,4 @@
-import type { PeerId, Surroundings } from '../env/index.ts'
+import type { PeerId, Runtime } from '../env/index.ts'
 import type { Nodes } from './nodes.ts'
 
 /** Beyond it the first begins to count anew. */
@@ -10,23 +10,17 @@ const UNKNOWN_COUNT_MAX = 1_024
  */
 export class Absences {
   readonly #nodes: Pick<Nodes, 'get'>
-  readonly #surroundings: Pick<Surroundings, 'nowMs'>
+  readonly #runtime: Pick<Runtime, 'nowMs'>
   readonly #unknownSinceMs = new Map<PeerId, number>()
 
-  constructor({
-    nodes,
-    surroundings,
-  }: {
-    readonly nodes: Pick<Nodes, 'get'>
-    readonly surroundings: Pick<Surroundings, 'nowMs'>
-  }) {
+  constructor({ nodes, runtime }: { readonly nodes: Pick<Nodes, 'get'>; readonly runtime: Pick<Runtime, 'nowMs'> }) {
     this.#nodes = nodes
-    this.#surroundings = surroundings
+    this.#runtime = runtime
   }
 
   /** 0 of one that is there, or only suspected. */
   awayMs(peer: PeerId): number {
-    const { nowMs } = this.#surroundings
+    const { nowMs } = this.#runtime
     const node = this.#nodes.get(peer)
     const unknown = this.#unknownSinceMs
     if (node !== undefined) {

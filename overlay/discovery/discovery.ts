@@ -1,6 +1,6 @@
 import { checkAttributes, equalAttributes, type Attributes } from '../attributes/index.ts'
 import { DescriptorChecker, DescriptorOwner, type Columns, type Descriptor } from '../descriptor/index.ts'
-import type { Env, Interning, PeerId, Plain, ProtocolHost, Surroundings } from '../env/index.ts'
+import type { Env, Interning, PeerId, Plain, ProtocolHost, Runtime } from '../env/index.ts'
 import {
   Guests,
   guestsWire,
@@ -158,7 +158,7 @@ export function createDiscovery(dependencies: DiscoveryDependencies, options: Di
  * Other descriptors go to selection directly. Who draws random nodes draws from guests, once there are some.
  */
 class MountedDiscovery implements Discovery {
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #store: (kept: Plain) => void
   readonly #onEvent: (event: DiscoveryEvent) => void
   readonly #owner: DescriptorOwner
@@ -190,20 +190,20 @@ class MountedDiscovery implements Discovery {
     // Views and reserves name a node as it was when it was last heard of; where a living one is now, membership knows best.
     const onAddress = (peer: PeerId, addresses: readonly string[]): void =>
       dependencies.onAddress(peer, this.#livingAt(peer) ?? addresses)
-    this.#surroundings = host.surroundings
+    this.#runtime = host.runtime
     this.#store = dependencies.store ?? (() => {})
     this.#onEvent = dependencies.onEvent ?? (() => {})
-    this.#startedAtMs = host.surroundings.nowMs
+    this.#startedAtMs = host.runtime.nowMs
     this.#seeds = options.seeds ?? []
     const kept = this.#readKept(options.kept)
-    const { surroundings } = host
+    const { runtime } = host
     this.#owner = new DescriptorOwner(
-      { surroundings, onMinted: (descriptor) => this.#announce(descriptor) },
+      { runtime, onMinted: (descriptor) => this.#announce(descriptor) },
       {
         name: options.name,
         addresses: options.addresses,
         attributes: checkAttributes(options.attributes),
-        startSequence: Math.max(options.startSequence ?? 0, Math.floor(surroundings.wallMs), kept.sequence + 1),
+        startSequence: Math.max(options.startSequence ?? 0, Math.floor(runtime.wallMs), kept.sequence + 1),
       },
     )
     this.#attributes = this.#owner.current().attributes
@@ -237,7 +237,7 @@ class MountedDiscovery implements Discovery {
         own,
         checker,
         onAddress,
-        knowsAll: () => this.#selection.isOneCell && this.#selection.cells.home.isReady(surroundings.nowMs),
+        knowsAll: () => this.#selection.isOneCell && this.#selection.cells.home.isReady(runtime.nowMs),
         ...(options.commons && { commons: options.commons }),
       },
       options,
@@ -257,10 +257,10 @@ class MountedDiscovery implements Discovery {
       options.guests,
     )
     const expressions = options.expressions ?? new ExpressionCache()
-    const live = new Live({ surroundings, expressions, measure: () => this.#measure() })
+    const live = new Live({ runtime, expressions, measure: () => this.#measure() })
     const plans = options.plans ?? new PlanCache()
     const densityOf = densitiesOf(this.#selection, options.selection)
-    this.#answerer = new Answerer({ selection: this.#selection, surroundings, plans, densityOf })
+    this.#answerer = new Answerer({ selection: this.#selection, runtime, plans, densityOf })
     this.#membershipEnv = host.mount(membershipWire, this.#membership, (event) => this.#onMembership(event))
     this.#selectionEnv = host.mount(selectionWire, this.#selection, (event) => this.#onSelection(event))
     const liveEnv = host.serve(liveWire, live)
@@ -297,7 +297,7 @@ class MountedDiscovery implements Discovery {
   }
 
   sampled(): readonly Descriptor[] {
-    return this.#guests.view(this.#surroundings) ?? this.#sampling.view()
+    return this.#guests.view(this.#runtime) ?? this.#sampling.view()
   }
 
   shuffled(): readonly Descriptor[] {
@@ -343,14 +343,14 @@ class MountedDiscovery implements Discovery {
       descriptorCount: this.#selection.cells.entryCount,
       answeredCount: this.#answerer.answeredCount,
       layout: layout === undefined ? 0 : layoutId(layout),
-      isLayoutUsed: this.#selection.queryTable(this.#surroundings) !== undefined,
+      isLayoutUsed: this.#selection.queryTable(this.#runtime) !== undefined,
       epoch: layout?.epoch ?? 0,
       groupings: layout?.groupings ?? [],
     }
   }
 
   get guestState(): GuestsState {
-    return this.#guests.state(this.#surroundings)
+    return this.#guests.state(this.#runtime)
   }
 
   leave(): void {
@@ -366,7 +366,7 @@ class MountedDiscovery implements Discovery {
   }
 
   get(id: PeerId): NodeInfo | undefined {
-    if (id === this.#surroundings.self) return this.#ownInfo()
+    if (id === this.#runtime.self) return this.#ownInfo()
     const member = this.#membership.get(id)
     return member && infoOf(member)
   }
@@ -440,9 +440,9 @@ class MountedDiscovery implements Discovery {
    */
   #onShuffled(descriptors: readonly Descriptor[]): void {
     const { cells } = this.#selection
-    const isWhole = cells.home.isReady(this.#surroundings.nowMs)
+    const isWhole = cells.home.isReady(this.#runtime.nowMs)
     for (const descriptor of descriptors) {
-      const guest = this.#guests.draw(this.#surroundings)
+      const guest = this.#guests.draw(this.#runtime)
       this.#selection.observe(guest ?? descriptor)
       const isHome = cells.isHome(descriptor)
       if (isHome && isWhole) this.#membership.hearOf(descriptor, this.#membershipEnv)
@@ -493,7 +493,7 @@ class MountedDiscovery implements Discovery {
     for (const { peer, descriptor } of this.#membership.members())
       if (!this.#selection.cells.isHome(descriptor)) this.#membership.unwatch(peer, this.#membershipEnv)
     for (const descriptor of this.#selection.members())
-      if (descriptor.peer !== this.#surroundings.self) this.#membership.learn(descriptor, this.#membershipEnv)
+      if (descriptor.peer !== this.#runtime.self) this.#membership.learn(descriptor, this.#membershipEnv)
   }
 
   #onMembership(event: MembershipEvent): void {
@@ -512,7 +512,7 @@ class MountedDiscovery implements Discovery {
   }
 
   #descriptorOf(peer: PeerId): Descriptor | undefined {
-    if (peer === this.#surroundings.self) return this.#owner.current()
+    if (peer === this.#runtime.self) return this.#owner.current()
     return this.#membership.get(peer)?.descriptor ?? this.#selection.cells.get(peer)
   }
 

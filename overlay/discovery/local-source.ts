@@ -1,20 +1,20 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import type { Surroundings } from '../env/index.ts'
+import type { Runtime } from '../env/index.ts'
 import type { Plan } from '../placement/index.ts'
 import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
 
 /** Candidates from descriptors that are at hand: nobody is asked. */
 export class LocalSource implements CandidateSource {
   readonly #descriptors: readonly Descriptor[]
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
 
-  constructor(descriptors: readonly Descriptor[], surroundings: Surroundings) {
+  constructor(descriptors: readonly Descriptor[], runtime: Runtime) {
     this.#descriptors = descriptors
-    this.#surroundings = surroundings
+    this.#runtime = runtime
   }
 
   seek(plan: Plan, options: SeekOptions): Seeking {
-    return new LocalSeeking([...this.#descriptors], plan, this.#surroundings, options)
+    return new LocalSeeking([...this.#descriptors], plan, this.#runtime, options)
   }
 }
 
@@ -22,14 +22,14 @@ export class LocalSource implements CandidateSource {
 class LocalSeeking implements Seeking {
   readonly #left: Descriptor[]
   readonly #plan: Plan
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #options: SeekOptions
   #heldCount = 0
 
-  constructor(left: Descriptor[], plan: Plan, surroundings: Surroundings, options: SeekOptions) {
+  constructor(left: Descriptor[], plan: Plan, runtime: Runtime, options: SeekOptions) {
     this.#left = left
     this.#plan = plan
-    this.#surroundings = surroundings
+    this.#runtime = runtime
     this.#options = options
   }
 
@@ -55,7 +55,7 @@ class LocalSeeking implements Seeking {
       const descriptor = this.#draw()
       if (this.#options.except.has(descriptor.peer)) continue
       this.#heldCount++
-      if (this.#plan.admits(descriptor, this.#surroundings)) admitted.push(descriptor)
+      if (this.#plan.admits(descriptor, this.#runtime)) admitted.push(descriptor)
       else ruledOut.push(descriptor.peer)
     }
     if (ruledOut.length > 0) this.#options.onRuledOut(ruledOut)
@@ -63,7 +63,7 @@ class LocalSeeking implements Seeking {
   }
 
   #draw(): Descriptor {
-    const index = this.#surroundings.rng.below(this.#left.length)
+    const index = this.#runtime.rng.below(this.#left.length)
     const drawn = this.#left[index]!
     this.#left[index] = this.#left.at(-1)!
     this.#left.pop()

@@ -10,7 +10,7 @@ export interface NodeInfo {
   /** What its operator calls it; nothing keeps two nodes from having one name. */
   readonly name: string
   readonly state: NodeState
-  /** When this node came to think so, in milliseconds of `surroundings.nowMs`. */
+  /** When this node came to think so, in milliseconds of `runtime.nowMs`. */
   readonly sinceMs: number
   /** Static attributes from its newest descriptor. */
   readonly attributes: Attributes

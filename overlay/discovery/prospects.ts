@@ -1,5 +1,5 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import type { Surroundings } from '../env/index.ts'
+import type { Runtime } from '../env/index.ts'
 import { isWithin, KEY_BITS, rankGroupings, type Box, type Plan, type Regions } from '../placement/index.ts'
 import { touchedRegions, type CellGossip, type Grouping, type Selection } from '../selection/index.ts'
 
@@ -24,18 +24,18 @@ export class Prospects {
   readonly way: Way
   readonly #selection: Selection
   readonly #plan: Plan
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #ways: readonly Way[]
   readonly #nodeCount: number
   /** Descriptors that a node holds whatever its attributes are: its home cell, and contacts. */
   readonly #anyCount: number
 
-  constructor(selection: Selection, plan: Plan, surroundings: Surroundings) {
+  constructor(selection: Selection, plan: Plan, runtime: Runtime) {
     const { home, all } = selection.cells
     this.#selection = selection
     this.#plan = plan
-    this.#surroundings = surroundings
-    this.#ways = waysOf(selection, plan, surroundings)
+    this.#runtime = runtime
+    this.#ways = waysOf(selection, plan, runtime)
     this.way = this.#ways[0] ?? { cell: home, attributes: [], regions: touchedRegions(undefined, 0, plan), share: 1 }
     this.#nodeCount = selection.estimatedNodeCount()
     this.#anyCount = all.reduce((sum, { grouping }) => sum + grouping.contacts.count, home.grouping.cell.count)
@@ -43,7 +43,7 @@ export class Prospects {
 
   /** The share of all matches that a node is likely to hold. One that it holds in two cells counts twice, so this may be above 1. */
   promiseOf(descriptor: Descriptor): number {
-    const factor = this.#plan.admits(descriptor, this.#surroundings) ? MATCH_FACTOR : 1
+    const factor = this.#plan.admits(descriptor, this.#runtime) ? MATCH_FACTOR : 1
     return factor * this.#promiseAt((grouping) => grouping.keyOf(descriptor))
   }
 
@@ -65,8 +65,8 @@ export class Prospects {
 }
 
 /** The one in which the query touches least first. */
-function waysOf(selection: Selection, { boxes }: Plan, surroundings: Surroundings): Way[] {
-  const table = selection.queryTable(surroundings)
+function waysOf(selection: Selection, { boxes }: Plan, runtime: Runtime): Way[] {
+  const table = selection.queryTable(runtime)
   if (table === undefined) return []
   const { layout, cells } = table
   const known = { depths: cells.map(({ grouping }) => grouping.depth), sampled: selection.sampled() }

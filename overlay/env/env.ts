@@ -42,7 +42,7 @@ export interface Crypto {
 }
 
 /** What every protocol may know of the world. */
-export interface Surroundings {
+export interface Runtime {
   readonly self: PeerId
   /** Monotonic time in milliseconds. Only differences mean something. */
   readonly nowMs: number
@@ -53,7 +53,7 @@ export interface Surroundings {
 }
 
 /** The world of a protocol that is a synchronous state machine. */
-export interface Env<Message, Timer, Event> extends Surroundings {
+export interface Env<Message, Timer, Event> extends Runtime {
   /** Best effort: the message may be lost, late, doubled or overtaken. To oneself it is refused by an assert. */
   send(to: PeerId, message: Message): void
   /** `wake(timer)` after `delayMs` of monotonic time, never before, and never after the protocol was stopped. */
@@ -87,7 +87,7 @@ export interface AbortSignalLike {
  * The world of a conversation: an async function that asks other nodes and waits. Deterministic in the simulator under a
  * seed as long as it awaits nothing but these functions.
  */
-export interface CallEnv<Request, Reply> extends Surroundings {
+export interface CallEnv<Request, Reply> extends Runtime {
   /**
    * One request, one reply. Fails with a `RoostError`: `PEER_UNREACHABLE` (certain: it was never sent), `CALL_TIMEOUT` or
    * `CONNECTION_LOST` (uncertain: it may have taken effect), or the error that the other side answered with.
@@ -109,7 +109,7 @@ export interface Service<Request, Reply> {
  */
 export interface ProtocolHost {
   readonly self: PeerId
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   /** Runs a state machine; its `start` has been called when this returns, and what `start` throws is thrown here. */
   mount<Message, Timer, Event>(
     wire: Wire<Message>,

@@ -15,7 +15,7 @@ export type {
   ProtocolHost,
   Rng,
   Service,
-  Surroundings,
+  Runtime,
   Wire,
 } from './env.ts'
 export type { Log } from './log.ts'

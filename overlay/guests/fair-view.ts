@@ -1,5 +1,5 @@
 import { keyOf, type Descriptor } from '../descriptor/index.ts'
-import type { PeerId, Rng, Surroundings } from '../env/index.ts'
+import type { PeerId, Rng, Runtime } from '../env/index.ts'
 import type { Checks } from './checks.ts'
 import type { GridClock } from './grid-clock.ts'
 import type { GuestBook } from './guest-book.ts'
@@ -54,24 +54,24 @@ export class FairView {
   }
 
   /** Empty until there was something to choose from. */
-  descriptors(surroundings: Surroundings): readonly Descriptor[] {
-    this.#look(surroundings)
-    if (!this.#isChosen) this.#choose(surroundings)
+  descriptors(runtime: Runtime): readonly Descriptor[] {
+    this.#look(runtime)
+    if (!this.#isChosen) this.#choose(runtime)
     return this.#descriptors
   }
 
   /** Whether it is a fair choice at this moment. */
-  isFair(surroundings: Surroundings): boolean {
-    this.#look(surroundings)
+  isFair(runtime: Runtime): boolean {
+    this.#look(runtime)
     return this.#isFair
   }
 
   /** One of all that it is chosen from; undefined where there is no fair choice. */
-  draw(surroundings: Surroundings): Descriptor | undefined {
-    if (!this.isFair(surroundings)) return undefined
+  draw(runtime: Runtime): Descriptor | undefined {
+    if (!this.isFair(runtime)) return undefined
     const { home, book, clock } = this.#dependencies
-    const { rng, self } = surroundings
-    const { start, end } = book.here(clock.wallMs(surroundings))
+    const { rng, self } = runtime
+    const { start, end } = book.here(clock.wallMs(runtime))
     const pick = (): Descriptor | undefined =>
       home.depth === 0 ? home.pick(rng) : start < end ? book.at(start + rng.below(end - start))!.descriptor : undefined
     for (let tries = 0; tries < DRAW_TRIES; tries++) {
@@ -81,27 +81,27 @@ export class FairView {
     return undefined
   }
 
-  #look(surroundings: Surroundings): void {
+  #look(runtime: Runtime): void {
     if (!this.#isStale) return
     this.#isStale = false
     this.#isChosen = false
     const { home, onFair } = this.#dependencies
-    const isFair = home.depth === 0 ? this.#knowsAll(surroundings) : this.#guestsPerMember(surroundings) !== undefined
+    const isFair = home.depth === 0 ? this.#knowsAll(runtime) : this.#guestsPerMember(runtime) !== undefined
     if (isFair && !this.#isFair) onFair()
     this.#isFair = isFair
   }
 
-  #choose(surroundings: Surroundings): void {
+  #choose(runtime: Runtime): void {
     const { home, clock } = this.#dependencies
-    const { self } = surroundings
-    const wallMs = clock.wallMs(surroundings)
+    const { self } = runtime
+    const wallMs = clock.wallMs(runtime)
     this.#isChosen = true
     if (!this.#isFair) {
-      this.#descriptors = this.#pickForNow(surroundings, wallMs)
+      this.#descriptors = this.#pickForNow(runtime, wallMs)
       return
     }
     const isOneCell = home.depth === 0
-    const guestsPerMember = isOneCell ? 1 : (this.#guestsPerMember(surroundings) ?? GUESTS_PER_MEMBER_MIN)
+    const guestsPerMember = isOneCell ? 1 : (this.#guestsPerMember(runtime) ?? GUESTS_PER_MEMBER_MIN)
     const lowest = new Lowest(isOneCell ? this.#viewSize : this.#countFor(guestsPerMember))
     if (isOneCell) this.#offerMembers(lowest, self, wallMs)
     else this.#offerGuests(lowest, self, wallMs)
@@ -109,7 +109,7 @@ export class FairView {
   }
 
   /** Of a grid that is one cell. */
-  #knowsAll({ nowMs }: Surroundings): boolean {
+  #knowsAll({ nowMs }: Runtime): boolean {
     const { home } = this.#dependencies
     return home.isReady(nowMs) && home.memberCount >= 2
   }
@@ -118,16 +118,16 @@ export class FairView {
    * How many there are whose term it is. There are as many as members: where there are less than half of that, honest ones have not arrived, and
    * it is undefined.
    */
-  #guestsPerMember(surroundings: Surroundings): number | undefined {
+  #guestsPerMember(runtime: Runtime): number | undefined {
     const { home, book, clock } = this.#dependencies
     if (!home.isSettled) return undefined
-    const { start, end } = book.here(clock.wallMs(surroundings))
+    const { start, end } = book.here(clock.wallMs(runtime))
     const guestsPerMember = (end - start) / home.memberCount
     return guestsPerMember < GUESTS_PER_MEMBER_MIN ? undefined : guestsPerMember
   }
 
   /** While there is no fair choice, those who were one and live still are. A node without them knows its cell, if nothing else. */
-  #pickForNow({ self, nowMs }: Surroundings, wallMs: number): readonly Descriptor[] {
+  #pickForNow({ self, nowMs }: Runtime, wallMs: number): readonly Descriptor[] {
     const { home, checks } = this.#dependencies
     const left = this.#lastFair.filter(({ peer }) => !checks.isSilent(peer))
     if (2 * left.length >= this.#viewSize || !home.isReady(nowMs)) return left

@@ -1,4 +1,4 @@
-import type { PeerId, Surroundings } from '../env/index.ts'
+import type { PeerId, Runtime } from '../env/index.ts'
 
 /**
  * Unix time as most of a few others have it. Terms go by it, so a node whose clock is hours off is guest and host at the right time;
@@ -11,7 +11,7 @@ export class GridClock {
   #aheadMs = 0
 
   /** A peer that we chose to ask said what its clock shows. */
-  note(peer: PeerId, theirWallMs: number, { wallMs }: Surroundings): void {
+  note(peer: PeerId, theirWallMs: number, { wallMs }: Runtime): void {
     const known = this.#peers.indexOf(peer)
     if (known >= 0) this.#forget(known)
     else if (this.#peers.length >= WORD_COUNT_MAX) this.#forget(0)
@@ -21,8 +21,8 @@ export class GridClock {
     this.#aheadMs = sorted.length < WORD_COUNT_MIN ? 0 : sorted[sorted.length >> 1]!
   }
 
-  wallMs(surroundings: Surroundings): number {
-    return surroundings.wallMs + this.#aheadMs
+  wallMs(runtime: Runtime): number {
+    return runtime.wallMs + this.#aheadMs
   }
 
   #forget(index: number): void {

@@ -1,5 +1,5 @@
 import { peerKey, type Columns, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
-import type { Env, Interning, PeerId, Protocol, Rng, Surroundings } from '../env/index.ts'
+import type { Env, Interning, PeerId, Protocol, Rng, Runtime } from '../env/index.ts'
 import { RateLimit, type Contact } from '../sampling/index.ts'
 import { Checks } from './checks.ts'
 import { FairView } from './fair-view.ts'
@@ -66,19 +66,19 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
    * Random nodes, about `viewSize` of them, believed to be alive: as many more or fewer as the cell has more guests than members or fewer, so
    * that every node stands in as many views. Undefined until there was a fair choice.
    */
-  view(surroundings: Surroundings): readonly Descriptor[] | undefined {
-    const view = this.#fairView.descriptors(surroundings)
+  view(runtime: Runtime): readonly Descriptor[] | undefined {
+    const view = this.#fairView.descriptors(runtime)
     return view.length === 0 ? undefined : view
   }
 
   /** One of all that the view is chosen from; undefined where there is no fair choice. */
-  draw(surroundings: Surroundings): Descriptor | undefined {
-    return this.#fairView.draw(surroundings)
+  draw(runtime: Runtime): Descriptor | undefined {
+    return this.#fairView.draw(runtime)
   }
 
   /** Whether the view is a fair choice at this moment, and how many guests are known, those who came early included. */
-  state(surroundings: Surroundings): GuestsState {
-    return { isFair: this.#fairView.isFair(surroundings), guestCount: this.#book.count }
+  state(runtime: Runtime): GuestsState {
+    return { isFair: this.#fairView.isFair(runtime), guestCount: this.#book.count }
   }
 
   /** The visits that this node is to have paid by now. */

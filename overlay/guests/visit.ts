@@ -5,7 +5,7 @@ import {
   type DescriptorChecker,
   type DescriptorFault,
 } from '../descriptor/index.ts'
-import { shape, type Surroundings } from '../env/index.ts'
+import { shape, type Runtime } from '../env/index.ts'
 import { visitHash } from './terms.ts'
 
 /** A node's word that it is guest somewhere in a term. Where, follows from its name. */
@@ -50,14 +50,14 @@ export class HeldVisit implements Visit {
   }
 
   /** What stands verified for it, or what is wrong with it. */
-  static check(visit: Visit, checker: DescriptorChecker, surroundings: Surroundings): HeldVisit | VisitFault {
+  static check(visit: Visit, checker: DescriptorChecker, runtime: Runtime): HeldVisit | VisitFault {
     // Only nodes of one process have a checker in common.
     if (#checkedBy in visit && (visit as HeldVisit).#checkedBy === checker) return visit as HeldVisit
-    const checked = checker.check(visit.descriptor, surroundings)
+    const checked = checker.check(visit.descriptor, runtime)
     if (!checked.ok) return checked.fault
     const { peer } = checked.descriptor
     const { term, signature } = visit
-    if (!surroundings.crypto.verify(peer, CONTEXT, { peer, term }, signature)) return 'forged'
+    if (!runtime.crypto.verify(peer, CONTEXT, { peer, term }, signature)) return 'forged'
     return new HeldVisit(visit, checked.descriptor, checker)
   }
 
@@ -68,9 +68,9 @@ export class HeldVisit implements Visit {
 
 export type VisitFault = DescriptorFault | 'conflict'
 
-export function signVisit(descriptor: Descriptor, term: number, surroundings: Surroundings): Visit {
+export function signVisit(descriptor: Descriptor, term: number, runtime: Runtime): Visit {
   const { peer } = descriptor
-  return { descriptor, term, signature: surroundings.crypto.sign(CONTEXT, { peer, term }) }
+  return { descriptor, term, signature: runtime.crypto.sign(CONTEXT, { peer, term }) }
 }
 
 const CONTEXT = 'visit'

@@ -1,6 +1,6 @@
 import { scopeOf, type Attributes } from '../attributes/index.ts'
 import { evaluate, isTrue, type Expression, type Value } from '../classad/index.ts'
-import type { PeerId, Service, Surroundings } from '../env/index.ts'
+import type { PeerId, Service, Runtime } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import type { ExpressionCache } from './expressions.ts'
@@ -13,7 +13,7 @@ export interface LiveAttributes {
 }
 
 export interface LiveDependencies {
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly expressions: ExpressionCache
   /** Measures this node, now. */
   readonly measure: () => LiveAttributes
@@ -32,7 +32,7 @@ export const LIVE_PACE = { intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_C
  * and measures at this moment, and tells its attributes only where it matches.
  */
 export class Live implements Service<LiveRequest, LiveReply> {
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #measure: () => LiveAttributes
   readonly #expressions: ExpressionCache
   readonly #rateLimit = new RateLimit({ intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_COUNT })
@@ -40,20 +40,20 @@ export class Live implements Service<LiveRequest, LiveReply> {
   #last: (LiveAttributes & { readonly all: Attributes }) | undefined
 
   constructor(dependencies: LiveDependencies) {
-    this.#surroundings = dependencies.surroundings
+    this.#runtime = dependencies.runtime
     this.#expressions = dependencies.expressions
     this.#measure = dependencies.measure
   }
 
   answer(from: PeerId, request: LiveRequest): LiveReply {
-    if (from !== this.#surroundings.self && !this.#rateLimit.allows(from, this.#surroundings.nowMs))
+    if (from !== this.#runtime.self && !this.#rateLimit.allows(from, this.#runtime.nowMs))
       throw new RoostError('BUSY', 'too many questions from one node')
     const where = this.#expressions.parse(request.where)
     const rank = request.rank === undefined ? undefined : this.#expressions.parse(request.rank)
     const { static: attributes, dynamic } = this.#measure()
     const all = this.#merged(attributes, dynamic)
-    if (!matches(where, all, this.#surroundings)) return { type: 'no-match' }
-    return { type: 'match', attributes, dynamic, rank: rank === undefined ? 0 : rankOf(rank, all, this.#surroundings) }
+    if (!matches(where, all, this.#runtime)) return { type: 'no-match' }
+    return { type: 'match', attributes, dynamic, rank: rank === undefined ? 0 : rankOf(rank, all, this.#runtime) }
   }
 
   #merged(attributes: Attributes, dynamic: Attributes): Attributes {
@@ -71,18 +71,18 @@ export function mergeAttributes(attributes: Attributes, dynamic: Attributes): At
 }
 
 /** Whether a node with these attributes is what `where` asks for. `Cores`, `MY.Cores` and `TARGET.Cores` are the same. */
-export function matches(where: Expression, attributes: Attributes, surroundings: Surroundings): boolean {
-  return isTrue(evaluateOver(where, attributes, surroundings))
+export function matches(where: Expression, attributes: Attributes, runtime: Runtime): boolean {
+  return isTrue(evaluateOver(where, attributes, runtime))
 }
 
 /** Its rank: 0 where that is not a finite number, as HTCondor has it. */
-export function rankOf(rank: Expression, attributes: Attributes, surroundings: Surroundings): number {
-  const value = evaluateOver(rank, attributes, surroundings)
+export function rankOf(rank: Expression, attributes: Attributes, runtime: Runtime): number {
+  const value = evaluateOver(rank, attributes, runtime)
   const number = typeof value === 'bigint' || typeof value === 'boolean' ? Number(value) : value
   return typeof number === 'number' && Number.isFinite(number) ? number : 0
 }
 
-function evaluateOver(expression: Expression, attributes: Attributes, { wallMs, rng }: Surroundings): Value {
+function evaluateOver(expression: Expression, attributes: Attributes, { wallMs, rng }: Runtime): Value {
   const scope = scopeOf(attributes)
   return evaluate(expression, { my: scope, target: scope }, { wallMs, rng })
 }

@@ -1,6 +1,6 @@
 import { ATTRIBUTE_NAME_CHARS_MAX, ATTRIBUTE_TEXT_CHARS_MAX } from '../attributes/index.ts'
 import { peerKey } from '../descriptor/index.ts'
-import { shape, type PeerId, type Plain, type Surroundings } from '../env/index.ts'
+import { shape, type PeerId, type Plain, type Runtime } from '../env/index.ts'
 import { BORDER_COUNT_MAX, type Borders } from './borders.ts'
 import { compareOrdered, OTHER, type Ordered } from './ordered.ts'
 
@@ -112,19 +112,16 @@ export function charsOf({ borders, groupings, unsure }: Pick<Layout, 'borders' |
 }
 
 /** A layout by this node. */
-export function signLayout(
-  fields: Omit<Layout, 'maker' | 'madeAtMs' | 'signature'>,
-  surroundings: Surroundings,
-): Layout {
-  const { self: maker, wallMs, crypto } = surroundings
+export function signLayout(fields: Omit<Layout, 'maker' | 'madeAtMs' | 'signature'>, runtime: Runtime): Layout {
+  const { self: maker, wallMs, crypto } = runtime
   const unsigned = { ...fields, maker, madeAtMs: Math.max(0, Math.round(wallMs)) }
   return { ...unsigned, signature: crypto.sign(CONTEXT, unsigned as unknown as Plain) }
 }
 
 /** Whether its maker signed it. See `LayoutChecker`. */
-export function checkLayout(layout: Layout, surroundings: Surroundings): boolean {
+export function checkLayout(layout: Layout, runtime: Runtime): boolean {
   const { signature, ...unsigned } = layout
-  return surroundings.crypto.verify(layout.maker, CONTEXT, unsigned as unknown as Plain, signature)
+  return runtime.crypto.verify(layout.maker, CONTEXT, unsigned as unknown as Plain, signature)
 }
 
 /** A number from 1 to 2^32 by which messages name a layout: two that a node knows at one time have different ones, but by accident. */
@@ -147,10 +144,10 @@ const VERIFIED_COUNT_MAX = 8
 export class LayoutChecker {
   readonly #verified: Layout[] = []
 
-  check(layout: Layout, surroundings: Surroundings): Layout | undefined {
+  check(layout: Layout, runtime: Runtime): Layout | undefined {
     const known = this.#verified.find((other) => isSameWord(layout, other))
     if (known !== undefined) return known
-    if (!checkLayout(layout, surroundings)) return undefined
+    if (!checkLayout(layout, runtime)) return undefined
     if (this.#verified.length >= VERIFIED_COUNT_MAX) this.#verified.shift()
     this.#verified.push(layout)
     return layout

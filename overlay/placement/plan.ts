@@ -1,7 +1,7 @@
 import { attributeOf, knownAttribute, resolvedName, scopeOf, type Attributes } from '../attributes/index.ts'
 import { conjunctsOf, evaluate, isForeseeable, isTrue, referencedNames, type Expression } from '../classad/index.ts'
 import type { Descriptor } from '../descriptor/index.ts'
-import type { Surroundings } from '../env/index.ts'
+import type { Runtime } from '../env/index.ts'
 import type { Box } from './boxes.ts'
 import { boxesOf } from './conditions.ts'
 
@@ -41,13 +41,12 @@ export class Plan {
   }
 
   /** Whether the node may match, by its descriptor. */
-  admits({ attributes }: Descriptor, surroundings: Surroundings): boolean {
+  admits({ attributes }: Descriptor, runtime: Runtime): boolean {
     const announced = attributeOf(attributes, 'Dynamic')
     const live = Array.isArray(announced) ? announced.map((name) => name.toLowerCase()) : []
     return this.#conditions.every(
       ({ expression, names }) =>
-        (live.length > 0 && names.some((name) => isAmong(name, live))) ||
-        isTrueOf(expression, attributes, surroundings),
+        (live.length > 0 && names.some((name) => isAmong(name, live))) || isTrueOf(expression, attributes, runtime),
     )
   }
 }
@@ -56,7 +55,7 @@ export function planQuery(where: Expression): Plan {
   return new Plan(where)
 }
 
-function isTrueOf(expression: Expression, attributes: Attributes, { wallMs, rng }: Surroundings): boolean {
+function isTrueOf(expression: Expression, attributes: Attributes, { wallMs, rng }: Runtime): boolean {
   const scope = scopeOf(attributes)
   return isTrue(evaluate(expression, { my: scope, target: scope }, { wallMs, rng }))
 }

@@ -1,4 +1,4 @@
-import type { Surroundings } from '../env/index.ts'
+import type { Runtime } from '../env/index.ts'
 import type { Borders } from './borders.ts'
 import { candidatesOf, designGroupings } from './grouping-design.ts'
 import {
@@ -28,7 +28,7 @@ export interface ProposalOptions {
  * The layout that fits what this node knows, signed by it. A function of sample, popularity and options alone. It has no groupings
  * where the sample is empty, or all its nodes are alike.
  */
-export function proposeLayout(options: ProposalOptions, surroundings: Surroundings): Layout {
+export function proposeLayout(options: ProposalOptions, runtime: Runtime): Layout {
   const statistics = statisticsOf(options.sample.descriptors())
   const unsure = [...statistics.unsure, ...(options.current?.unsure ?? [])]
   const all = { ...statistics, unsure: new Set(unsure.slice(0, UNSURE_COUNT_MAX)) }
@@ -43,7 +43,7 @@ export function proposeLayout(options: ProposalOptions, surroundings: Surroundin
       unsure: [...all.unsure].sort(),
       ...withinBounds(groupings, all),
     },
-    surroundings,
+    runtime,
   )
 }
 

@@ -2,7 +2,7 @@ import type { AbortSignalLike, CallEnv, PeerId, Shape } from '../env/index.ts'
 import { errorFromRecord, RoostError } from '../error/index.ts'
 import { MemberSearch } from './member-search.ts'
 import type { ReplicaReply, ReplicaRequest } from './requests.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 import { ClientSession } from './client-session.ts'
 import { SESSION_MS } from './sessions.ts'
 
@@ -83,7 +83,7 @@ export class GroupClient<Command, Reply, Query = Command> {
           session: session.id,
           sequence,
           settled: session.settled,
-          command: command as Given,
+          command: command as DefinedValue,
         }),
         untilMs,
         signal,
@@ -100,9 +100,11 @@ export class GroupClient<Command, Reply, Query = Command> {
   /** Answers from a state that has every command that was answered before this was asked. */
   async read(query: Query, { timeoutMs, signal }: AskOptions): Promise<Reply> {
     const untilMs = this.#env.nowMs + timeoutMs
-    const reply = await this.#ask((group) => ({ type: 'read', group, query: query as Given }), untilMs, signal).catch(
-      harmless,
-    )
+    const reply = await this.#ask(
+      (group) => ({ type: 'read', group, query: query as DefinedValue }),
+      untilMs,
+      signal,
+    ).catch(harmless)
     return this.#read(reply)
   }
 
@@ -113,7 +115,7 @@ export class GroupClient<Command, Reply, Query = Command> {
     { timeoutMs, signal, votersCountMin }: ChangeOptions,
   ): Promise<void> {
     const untilMs = this.#env.nowMs + timeoutMs
-    this.#demandDone(
+    this.#requireDone(
       await this.#ask(
         (group) => ({ type: 'change', group, action, peer, ...(votersCountMin && { votersCountMin }) }),
         untilMs,
@@ -125,7 +127,7 @@ export class GroupClient<Command, Reply, Query = Command> {
   /** Has another voter lead. */
   async handOver(to: PeerId, { timeoutMs, signal }: AskOptions): Promise<void> {
     const untilMs = this.#env.nowMs + timeoutMs
-    this.#demandDone(await this.#ask((group) => ({ type: 'hand-over', group, to }), untilMs, signal))
+    this.#requireDone(await this.#ask((group) => ({ type: 'hand-over', group, to }), untilMs, signal))
   }
 
   get #env(): GroupEnv {
@@ -203,7 +205,7 @@ export class GroupClient<Command, Reply, Query = Command> {
     throw reply.type === 'failed' ? errorFromRecord(reply.error) : this.#odd(reply)
   }
 
-  #demandDone(reply: ReplicaReply): void {
+  #requireDone(reply: ReplicaReply): void {
     if (reply.type !== 'done') throw reply.type === 'failed' ? errorFromRecord(reply.error) : this.#odd(reply)
   }
 

@@ -33,7 +33,7 @@ export {
   SERVICE_CHUNK_WEIGHT_MAX,
   type AnyService,
   type ApplyContext,
-  type Given,
+  type DefinedValue,
   type ReplicatedService,
 } from './service.ts'
 export { SESSION_COUNT_MAX, SESSION_MS, SESSION_WINDOW } from './sessions.ts'

@@ -3,21 +3,21 @@ import { asRoostError, RoostError } from '../error/index.ts'
 import type { GroupClientDependencies } from './client.ts'
 import { LocalCalls } from './local-calls.ts'
 import type { ReplicaReply, ReplicaRequest } from './requests.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 
 /** Members that a client keeps in mind; a group has no more at once, and old ones make room. */
 const KNOWN_COUNT_MAX = 16
 
 /** Whom a client asks next: the leader where it is known or was named, then the others, each once until it begins again. */
 export class MemberSearch {
-  readonly #dependencies: Pick<GroupClientDependencies<Given>, 'group' | 'env' | 'resolve' | 'local'>
+  readonly #dependencies: Pick<GroupClientDependencies<DefinedValue>, 'group' | 'env' | 'resolve' | 'local'>
   readonly #local: LocalCalls | undefined
   #known: PeerId[] = []
   #leader: PeerId | undefined
   readonly #tried = new Set<PeerId>()
   #hasLooked = false
 
-  constructor(dependencies: Pick<GroupClientDependencies<Given>, 'group' | 'env' | 'resolve' | 'local'>) {
+  constructor(dependencies: Pick<GroupClientDependencies<DefinedValue>, 'group' | 'env' | 'resolve' | 'local'>) {
     this.#dependencies = dependencies
     const { env, local } = dependencies
     this.#local = local && new LocalCalls(env, local)

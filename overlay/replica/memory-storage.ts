@@ -1,6 +1,6 @@
 import { RoostError } from '../error/index.ts'
 import type { Entry, HardState, SnapshotMeta } from './entry.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 import type { ChunkOutcome, ReplicaStorage, StagedSnapshot, StorageWrite, StoredReplica } from './storage.ts'
 
 interface Queued {
@@ -23,8 +23,8 @@ export class MemoryDisk {
   #hardState: HardState | undefined
   #snapshot: SnapshotMeta | undefined
   #entries: Entry[] = []
-  #staged: { readonly snapshotId: string; readonly chunks: Map<number, Given> } | undefined
-  #chunks = new Map<number, Given>()
+  #staged: { readonly snapshotId: string; readonly chunks: Map<number, DefinedValue> } | undefined
+  #chunks = new Map<number, DefinedValue>()
   #queued: Queued[] = []
   #life = 0
   #isSyncing = false

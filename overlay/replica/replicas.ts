@@ -72,7 +72,7 @@ export class Replicas
     if (stored === undefined)
       this.#openNew(group, parts, { hardState: { term: 0, incarnation: this.#drawIncarnation() }, entries: [] })
     else {
-      this.#demandRoom(group)
+      this.#requireRoom(group)
       this.#begin(group, parts, stored)
     }
   }
@@ -149,7 +149,7 @@ export class Replicas
   }
 
   #openNew(group: string, parts: ReplicaParts, stored: StoredReplica): void {
-    this.#demandRoom(group)
+    this.#requireRoom(group)
     this.#replicas.set(group, undefined)
     const { hardState, entries } = stored
     const write: StorageWrite = entries.length > 0 ? { hardState, entries } : { hardState }
@@ -160,7 +160,7 @@ export class Replicas
     })
   }
 
-  #demandRoom(group: string): void {
+  #requireRoom(group: string): void {
     if (this.#replicas.has(group)) throw new RoostError('CONFLICT', `group ${group} is open already`)
     if (this.#replicas.size >= GROUP_COUNT_MAX)
       throw new RoostError('BUSY', `this node takes part in ${GROUP_COUNT_MAX} groups already`)

@@ -3,7 +3,7 @@ import type { ErrorRecord } from '../error/index.ts'
 import { COMMAND_WEIGHT_MAX, VOTERS_MAX } from './entry.ts'
 import { GROUP_CHARS_MAX } from './messages.ts'
 import { COMMAND_DEPTH_MAX, plain } from './plain.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 
 /** What a client asks a member. All may be asked again: commands by session and sequence number, the rest by what they mean. */
 export type ReplicaRequest =
@@ -16,9 +16,9 @@ export type ReplicaRequest =
       readonly session: number
       readonly sequence: number
       readonly settled: number
-      readonly command: Given
+      readonly command: DefinedValue
     }
-  | { readonly type: 'read'; readonly group: string; readonly query: Given }
+  | { readonly type: 'read'; readonly group: string; readonly query: DefinedValue }
   /** Done once the change is committed; a member is added as a learner and counts when it has caught up. */
   | {
       readonly type: 'change'
@@ -31,7 +31,7 @@ export type ReplicaRequest =
 
 export type ReplicaReply =
   | { readonly type: 'opened'; readonly session: number }
-  | { readonly type: 'done'; readonly result: Given }
+  | { readonly type: 'done'; readonly result: DefinedValue }
   /** The service refused: certain, and the same however often it is asked. */
   | { readonly type: 'failed'; readonly error: ErrorRecord }
   /** Ask `leader`, or the others. What was asked may stand in a log all the same, and be committed yet. */

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError } from '../error/index.ts'
 import type { ReplicaCore } from './core.ts'
 import type { SnapshotMeta } from './entry.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 
 /** Chunks that are read before it is their turn: a disk that takes long for each is not waited for each time. */
 const READ_AHEAD_COUNT = 8
@@ -21,7 +21,7 @@ export class Restoring {
     this.#current = snapshot
     this.#core.setRestoring(true)
     const restore = this.#core.machine.restore(snapshot.index)
-    const ahead = new Map<number, Given>()
+    const ahead = new Map<number, DefinedValue>()
     let [askedCount, takenCount] = [0, 0]
     const ask = (): void => {
       const end = Math.min(takenCount + READ_AHEAD_COUNT, snapshot.chunkCount)

@@ -1,6 +1,6 @@
 import { shape } from '../env/index.ts'
 import { plain } from './plain.ts'
-import { SERVICE_CHUNK_WEIGHT_MAX, type Given } from './service.ts'
+import { SERVICE_CHUNK_WEIGHT_MAX, type DefinedValue } from './service.ts'
 
 /** What the rows of one chunk weigh, beyond the first; and how many they are. */
 export const ROWS_WEIGHT_MAX = 131_072
@@ -16,7 +16,7 @@ const readKey = shape.text(ROW_WEIGHT_MAX)
 export function rowTaker<Value>(
   readValue: shape.Shape<Value>,
   set: (key: string, value: Value) => void,
-): (chunk: Given) => void {
+): (chunk: DefinedValue) => void {
   return (chunk) => {
     for (const [key, value] of readRows(chunk, 'rows')) set(readKey(key, 'key'), readValue(value, 'row'))
   }
@@ -26,7 +26,7 @@ export function rowTaker<Value>(
 export function changeTaker<Value>(
   readValue: shape.Shape<Value>,
   table: { set(key: string, value: Value): void; delete(key: string): boolean },
-): (chunk: Given) => void {
+): (chunk: DefinedValue) => void {
   return (chunk) => {
     for (const [key, ...value] of readRows(chunk, 'rows'))
       if (value.length === 0) table.delete(readKey(key, 'key'))

@@ -1,12 +1,12 @@
 import type { PeerId, Plain, Shape } from '../env/index.ts'
 
 /** Anything plain that is there: `undefined` is not. */
-export type Given = Exclude<Plain, undefined>
+export type DefinedValue = Exclude<Plain, undefined>
 
 /**
  * What a replica group keeps: a state that changes by commands, in the order of the log, and by nothing else. Every replica runs its own
  * and all must come to the same state, so it knows no clock, no chance, and no order of an object's keys but the one it sorts.
- * Commands, queries, replies and chunks are plain values (`Given`).
+ * Commands, queries, replies and chunks are plain values (`DefinedValue`).
  *
  * ```ts
  * class Counters implements ReplicatedService<{ name: string }, number> {
@@ -24,7 +24,7 @@ export type Given = Exclude<Plain, undefined>
  * }
  * ```
  */
-export interface ReplicatedService<Command = Given, Reply = Given, Query = Command> {
+export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue, Query = Command> {
   /** Refuses what is no command, before it enters the log. */
   readonly command: Shape<Command>
   readonly query: Shape<Query>
@@ -44,9 +44,9 @@ export interface ReplicatedService<Command = Given, Reply = Given, Query = Comma
    * The state as it is now, in chunks of a weight of at most `SERVICE_CHUNK_WEIGHT_MAX`. They are drawn one at a time, while commands
    * go on being applied: what is drawn later is still the state of the call (`SnapshotTable` does this for tables).
    */
-  snapshot(): Iterable<Given>
+  snapshot(): Iterable<DefinedValue>
   /** Empties the state; what is returned is given the chunks of a snapshot, in order. Nothing is applied or read before the last. */
-  restore(): (chunk: Given) => void
+  restore(): (chunk: DefinedValue) => void
 }
 
 /** Any service: what enters `apply` and `read` has passed `command` and `query`. */

@@ -2,11 +2,11 @@ import type { ErrorRecord } from '../error/index.ts'
 import type { PeerId } from '../env/index.ts'
 import type { CommandContent } from './entry.ts'
 import { weigh } from './plain.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 
 /** What came of a command that was applied. */
 export type Result =
-  | { readonly type: 'done'; readonly result: Given }
+  | { readonly type: 'done'; readonly result: DefinedValue }
   | { readonly type: 'failed'; readonly error: ErrorRecord }
 
 /** Why a command was not applied, now or ever. */

@@ -1,7 +1,7 @@
 import { shape } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { plain, weigh } from './plain.ts'
-import { SERVICE_CHUNK_WEIGHT_MAX, type Given } from './service.ts'
+import { SERVICE_CHUNK_WEIGHT_MAX, type DefinedValue } from './service.ts'
 import type { ResultRow, SessionRow } from './sessions.ts'
 
 /**
@@ -12,14 +12,14 @@ export type SnapshotChunk =
   | { readonly type: 'time'; readonly atMs: number }
   | { readonly type: 'sessions'; readonly rows: readonly SessionRow[] }
   | { readonly type: 'results'; readonly results: readonly ResultRow[] }
-  | { readonly type: 'service'; readonly chunk: Given }
+  | { readonly type: 'service'; readonly chunk: DefinedValue }
 
 /** What sessions or results in one chunk weigh, beyond the first. */
 const ROWS_WEIGHT_MAX = 131_072
 const ROWS_COUNT_MAX = 4_096
 
 const integer = shape.integer()
-const given = plain(SERVICE_CHUNK_WEIGHT_MAX) as shape.Shape<NonNullable<Given>>
+const given = plain(SERVICE_CHUNK_WEIGHT_MAX) as shape.Shape<NonNullable<DefinedValue>>
 
 export const readSnapshotChunk = shape.union({
   time: shape.record({ atMs: shape.real }),
@@ -40,7 +40,7 @@ export function* snapshotChunks(
   atMs: number,
   rows: readonly SessionRow[],
   results: readonly ResultRow[],
-  service: Iterable<Given>,
+  service: Iterable<DefinedValue>,
 ): Generator<SnapshotChunk, void> {
   yield { type: 'time', atMs }
   for (const some of packed(rows)) yield { type: 'sessions', rows: some }

@@ -1,7 +1,7 @@
 import type { Shape } from '../env/index.ts'
 import { weigh } from './plain.ts'
 import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowTaker } from './row-chunks.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 
 /**
  * A table whose snapshot is drawn while it goes on changing: a service that keeps its state in one has `snapshot` and `restore` from it.
@@ -11,7 +11,7 @@ import type { Given } from './service.ts'
  * A service with several tables begins all their snapshots in its own `snapshot`, before it gives the first chunk of one. To begin one takes
  * as long as there are keys: for a million and more of them there is `SortedTable`.
  */
-export class SnapshotTable<Value extends Given> {
+export class SnapshotTable<Value extends DefinedValue> {
   readonly #value: Shape<Value>
   readonly #rows = new Map<string, Value>()
   readonly #drawings = new Set<Drawing<Value>>()
@@ -44,14 +44,14 @@ export class SnapshotTable<Value extends Given> {
   }
 
   /** The table as it is now, some rows at a time. */
-  snapshot(): IterableIterator<Given> {
+  snapshot(): IterableIterator<DefinedValue> {
     const drawing = new Drawing(this.#rows, () => this.#drawings.delete(drawing))
     this.#drawings.add(drawing)
     return drawing
   }
 
   /** Empties the table; what is returned takes the chunks of a snapshot. */
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     this.#rows.clear()
     return rowTaker(this.#value, (key, value) => this.#rows.set(key, value))
   }
@@ -62,7 +62,7 @@ export class SnapshotTable<Value extends Given> {
 }
 
 /** One snapshot that is being drawn. */
-class Drawing<Value extends Given> implements IterableIterator<Given> {
+class Drawing<Value extends DefinedValue> implements IterableIterator<DefinedValue> {
   readonly #rows: ReadonlyMap<string, Value>
   readonly #onOver: () => void
   /** The keys as they were, those that are drawn taken out. */
@@ -84,7 +84,7 @@ class Drawing<Value extends Given> implements IterableIterator<Given> {
     if (this.#left.has(key) && !this.#aside.has(key)) this.#aside.set(key, this.#rows.get(key)!)
   }
 
-  next(): IteratorResult<Given> {
+  next(): IteratorResult<DefinedValue> {
     const rows: [string, Value][] = []
     let weight = 0
     for (const key of this.#left) {
@@ -95,12 +95,12 @@ class Drawing<Value extends Given> implements IterableIterator<Given> {
       this.#left.delete(key)
       this.#aside.delete(key)
     }
-    if (rows.length > 0) return { value: rows as unknown as Given, done: false }
+    if (rows.length > 0) return { value: rows as unknown as DefinedValue, done: false }
     return this.return()
   }
 
   /** It is not wanted to its end. */
-  return(): IteratorResult<Given> {
+  return(): IteratorResult<DefinedValue> {
     this.#left.clear()
     this.#aside.clear()
     this.#onOver()

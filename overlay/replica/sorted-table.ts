@@ -1,7 +1,7 @@
 import type { Shape } from '../env/index.ts'
 import { weigh } from './plain.ts'
 import { changeTaker, ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowTaker } from './row-chunks.ts'
-import type { Given } from './service.ts'
+import type { DefinedValue } from './service.ts'
 
 /** Rows of a leaf, and children of a branch. More make searches shorter, and what is copied while a snapshot is drawn longer. */
 const NODE_COUNT_MAX = 64
@@ -57,7 +57,7 @@ export class SortedTable<Value> {
   }
 
   /** The table as it is now, some rows at a time; it may change meanwhile. */
-  snapshot(): Generator<Given, void, void> {
+  snapshot(): Generator<DefinedValue, void, void> {
     // From now on no node is changed that is there now.
     this.#age++
     return chunksOf(entriesOf(this.#root, ''))
@@ -77,12 +77,12 @@ export class SortedTable<Value> {
    * What makes this table of another one, some rows at a time; a row that goes is its key alone. Where one is a clone of the other, or both are of a third, this takes as long as
    * they differ. Neither must change while it is drawn.
    */
-  changesFrom(other: SortedTable<Value>): Generator<Given, void, void> {
+  changesFrom(other: SortedTable<Value>): Generator<DefinedValue, void, void> {
     return chunksOf(changesOf(other.#root, this.#root))
   }
 
   /** Takes such changes. */
-  change(): (chunk: Given) => void {
+  change(): (chunk: DefinedValue) => void {
     return changeTaker(this.#value, this)
   }
 
@@ -93,7 +93,7 @@ export class SortedTable<Value> {
   }
 
   /** Empties the table; what is returned takes the chunks of a snapshot. */
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     this.clear()
     return rowTaker(this.#value, (key, value) => this.set(key, value))
   }
@@ -201,20 +201,20 @@ function* entriesOf<Value>(root: Node<Value>, from: string): Generator<[string, 
     for (let at = placeOf(leaf.keys, from); at < leaf.keys.length; at++) yield [leaf.keys[at]!, leaf.values[at]!]
 }
 
-function* chunksOf<Value>(rows: Iterable<[string, Value] | [string]>): Generator<Given, void, void> {
+function* chunksOf<Value>(rows: Iterable<[string, Value] | [string]>): Generator<DefinedValue, void, void> {
   let chunk: ([string, Value] | [string])[] = []
   let weight = 0
   for (const row of rows) {
     const rowWeight = weigh(row)
     if (chunk.length > 0 && (weight + rowWeight > ROWS_WEIGHT_MAX || chunk.length === ROWS_COUNT_MAX)) {
-      yield chunk as unknown as Given
+      yield chunk as unknown as DefinedValue
       chunk = []
       weight = 0
     }
     chunk.push(row)
     weight += rowWeight
   }
-  if (chunk.length > 0) yield chunk as unknown as Given
+  if (chunk.length > 0) yield chunk as unknown as DefinedValue
 }
 
 function* leavesOf<Value>(node: Node<Value>, from: string): Generator<Leaf<Value>, void, void> {

@@ -2,7 +2,7 @@ import type { PeerId } from '../env/index.ts'
 import { asRoostError, RoostError } from '../error/index.ts'
 import { COMMAND_WEIGHT_MAX, type CommandContent, type Entry } from './entry.ts'
 import { canonical, COMMAND_DEPTH_MAX, weigh } from './plain.ts'
-import type { AnyService, Given } from './service.ts'
+import type { AnyService, DefinedValue } from './service.ts'
 import { Sessions, type Outcome, type Result } from './sessions.ts'
 import { readSnapshotChunk, snapshotChunks, type SnapshotChunk } from './snapshot-chunks.ts'
 
@@ -30,11 +30,11 @@ export class StateMachine {
   }
 
   /** The command as it enters the log; `MESSAGE_MALFORMED` where the service does not know it as one. */
-  checkCommand(command: unknown): Given {
-    const known: Given = this.#service.command(command, 'command')
+  checkCommand(command: unknown): DefinedValue {
+    const known: DefinedValue = this.#service.command(command, 'command')
     if (weigh(known, COMMAND_DEPTH_MAX) > COMMAND_WEIGHT_MAX)
       throw new RoostError('MESSAGE_TOO_LARGE', `a command weighs more than ${COMMAND_WEIGHT_MAX}`)
-    return canonical(known) as Given
+    return canonical(known) as DefinedValue
   }
 
   /** Whether the service has a say in what enters the log. */
@@ -93,22 +93,22 @@ export class StateMachine {
 }
 
 /** Draws the first chunk at once, so that a service may write its snapshot as a generator: these begin only when they are drawn from. */
-function begun(chunks: Iterable<Given>): Iterable<Given> {
+function begun(chunks: Iterable<DefinedValue>): Iterable<DefinedValue> {
   const iterator = chunks[Symbol.iterator]()
-  let first: IteratorResult<Given> | undefined = iterator.next()
-  const next = (): IteratorResult<Given> => {
+  let first: IteratorResult<DefinedValue> | undefined = iterator.next()
+  const next = (): IteratorResult<DefinedValue> => {
     const drawn = first ?? iterator.next()
     first = undefined
     return drawn
   }
-  const end = (): IteratorResult<Given> => iterator.return?.() ?? { value: undefined, done: true }
+  const end = (): IteratorResult<DefinedValue> => iterator.return?.() ?? { value: undefined, done: true }
   return { [Symbol.iterator]: () => ({ next, return: end }) }
 }
 
 /** An error is the outcome that the service gives, and kept like any other: it has to be the same at every replica, and it is certain. */
-function resultOf(run: () => Given): Result {
+function resultOf(run: () => DefinedValue): Result {
   try {
-    const result = canonical(run()) as Given
+    const result = canonical(run()) as DefinedValue
     if (weigh(result, COMMAND_DEPTH_MAX) <= COMMAND_WEIGHT_MAX) return { type: 'done', result }
     throw new RoostError('MESSAGE_TOO_LARGE', `the reply weighs more than ${COMMAND_WEIGHT_MAX}`, { certain: false })
   } catch (thrown) {

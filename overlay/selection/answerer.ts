@@ -1,5 +1,5 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import type { PeerId, Plain, Service, Surroundings } from '../env/index.ts'
+import type { PeerId, Plain, Service, Runtime } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { answerLocally, touchedRegions } from './answering.ts'
@@ -16,7 +16,7 @@ export const ANSWER_CONTEXT = 'selection-answer'
 
 export interface AnswererDependencies {
   readonly selection: Selection
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly plans: PlanCache
   readonly densityOf: (cell: CellGossip) => Density
 }
@@ -24,7 +24,7 @@ export interface AnswererDependencies {
 /** Answers questions of others from the tables of this node. What it says is signed, so that what it leaves out can be held against it. */
 export class Answerer implements Service<Question, Answer> {
   readonly #selection: Selection
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #plans: PlanCache
   readonly #densityOf: (cell: CellGossip) => Density
   readonly #rateLimit = new RateLimit({ intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_COUNT })
@@ -32,7 +32,7 @@ export class Answerer implements Service<Question, Answer> {
 
   constructor(dependencies: AnswererDependencies) {
     this.#selection = dependencies.selection
-    this.#surroundings = dependencies.surroundings
+    this.#runtime = dependencies.runtime
     this.#plans = dependencies.plans
     this.#densityOf = dependencies.densityOf
   }
@@ -43,18 +43,18 @@ export class Answerer implements Service<Question, Answer> {
   }
 
   answer(from: PeerId, question: Question): Answer {
-    if (!this.#rateLimit.allows(from, this.#surroundings.nowMs))
+    if (!this.#rateLimit.allows(from, this.#runtime.nowMs))
       throw new RoostError('BUSY', 'too many questions from one node')
     const { cells } = this.#selection
     const cell = cells.named(question)
-    if (!cell?.isReady(this.#surroundings.nowMs)) return { type: 'not-ready' }
+    if (!cell?.isReady(this.#runtime.nowMs)) return { type: 'not-ready' }
     this.#answeredCount++
     const plan = this.#plans.plan(question.where)
     this.#selection.notePopular(plan.askedNames)
     const { grouping } = cell
     const regions = touchedRegions(this.#selection.tableNamed(question.layout)?.layout, question.grouping, plan)
     const query = { plan, regions, density: this.#densityOf(cell), members: () => cells.members() }
-    const local = answerLocally(grouping, question, query, this.#surroundings)
+    const local = answerLocally(grouping, question, query, this.#runtime)
     const given = fitting(question.wanted > ALL_COUNT ? local.matches : this.#few(local.matches, question))
     const fields = { depth: grouping.wholeDepth, matchCount: local.matches.length, memberCount: local.memberCount }
     const signed = statementOf(question, { ...fields, descriptors: given })
@@ -63,20 +63,20 @@ export class Answerer implements Service<Question, Answer> {
       ...fields,
       descriptors: given,
       referrals: local.referrals,
-      signature: this.#surroundings.crypto.sign(ANSWER_CONTEXT, signed),
+      signature: this.#runtime.crypto.sign(ANSWER_CONTEXT, signed),
     }
   }
 
   /** For a few any will do: what is known of other cells saves asking these. In random order, so that nobody is always given. */
   #few(matches: readonly Descriptor[], { where, wanted, lacking }: Question): Descriptor[] {
-    const { rng } = this.#surroundings
+    const { rng } = this.#runtime
     const given = pickSome(matches, wanted, rng)
     if (given.length >= lacking) return given
     const plan = this.#plans.plan(where)
     const known = new Set(given.map(({ peer }) => peer))
     for (const descriptor of this.#selection.cells.held()) {
       if (given.length >= lacking) break
-      if (!known.has(descriptor.peer) && plan.admits(descriptor, this.#surroundings)) given.push(descriptor)
+      if (!known.has(descriptor.peer) && plan.admits(descriptor, this.#runtime)) given.push(descriptor)
     }
     return given
   }
@@ -87,7 +87,7 @@ export function isSignedAnswer(
   peer: PeerId,
   question: Question,
   answer: Answer & { readonly type: 'answer' },
-  { crypto }: Surroundings,
+  { crypto }: Runtime,
 ): boolean {
   return crypto.verify(peer, ANSWER_CONTEXT, statementOf(question, answer), answer.signature)
 }
@@ -107,7 +107,7 @@ export function statementOf(
   }
 }
 
-function pickSome(descriptors: readonly Descriptor[], count: number, rng: Surroundings['rng']): Descriptor[] {
+function pickSome(descriptors: readonly Descriptor[], count: number, rng: Runtime['rng']): Descriptor[] {
   if (descriptors.length <= count) return [...descriptors]
   const left = [...descriptors]
   return Array.from({ length: count }, () => {

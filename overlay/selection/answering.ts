@@ -1,5 +1,5 @@
 import { DESCRIPTOR_LIFE_MS, type Descriptor } from '../descriptor/index.ts'
-import { sample, shuffle, type Surroundings } from '../env/index.ts'
+import { sample, shuffle, type Runtime } from '../env/index.ts'
 import {
   commonPrefix,
   EMPTY_LAYOUT,
@@ -47,20 +47,15 @@ export function touchedRegions(layout: Layout | undefined, grouping: number, pla
  * slot answers for that part; parts that the query touches and nobody here is known in fall to one of the others at the same
  * level, who is nearer to them.
  */
-export function answerLocally(
-  grouping: Grouping,
-  region: Region,
-  query: LocalQuery,
-  surroundings: Surroundings,
-): LocalAnswer {
+export function answerLocally(grouping: Grouping, region: Region, query: LocalQuery, runtime: Runtime): LocalAnswer {
   const { ownKey, wholeDepth: depth } = grouping
   const shared = commonPrefix(ownKey, region.key)
   if (shared < Math.min(region.depth, depth)) {
     // Who is next to a region of several cells knows somebody in each.
-    const parts = region.depth === shared + 1 ? referralsAt(shared, grouping, region, query, surroundings) : []
+    const parts = region.depth === shared + 1 ? referralsAt(shared, grouping, region, query, runtime) : []
     if (parts.length > 1) return { matches: [], memberCount: 0, referrals: parts }
     // The young are not passed over here: the elders have been tried, or the asker would be inside.
-    const contacts = elderFirst(nearerTo(region, grouping, query, surroundings).slice(0, SLOT_SIZE), surroundings)
+    const contacts = elderFirst(nearerTo(region, grouping, query, runtime).slice(0, SLOT_SIZE), runtime)
     return { matches: [], memberCount: 0, referrals: contacts.length > 0 ? [{ ...region, contacts }] : [] }
   }
   const matches: Descriptor[] = []
@@ -69,11 +64,11 @@ export function answerLocally(
     const key = grouping.keyOf(member)
     if (!isInRegion(key, region) || !prefixMatches(key, ownKey, depth)) continue
     memberCount++
-    if (query.plan.admits(member, surroundings)) matches.push(member)
+    if (query.plan.admits(member, runtime)) matches.push(member)
   }
   const referrals: Referral[] = []
   for (let level = region.depth; level < depth && referrals.length < REFERRAL_COUNT_MAX - SLOT_COUNT; level++)
-    referrals.push(...referralsAt(level, grouping, region, query, surroundings))
+    referrals.push(...referralsAt(level, grouping, region, query, runtime))
   return { matches, memberCount, referrals }
 }
 
@@ -81,7 +76,7 @@ export function answerLocally(
  * The likeliest to live first. Neighbours have much the same contacts, dead ones too, and who asks one after another must not hear of the same
  * from each. So a member of another cell leads, where there is one within the region; then the contact heard of last, then the others by chance.
  */
-function nearerTo({ key, depth }: Region, grouping: Grouping, query: LocalQuery, { rng }: Surroundings): Descriptor[] {
+function nearerTo({ key, depth }: Region, grouping: Grouping, query: LocalQuery, { rng }: Runtime): Descriptor[] {
   const level = commonPrefix(key, grouping.ownKey)
   const isWithin = (one: Descriptor): boolean => prefixMatches(grouping.keyOf(one), key, depth)
   const member = sample(query.members().filter(isWithin), 1, rng)
@@ -113,7 +108,7 @@ function referralsAt(
   grouping: Grouping,
   region: Region,
   { regions, density }: LocalQuery,
-  surroundings: Surroundings,
+  runtime: Runtime,
 ): Referral[] {
   const sibling = grouping.ownKey ^ (1 << (DEPTH_MAX - 1 - level))
   const referrals: Referral[] = []
@@ -128,7 +123,7 @@ function referralsAt(
     if (skip === ALL_PARTS) continue
     const slotCount = SLOT_COUNT >>> (depth - level - 1)
     const slots = ((1 << slotCount) - 1) << first
-    const contacts = elderFirst(knownAt(level, grouping, { first, slotCount }), surroundings).slice(0, SLOT_SIZE)
+    const contacts = elderFirst(knownAt(level, grouping, { first, slotCount }), runtime).slice(0, SLOT_SIZE)
     if (contacts.length === 0) unknown |= slots
     else {
       if (referrals.length === 0) asked = slots
@@ -138,7 +133,7 @@ function referralsAt(
   if (unknown === 0) return referrals
   const skip = skipped(sibling, level + 1, region, regions) | (ALL_PARTS & ~(unknown | asked))
   const contacts =
-    referrals[0]?.contacts ?? elderFirst(nearestTo(unknown, level, grouping), surroundings).slice(0, SLOT_SIZE)
+    referrals[0]?.contacts ?? elderFirst(nearestTo(unknown, level, grouping), runtime).slice(0, SLOT_SIZE)
   if (contacts.length === 0) return referrals
   return [{ key: sibling, depth: level + 1, skip, contacts }, ...referrals.slice(1)]
 }
@@ -177,12 +172,12 @@ function partsOf(key: number, depth: number, exceedsCell: ExceedsCell): Part[] {
  * In the same order, but for those who came or changed a moment ago: they are heard of last and would be asked first, but are still finding
  * out who is in their cells. They come last, the youngest at the end.
  */
-export function elderFirst(contacts: readonly Descriptor[], surroundings: Surroundings): Descriptor[] {
-  return contacts.toSorted((one, other) => readinessOf(other, surroundings) - readinessOf(one, surroundings))
+export function elderFirst(contacts: readonly Descriptor[], runtime: Runtime): Descriptor[] {
+  return contacts.toSorted((one, other) => readinessOf(other, runtime) - readinessOf(one, runtime))
 }
 
 /** How far a node is taken to have got in learning its cells: 0 at the moment of its word, 1 at most; below 0 where its clock is ahead. */
-export function readinessOf({ expiresMs }: Descriptor, { wallMs }: Surroundings): number {
+export function readinessOf({ expiresMs }: Descriptor, { wallMs }: Runtime): number {
   return Math.min(1, (wallMs - expiresMs + DESCRIPTOR_LIFE_MS) / NEWCOMER_MS)
 }
 

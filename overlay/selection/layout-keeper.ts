@@ -1,5 +1,5 @@
 import type { Columns, Descriptor } from '../descriptor/index.ts'
-import type { Surroundings } from '../env/index.ts'
+import type { Runtime } from '../env/index.ts'
 import {
   driftOf,
   isWorthMoving,
@@ -60,7 +60,7 @@ export class LayoutKeeper {
   }
 
   /** The newest table that has had time to fill, or whose cells this node knows whole though it came late; undefined where there is none. */
-  tableForQueries({ nowMs, wallMs }: Surroundings): Table | undefined {
+  tableForQueries({ nowMs, wallMs }: Runtime): Table | undefined {
     const { layoutSettleMs } = this.#options
     return this.#tables.find(
       ({ layout, adoptedAtMs, cells }) =>
@@ -93,12 +93,12 @@ export class LayoutKeeper {
   }
 
   /** A layout that is due, signed by this node. Of all who see that, a few propose one each cycle. */
-  propose(nodeCount: number, surroundings: Surroundings): Layout | undefined {
+  propose(nodeCount: number, runtime: Runtime): Layout | undefined {
     const { newest } = this
     const { sampleCountMin, layoutRestMs, groupingCount, attributesPerGrouping } = this.#options
     if (this.#sample.count < sampleCountMin) return undefined
-    if (newest !== undefined && surroundings.nowMs - newest.adoptedAtMs < layoutRestMs) return undefined
-    if (surroundings.rng.real() * nodeCount >= PROPOSER_COUNT) return undefined
+    if (newest !== undefined && runtime.nowMs - newest.adoptedAtMs < layoutRestMs) return undefined
+    if (runtime.rng.real() * nodeCount >= PROPOSER_COUNT) return undefined
     if (newest !== undefined && !isWorthMoving(newest.layout, this.#sample, this.#popularity)) return undefined
     const fields = {
       sample: this.#sample,
@@ -108,16 +108,16 @@ export class LayoutKeeper {
       groupingCount,
       attributesPerGrouping,
     }
-    const layout = proposeLayout(fields, surroundings)
+    const layout = proposeLayout(fields, runtime)
     return layout.groupings.length > 0 ? layout : undefined
   }
 
   /** A later epoch goes before an earlier one, and of two proposals for one all come to take the same. */
-  judge(layout: Layout, surroundings: Surroundings): Verdict {
+  judge(layout: Layout, runtime: Runtime): Verdict {
     if (this.newest !== undefined && !supersedes(layout, this.newest.layout)) return { type: 'leave' }
-    const checked = this.#checker.check(layout, surroundings)
+    const checked = this.#checker.check(layout, runtime)
     if (checked === undefined) return { type: 'refuse', reason: 'forged' }
-    const reason = this.#faultOf(checked, surroundings.nowMs)
+    const reason = this.#faultOf(checked, runtime.nowMs)
     return reason === undefined ? { type: 'take', layout: checked } : { type: 'refuse', reason }
   }
 

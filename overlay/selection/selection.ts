@@ -1,5 +1,5 @@
 import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
-import type { Env, PeerId, Protocol, Surroundings } from '../env/index.ts'
+import type { Env, PeerId, Protocol, Runtime } from '../env/index.ts'
 import type { Layout, LayoutChecker } from '../placement/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { CellGossip, type CellGossipDependencies, type KnownCell } from './cell-gossip.ts'
@@ -112,8 +112,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 
   /** The table that queries go by; undefined where there is none, and only home cells to ask. */
-  queryTable(surroundings: Surroundings): Table | undefined {
-    return this.#layouts.tableForQueries(surroundings)
+  queryTable(runtime: Runtime): Table | undefined {
+    return this.#layouts.tableForQueries(runtime)
   }
 
   get newestLayout(): Layout | undefined {

@@ -19,5 +19,7 @@ export interface Policy {
   /** Says which actions and resources this plugin asks about, as a Cedar schema in which `Member` is known. Policies are checked against it. */
   declare(schema: string): void
   /** `DENIED` where the policy that this node holds forbids it, or cannot be evaluated. */
+  authorize(request: PolicyRequest): void
+  /** @deprecated Use `authorize`. */
   demand(request: PolicyRequest): void
 }

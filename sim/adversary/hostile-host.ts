@@ -6,7 +6,7 @@ import type {
   Protocol,
   ProtocolHost,
   Service,
-  Surroundings,
+  Runtime,
   Wire,
 } from '../../overlay/env/index.ts'
 import { guestsWire } from '../../overlay/guests/index.ts'
@@ -47,8 +47,8 @@ export class HostileHost implements ProtocolHost {
     return this.#host.self
   }
 
-  get surroundings(): Surroundings {
-    return this.#host.surroundings
+  get runtime(): Runtime {
+    return this.#host.runtime
   }
 
   mount<Message, Timer, Event>(
@@ -68,7 +68,7 @@ export class HostileHost implements ProtocolHost {
     const lying = omitting(
       service as Service<unknown, unknown> as Service<Question, Answer>,
       this.#collusion,
-      this.surroundings,
+      this.runtime,
     )
     return this.#host.serve(wire, lying as Service<unknown, unknown> as Service<Request, Reply>)
   }

@@ -1,4 +1,4 @@
-import type { PeerId, Service, Surroundings } from '../../overlay/env/index.ts'
+import type { PeerId, Service, Runtime } from '../../overlay/env/index.ts'
 import {
   ANSWER_CONTEXT,
   statementOf,
@@ -51,7 +51,7 @@ export class SelectionLies implements Lies<SelectionMessage> {
 export function omitting(
   honest: Service<Question, Answer>,
   collusion: Collusion,
-  { crypto }: Pick<Surroundings, 'crypto'>,
+  { crypto }: Pick<Runtime, 'crypto'>,
 ): Service<Question, Answer> {
   return {
     async answer(from, question) {

@@ -1,6 +1,6 @@
-export { chanceFor, type Purpose } from './chance.ts'
+export { rngFor, type Purpose } from './rng.ts'
 export { unheard } from './protocol-env.ts'
-export { ANSWERS_OPEN_MAX } from './conversations.ts'
+export { ANSWERS_OPEN_MAX } from './rpc.ts'
 export type { Disk } from './disk.ts'
 export { DiskTimers, diskWire } from './disk-timers.ts'
 export { HELD_COUNT_MAX, type PausedNetwork } from './held.ts'

@@ -1,7 +1,7 @@
 import type { CrowdMember, PeerId, Protocol } from '../../overlay/env/index.ts'
 import { Channel } from './channel.ts'
 import { Clock, delayTicks, TICKS_PER_MS } from './clock.ts'
-import type { Conversations } from './conversations.ts'
+import type { RpcDispatcher } from './rpc.ts'
 import { CrowdDesk } from './crowd-desk.ts'
 import { digestWord } from './digest.ts'
 import type { Forecast } from './forecast.ts'
@@ -20,7 +20,7 @@ const { KIND } = layout
 
 /** What a run has done so far. */
 export interface Counts {
-  /** Events taken from the queue: messages, timers, conversations, actions. */
+  /** Events taken from the queue: messages, timers, RPCs, actions. */
   events: number
   /** Messages, requests and replies that set out. */
   sent: number
@@ -62,7 +62,7 @@ export class Kernel {
   readonly seed: number
   /** Set once, right after construction: both know the kernel. */
   network!: Network
-  conversations!: Conversations
+  rpc!: RpcDispatcher
   /**
    * Set by whatever may have let a promise continue. The run then waits until no continuation is left before the next event;
    * synchronous protocols never set it and never wait.
@@ -70,7 +70,7 @@ export class Kernel {
   unsettled = false
   /** Answers that somebody works on. While there are any, a message or a timer may be what one waits for. */
   answersOpen = 0
-  /** Whether any node ever held conversations. */
+  /** Whether any node ever held RPCs. */
   converses = false
   readonly #channelOf = new Map<string, Channel>()
   /** Whose message is being received; empty while none is. */
@@ -187,7 +187,7 @@ export class Kernel {
     } else {
       this.unsettled = true
       if (kind === KIND.act) (payload as () => void)()
-      else this.conversations.happen(kind, this.nodes[target]!, this.nodes[origin]!, channel, payload)
+      else this.rpc.happen(kind, this.nodes[target]!, this.nodes[origin]!, channel, payload)
     }
     this.#inHandler = false
     if (this.answersOpen > 0) this.unsettled = true
@@ -274,7 +274,7 @@ export class Kernel {
   #miss(kind: number, origin: number, target: number, channel: number, payload: unknown): void {
     this.counts.late++
     if (kind === KIND.letter) this.channels[channel]!.crowd!.discard(payload as number)
-    if (kind === KIND.request) this.conversations.breakOff(payload, this.nodes[origin]!, this.nodes[target]!)
+    if (kind === KIND.request) this.rpc.breakOff(payload, this.nodes[origin]!, this.nodes[target]!)
   }
 
   /** Events reach the host in order; what it sets off by them waits its turn. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { PeerId } from '../../overlay/env/index.ts'
-import { type Chance, chanceFor } from './chance.ts'
+import { type RngStream, rngFor } from './rng.ts'
 import { delayTicks, TICKS_PER_MS } from './clock.ts'
 import { uniformLatency, type Latency, type LatencyByIndex } from './latency.ts'
 import type { Roster } from './roster.ts'
@@ -19,7 +19,7 @@ export interface NetworkOptions {
  * comes from the network's own stream of chance.
  */
 export class Network {
-  readonly #rng: Chance
+  readonly #rng: RngStream
   readonly #roster: Roster
   readonly #seed: number
   #latency!: LatencyByIndex
@@ -37,7 +37,7 @@ export class Network {
   readonly #slowness = new Map<number, number>()
 
   constructor(seed: number, roster: Roster, options: NetworkOptions) {
-    this.#rng = chanceFor(seed, 'network')
+    this.#rng = rngFor(seed, 'network')
     this.#roster = roster
     this.#seed = seed
     this.latency = options.latency ?? uniformLatency({ minMs: 20, maxMs: 100 })

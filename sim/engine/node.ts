@@ -8,12 +8,12 @@ import type {
   ProtocolHost,
   Rng,
   Service,
-  Surroundings,
+  Runtime,
   Wire,
 } from '../../overlay/env/index.ts'
-import { chanceFor } from './chance.ts'
+import { rngFor } from './rng.ts'
 import type { Clock } from './clock.ts'
-import { ServiceEnv } from './conversations.ts'
+import { ServiceEnv } from './rpc.ts'
 import { SimulatedCrypto } from './crypto.ts'
 import { Disk } from './disk.ts'
 import type { HeldEvents } from './held.ts'
@@ -37,13 +37,13 @@ export interface NodeCommons {
 }
 
 /** One simulated machine. A life is the time between a start and the crash or stop that ends it; memory lasts one life. */
-export class NodeState implements Surroundings, NodeHost {
+export class NodeState implements Runtime, NodeHost {
   readonly index: number
   readonly id: PeerId
   readonly mountAll: Mount
   /** What has been set aside while the node is paused. */
   held: HeldEvents | undefined
-  /** By channel. Empty while the node is down, and all its lives where it answers no conversations. */
+  /** By channel. Empty while the node is down, and all its lives where it answers no RPCs. */
   services: readonly (ServiceEnv | undefined)[] = NONE
   /** Whether promises may hang on what happens here. */
   converses = false
@@ -77,7 +77,7 @@ export class NodeState implements Surroundings, NodeHost {
     return this.id
   }
 
-  get surroundings(): Surroundings {
+  get runtime(): Runtime {
     return this
   }
 
@@ -91,7 +91,7 @@ export class NodeState implements Surroundings, NodeHost {
   }
 
   get rng(): Rng {
-    return (this.#rng ??= chanceFor(this.#commons.seed, 'node', this.index))
+    return (this.#rng ??= rngFor(this.#commons.seed, 'node', this.index))
   }
 
   get crypto(): Crypto {

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import type { Crypto, CrowdEnv, Env, PeerId, Rng, Wire } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
-import { Chance } from './chance.ts'
+import { RngStream } from './rng.ts'
 import type { Channel } from './channel.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
@@ -15,7 +15,7 @@ const { KIND } = layout
  * The world of one protocol on one node, for one of its lives. It is its own source of chance, which with many nodes is one
  * thing less to be fetched from memory for each message. Of a crowd's nodes many share one, turned to the node at hand.
  */
-export class ProtocolEnv extends Chance implements Env<unknown, unknown, unknown>, CrowdEnv<unknown, unknown> {
+export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unknown>, CrowdEnv<unknown, unknown> {
   // What every message needs stands first, as in one line of memory.
   readonly #kernel: Kernel
   #index: number

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { PeerId } from '../../overlay/env/index.ts'
 
 /**
- * Who there is: names by index, and back. The way back is taken for every message that opens a conversation, on names that are spread over
+ * Who there is: names by index, and back. The way back is taken for every message that opens a RPC, on names that are spread over
  * more memory than any cache holds; what it costs is the memory that it touches. A map touches a name's hash, a bucket and an entry. Here it is
  * the name itself, a word in a table of indices, and the name that stands at that index, which is the same text at the same
  * place and needs no reading.

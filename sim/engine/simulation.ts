@@ -1,9 +1,9 @@
 import assert from 'node:assert'
 import type { PeerId, Rng } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
-import { chanceFor } from './chance.ts'
+import { rngFor } from './rng.ts'
 import { TICKS_PER_MS } from './clock.ts'
-import { Conversations } from './conversations.ts'
+import { RpcDispatcher } from './rpc.ts'
 import { HeldEvents, type PausedNetwork } from './held.ts'
 import { Invariants, type Broken, type Check } from './invariants.ts'
 import { type Counts, describeTime, Kernel, type Watch } from './kernel.ts'
@@ -47,7 +47,7 @@ export class Simulation {
   readonly seed: number
   readonly network: Network
   /** For whoever stages the run: which nodes fail, and when. */
-  readonly chance: Rng
+  readonly rng: Rng
   readonly #kernel: Kernel
   readonly #commons: NodeCommons
   readonly #invariants = new Invariants()
@@ -69,11 +69,11 @@ export class Simulation {
     })
     this.network = new Network(seed, this.#kernel.roster, options)
     this.#kernel.network = this.network
-    this.#kernel.conversations = new Conversations(this.#kernel)
+    this.#kernel.rpc = new RpcDispatcher(this.#kernel)
     this.#commons = { kernel: this.#kernel, seed, wallStartMs: options.wallStartMs ?? WALL_START_MS }
-    this.chance = chanceFor(seed, 'scenario')
-    this.#names = chanceFor(seed, 'names')
-    this.#clocks = chanceFor(seed, 'clocks')
+    this.rng = rngFor(seed, 'scenario')
+    this.#names = rngFor(seed, 'names')
+    this.#clocks = rngFor(seed, 'clocks')
     this.#wallSkewMsMax = options.wallSkewMsMax ?? 0
     this.#replay = options.replay ?? `the same run with seed ${seed}`
   }
@@ -165,7 +165,7 @@ export class Simulation {
     return drawPeerId(this.#names)
   }
 
-  /** Power cut: memory, timers and conversations are gone, and what is under way to the node misses it. The disk stays. */
+  /** Power cut: memory, timers and RPCs are gone, and what is under way to the node misses it. The disk stays. */
   crash(id: PeerId): void {
     this.#end(this.#find(id), { inOrder: false })
   }
@@ -207,7 +207,7 @@ export class Simulation {
     this.#kernel.noteFault(node, FAULT.jump)
   }
 
-  /** Does something at a time to come: a fault, a user's command. It may start conversations. */
+  /** Does something at a time to come: a fault, a user's command. It may start RPCs. */
   act(afterMs: number, action: () => void): void {
     assert(this.#kernel.nodes.length > 0, 'somebody must be there for something to happen')
     this.#kernel.schedule(KIND.act, 0, afterMs, 0, action)
@@ -222,7 +222,7 @@ export class Simulation {
   }
 
   /** What must hold now, at the end of a story for one: throws `SIMULATION_VIOLATION` where it does not. */
-  demand(name: string, holds: boolean, reason: string): void {
+  require(name: string, holds: boolean, reason: string): void {
     if (!holds) this.#refuse({ invariant: name, reason })
   }
 
@@ -237,7 +237,7 @@ export class Simulation {
   }
 
   /**
-   * Starts a conversation and lets time pass until it has ended: its value, or what it was rejected with. `TIMEOUT` where that takes
+   * Starts a RPC and lets time pass until it has ended: its value, or what it was rejected with. `TIMEOUT` where that takes
    * longer than `boundMs`.
    */
   async converse<Value>(talk: () => Promise<Value>, boundMs: number): Promise<Value> {
@@ -328,7 +328,7 @@ export class Simulation {
   #end(node: NodeState, how: { readonly inOrder: boolean }): void {
     if (!node.isUp) return
     this.#kernel.noteFault(node, FAULT.end)
-    this.#kernel.conversations.leave(node, how)
+    this.#kernel.rpc.leave(node, how)
     node.end()
   }
 

@@ -21,7 +21,7 @@ export class Meter {
   /** Messages that the one just measured stands for, once those after it have come by. */
   #stride = 1
   #last = 0
-  #chance = 1
+  #rngState = 1
 
   /** A message that is handed over as it is. */
   sample(message: unknown): void {
@@ -38,9 +38,9 @@ export class Meter {
     this.#last = plainBytes(plainOf(message))
     this.#bytes += this.#stride * this.#last
     if (this.#messages >= MEASURED_FIRST_COUNT) {
-      this.#chance = (Math.imul(this.#chance, 1_664_525) + 1_013_904_223) | 0
+      this.#rngState = (Math.imul(this.#rngState, 1_664_525) + 1_013_904_223) | 0
       const shift = this.#messages >= MEASURED_SECOND_COUNT ? LONG_STRIDE_SHIFT : STRIDE_SHIFT
-      this.#stride = 1 + (this.#chance >>> shift)
+      this.#stride = 1 + (this.#rngState >>> shift)
     }
     this.#distance = this.#stride
   }

@@ -1,4 +1,4 @@
-import { shape, type CallWire, type PeerId, type Plain, type Surroundings } from '../../overlay/env/index.ts'
+import { shape, type CallWire, type PeerId, type Plain, type Runtime } from '../../overlay/env/index.ts'
 import type { AnyService, Groups, MemoryDisk, ReplicaEvent } from '../../overlay/replica/index.ts'
 import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
@@ -39,7 +39,7 @@ export const VOLUME = 'home'
 const VO = 'grid'
 
 /** What machines share, and who is told of what they do. */
-export interface FileMachineSurroundings {
+export interface FileMachineRuntime {
   /** That all users have, where the volume is encrypted. */
   readonly key: Uint8Array | undefined
   readonly directory: GroupDirectory
@@ -66,7 +66,7 @@ export interface FileDaemon {
   readonly store: ObjectStore & { scrub(): void }
   readonly member: Member
   readonly volume: UsedVolume
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   sleep(delayMs: number): Promise<void>
 }
 
@@ -77,16 +77,16 @@ export class FileMachine {
   /** Its owner wants it emptied. */
   isLeaving = false
   daemon: FileDaemon | undefined
-  readonly #surroundings: FileMachineSurroundings
+  readonly #runtime: FileMachineRuntime
 
-  constructor(surroundings: FileMachineSurroundings) {
-    this.#surroundings = surroundings
+  constructor(runtime: FileMachineRuntime) {
+    this.#runtime = runtime
   }
 
   /** At each start. */
   mount(node: NodeHost): void {
-    const { directory, ids, onGroupEvent, onRemove, hearService, key } = this.#surroundings
-    const { self, surroundings } = node
+    const { directory, ids, onGroupEvent, onRemove, hearService, key } = this.#runtime
+    const { self, runtime } = node
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => undefined)
     const nodes = new Neighbours(ids)
@@ -103,7 +103,7 @@ export class FileMachine {
     })
     const host: DataHost = {
       self,
-      surroundings,
+      runtime,
       nodes,
       groups: {
         register: (kind, make) => groups.register(kind, () => hearService(self, make())),
@@ -114,7 +114,7 @@ export class FileMachine {
       },
       log: SILENT,
       trust: { vo: VO },
-      policy: { demand: () => {} },
+      policy: { authorize: () => {} },
       sleep: (delayMs) => env.sleep(delayMs),
       hash: digestOf,
       cipher: cheapCipher,
@@ -122,8 +122,8 @@ export class FileMachine {
     const volumes = new Volumes(host)
     const losses = new Losses(volumes)
     const store = this.disk.open({
-      rng: surroundings.rng,
-      wallMs: () => surroundings.wallMs,
+      rng: runtime.rng,
+      wallMs: () => runtime.wallMs,
       after: (delayMs, run) => timers.after(delayMs, run),
       onDamaged: (name) => void losses.tell(name).catch(() => {}),
       onRemove: (name) => onRemove(self, name),
@@ -168,7 +168,7 @@ export class FileMachine {
       store,
       member,
       volume: new UsedVolume(volumes.of(VOLUME), member, host),
-      surroundings,
+      runtime,
       sleep: host.sleep,
     }
   }
@@ -178,12 +178,12 @@ const ROOM_BYTES = 1_000 * OBJECT_BYTES_MAX
 const REQUEST_MS = 60_000
 
 /** The user of a machine has its key. */
-function memberAt({ self, surroundings }: NodeHost): Member {
-  const atMs = Math.floor(surroundings.wallMs)
-  const nonce = Uint8Array.from({ length: 16 }, () => surroundings.rng.below(256))
+function memberAt({ self, runtime }: NodeHost): Member {
+  const atMs = Math.floor(runtime.wallMs)
+  const nonce = Uint8Array.from({ length: 16 }, () => runtime.rng.below(256))
   const said = { volume: VOLUME, node: self }
   const signed = statementToSign(VO, { action: USE_ACTION, body: said, atMs, nonce })
-  const signature = surroundings.crypto.sign(STATEMENT_CONTEXT, signed)
+  const signature = runtime.crypto.sign(STATEMENT_CONTEXT, signed)
   return { id: self, word: { ...said, atMs, nonce, signature } }
 }
 

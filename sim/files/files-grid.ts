@@ -39,7 +39,7 @@ export class FilesGrid {
         directory: this.#directory,
         ids: () => ids,
         onGroupEvent: (at, event) => this.#hearGroup(at, event),
-        onRemove: (at, name) => this.#demandUnwanted(at, name),
+        onRemove: (at, name) => this.#requireUnwanted(at, name),
         hearService: (at, service) => this.#heard(at, service),
       })
       this.machines.set(id, machine)
@@ -76,10 +76,10 @@ export class FilesGrid {
   /** The power fails: of what waited for a disk a part has reached it. */
   crash(id: PeerId): void {
     if (!this.#simulation.isUp(id)) return
-    const { chance } = this.#simulation
+    const { rng } = this.#simulation
     const machine = this.machines.get(id)!
-    for (const disk of machine.groupDisks.values()) disk.crash(chance.below(disk.queuedCount + 1))
-    machine.disk.crash(chance)
+    for (const disk of machine.groupDisks.values()) disk.crash(rng.below(disk.queuedCount + 1))
+    machine.disk.crash(rng)
     this.#simulation.crash(id)
   }
 
@@ -176,13 +176,13 @@ export class FilesGrid {
         before = seen.index = context.index
         try {
           const reply = service.apply(command, context)
-          if (isNew) this.#demandCopyLeft(seen.catalog, command)
+          if (isNew) this.#requireCopyLeft(seen.catalog, command)
           const fault = this.#pins.hear(seen.catalog, { command, reply }, context)
           if (fault !== undefined) this.blame('a pin holds', fault)
           return reply
         } finally {
-          this.#demandRoom(seen.catalog, context.atMs)
-          if (context.index % LOOK_EVERY === 0) this.#demandSound(seen.catalog)
+          this.#requireRoom(seen.catalog, context.atMs)
+          if (context.index % LOOK_EVERY === 0) this.#requireSound(seen.catalog)
         }
       },
       read: (query, peer) => service.read(query, peer),
@@ -209,7 +209,7 @@ export class FilesGrid {
   }
 
   /** After a command by which a store may have an object no longer. */
-  #demandCopyLeft(catalog: Catalog, command: CatalogCommand): void {
+  #requireCopyLeft(catalog: Catalog, command: CatalogCommand): void {
     if (command.type !== 'drop-copy' && command.type !== 'add-copy') return
     const { hash, stores } = catalog.maps.block(command.map, command.block)[command.at]!
     const isSound = (id: PeerId): boolean => this.machines.get(id)!.disk.hasSound({ volume: catalog.volume!.id, hash })
@@ -220,7 +220,7 @@ export class FilesGrid {
     if (!left.some(isSound)) this.blame('the last sound copy stays', `${gone} had that of ${hash.slice(0, 8)}`)
   }
 
-  #demandRoom(catalog: Catalog, atMs: number): void {
+  #requireRoom(catalog: Catalog, atMs: number): void {
     if (!catalog.volume) return
     const { usedBytes, quotaBytes = Infinity } = catalog.volume
     if (usedBytes > quotaBytes) this.blame('a quota holds', `${usedBytes} bytes are used of ${quotaBytes}`)
@@ -231,12 +231,12 @@ export class FilesGrid {
       this.blame('what is reserved is there', `${promisedBytes} of ${quotaBytes} bytes are promised`)
   }
 
-  #demandSound(catalog: Catalog): void {
+  #requireSound(catalog: Catalog): void {
     const fault = catalog.volume && faultOf(catalog)
     if (fault !== undefined) this.blame('a tree is a tree', fault)
   }
 
-  #demandUnwanted(at: PeerId, name: ObjectName): void {
+  #requireUnwanted(at: PeerId, name: ObjectName): void {
     if (this.#isWanted(at, name))
       this.blame('what is wanted stays', `${at} has removed ${name.hash}, which a file has there`)
   }

@@ -19,21 +19,21 @@ export async function forge(
 ): Promise<string | undefined> {
   const { id } = await thief.volume.known()
   const [foreign, reading] = await Promise.all([other.volume.capability('write'), thief.volume.capability('read')])
-  const { self, crypto } = other.surroundings
-  const overMs = Math.floor(store.surroundings.wallMs) - CLOCKS_APART_MS - 1_000
+  const { self, crypto } = other.runtime
+  const overMs = Math.floor(store.runtime.wallMs) - CLOCKS_APART_MS - 1_000
   const grant = { volume: id, right: 'write', holder: thief.self, untilMs: overMs } as const
   const tried: Readonly<Record<string, Capability>> = {
     'of another node': foreign,
     'for reading': reading,
     'that was changed': { ...foreign, holder: thief.self },
     [OVER]: signCapability(grant, { self, crypto }),
-    [OWN]: signCapability({ ...grant, untilMs: overMs + CAPABILITY_MS }, thief.surroundings),
+    [OWN]: signCapability({ ...grant, untilMs: overMs + CAPABILITY_MS }, thief.runtime),
   }
   for (const [what, capability] of Object.entries(tried)) {
     if (!(await isTaken(capability, thief, store))) continue
     if (what === OWN && grid.hasKept(thief.self)) continue
     // Its clock may have been set back meanwhile.
-    if (what !== OVER || store.surroundings.wallMs > overMs + CLOCKS_APART_MS)
+    if (what !== OVER || store.runtime.wallMs > overMs + CLOCKS_APART_MS)
       return `${store.self} took an object by a capability ${what}`
   }
   return undefined
@@ -56,8 +56,8 @@ export async function forgeFormer(daemons: readonly FileDaemon[]): Promise<strin
   if (await isTaken(revoked, holder, owner)) return `${owner.self} took an object by a capability that was revoked`
   const { id, epoch = 0 } = await owner.volume.ask('volume', { type: 'volume' })
   for (const thief of daemons.filter(({ self }) => ![...before, ...keepers()].includes(self))) {
-    const untilMs = Math.floor(thief.surroundings.wallMs) + CAPABILITY_MS
-    const own = signCapability({ volume: id, right: 'write', holder: thief.self, untilMs, epoch }, thief.surroundings)
+    const untilMs = Math.floor(thief.runtime.wallMs) + CAPABILITY_MS
+    const own = signCapability({ volume: id, right: 'write', holder: thief.self, untilMs, epoch }, thief.runtime)
     for (const store of daemons)
       if (store !== thief && (await isTaken(own, thief, store)))
         return `${store.self} took an object by the word of ${thief.self}, who does not keep the catalog now`

@@ -76,7 +76,7 @@ export class SamplingGrid {
   }
 
   #mount(index: number, host: NodeHost): void {
-    const descriptor = shortestDescriptor(1, this.#checker, host.surroundings)
+    const descriptor = shortestDescriptor(1, this.#checker, host.runtime)
     this.#descriptors[index] = descriptor
     const { collusion } = this
     if (this.isAttacker(index)) {
@@ -94,7 +94,7 @@ export class SamplingGrid {
     const drawn = new Set<number>()
     const countMax = Math.min(this.#options.viewSize, this.nodesCount - 1)
     while (drawn.size < countMax) {
-      const index = this.#simulation.chance.below(this.nodesCount)
+      const index = this.#simulation.rng.below(this.nodesCount)
       if (index !== self) drawn.add(index)
     }
     return Array.from(drawn, (index) => this.#descriptors[index]!)

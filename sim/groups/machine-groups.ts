@@ -123,7 +123,7 @@ export class MachineGroups implements Groups {
       service,
       storage: diskOf(disks, group).storage({
         after: (delayMs, run) => timers.after(delayMs, run),
-        delayMs: (what) => (what === 'read' ? 0.5 : 1) * SYNC_MS * (1 + 0.5 * node.surroundings.rng.real()),
+        delayMs: (what) => (what === 'read' ? 0.5 : 1) * SYNC_MS * (1 + 0.5 * node.runtime.rng.real()),
       }),
     }
   }

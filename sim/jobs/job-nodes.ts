@@ -72,8 +72,8 @@ export class JobNodes implements JobsGrid {
 
   /** At each start of a node. */
   mount(host: NodeHost, { nodes, cores }: JobNodeParts): void {
-    const { self, surroundings } = host
-    this.#crypto ??= surroundings.crypto
+    const { self, runtime } = host
+    this.#crypto ??= runtime.crypto
     const machine = this.#machineOf(self, cores)
     const env = host.serve(jobWire, { answer: (from, request) => service.answer(from, request) })
     const onExit = (unitId: UnitId, exit: UnitExit): void => {
@@ -99,7 +99,7 @@ export class JobNodes implements JobsGrid {
     })
     const groups = this.#mountGroups(host)
     const boards: Boards = new Boards({
-      host: { self, nodes, groups, surroundings, log: SILENT },
+      host: { self, nodes, groups, runtime, log: SILENT },
       service,
       copiesCount: COPIES_COUNT,
       loneJobs,
@@ -124,8 +124,7 @@ export class JobNodes implements JobsGrid {
   crash(id: PeerId, { withPower }: { readonly withPower: boolean }): void {
     this.services.delete(id)
     this.#daemons.delete(id)
-    for (const disk of this.#groupDisks.get(id)!.values())
-      disk.crash(this.#simulation.chance.below(disk.queuedCount + 1))
+    for (const disk of this.#groupDisks.get(id)!.values()) disk.crash(this.#simulation.rng.below(disk.queuedCount + 1))
     if (withPower) this.machines.get(id)!.loseProcesses()
   }
 
@@ -234,13 +233,13 @@ export class JobNodes implements JobsGrid {
     const daemon = this.#daemons.get(at)
     if (!daemon?.isOpen || daemon.untold) throw new RoostError('PEER_UNREACHABLE', 'not now')
     const holder = await daemon.boards.ownHolder()
-    const demandWay = (): void => {
+    const requireWay = (): void => {
       if (this.#daemons.get(at) !== daemon || !this.#reaches(at, holder))
         throw new RoostError('PEER_UNREACHABLE', 'not now')
     }
-    demandWay()
+    requireWay()
     const { id } = await this.services.get(holder)!.submit(statement)
-    demandWay()
+    requireWay()
     return id
   }
 

@@ -1,7 +1,7 @@
 import type { Attributes } from '../../overlay/attributes/index.ts'
 import type { Expression } from '../../overlay/classad/index.ts'
 import type { Candidate, FindResult, NodeInfo, Nodes, Query, Rejection } from '../../overlay/discovery/index.ts'
-import type { PeerId, Surroundings } from '../../overlay/env/index.ts'
+import type { PeerId, Runtime } from '../../overlay/env/index.ts'
 import { ExpressionCache, liveWire, matches, mergeAttributes } from '../../overlay/live/index.ts'
 import { SELECTION_DEFAULTS } from '../../overlay/selection/index.ts'
 import { AWAY, type NodeHost, type Simulation } from '../engine/index.ts'
@@ -67,7 +67,7 @@ export class Oracle {
       },
       find: async ({ where, count }, { except }) => {
         await way()
-        const found = this.#find(this.#expressions.parse(where), { count, except, own, surroundings: env })
+        const found = this.#find(this.#expressions.parse(where), { count, except, own, runtime: env })
         await way()
         return found
       },
@@ -142,12 +142,12 @@ export class Oracle {
   }
 
   /** Looks at one after another, from any on, until there are enough. */
-  #find(where: Expression, { count, except, own, surroundings }: Search): Found {
+  #find(where: Expression, { count, except, own, runtime }: Search): Found {
     const candidates: Candidate[] = []
     const rejections: Rejection[] = []
     const side = this.#simulation.sideAt(own.index)
     const all = this.#subjects
-    const first = surroundings.rng.below(all.length)
+    const first = runtime.rng.below(all.length)
     for (let at = 0; at < all.length && candidates.length < count; at++) {
       const { id, index, attributes: signed, offers, side: taken } = all[(first + at) % all.length]!
       if (except?.has(id)) continue
@@ -156,7 +156,7 @@ export class Oracle {
         continue
       }
       const attributes = mergeAttributes(signed, Object.assign({}, ...[...offers.values()].map((read) => read())))
-      if (matches(where, attributes, surroundings)) candidates.push({ id, name: id, attributes, rank: 0 })
+      if (matches(where, attributes, runtime)) candidates.push({ id, name: id, attributes, rank: 0 })
       else rejections.push({ id, reason: 'dynamic' })
     }
     return { candidates, rejections }
@@ -167,5 +167,5 @@ interface Search {
   readonly count: number
   readonly except: ReadonlySet<PeerId> | undefined
   readonly own: Subject
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
 }

@@ -1,5 +1,5 @@
 import { parseExpression } from '../../overlay/classad/index.ts'
-import { seededRng, type Surroundings } from '../../overlay/env/index.ts'
+import { seededRng, type Runtime } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import { matches } from '../../overlay/live/index.ts'
 import { malformed } from '../population/index.ts'
@@ -66,4 +66,4 @@ export function readWant(value: unknown): number {
 }
 
 /** Static attributes know no time and no chance; an expression that asks for them gets the same each time. */
-const NOWHERE = { self: '', nowMs: 0, wallMs: 0, rng: seededRng(0) } as unknown as Surroundings
+const NOWHERE = { self: '', nowMs: 0, wallMs: 0, rng: seededRng(0) } as unknown as Runtime

@@ -35,10 +35,10 @@ export class CutGrid {
   }
 
   /** What the node that was given at this place knows: everyone in its cell, and for each slot as many as it takes, by chance. */
-  knownTo(at: number, chance: Rng): KnownCell {
+  knownTo(at: number, rng: Rng): KnownCell {
     const { depth, members, slots } = this.#cuts[at]!
     const contacts = slots.flatMap(([start, end]) =>
-      Array.from({ length: Math.min(end - start, SLOT_SIZE) }, () => this.#sorted[start + chance.below(end - start)]!),
+      Array.from({ length: Math.min(end - start, SLOT_SIZE) }, () => this.#sorted[start + rng.below(end - start)]!),
     )
     return { depth, members, contacts }
   }

@@ -73,17 +73,17 @@ export class DiscoveryRun {
         this.sampling.measure(cycle)
         this.membership.measure(cycle)
         selection.measure()
-        this.questions.demandSound()
+        this.questions.requireSound()
       },
     })
     await this.questions.finish()
-    this.#demandRecovered()
+    this.#requireRecovered()
   }
 
   /** All nodes that are up are in one connected part. */
-  demandWhole(): void {
+  requireWhole(): void {
     const components = this.sampling.series.last('components')!
-    this.#stage.simulation.demand('the grid is one', components === 1, `it is in ${components} parts`)
+    this.#stage.simulation.require('the grid is one', components === 1, `it is in ${components} parts`)
   }
 
   get selectionSection(): Section {
@@ -96,16 +96,16 @@ export class DiscoveryRun {
   }
 
   /** Half of all nodes vanishing at once leaves one connected grid that answers queries. */
-  #demandRecovered(): void {
+  #requireRecovered(): void {
     const { kill } = this.#stage.settings
     const recovered = (kill?.cycle ?? 0) + RECOVERY_CYCLES
     if (kill === undefined || kill.share > 0.5 || recovered > this.#cycles) return
-    this.demandWhole()
+    this.requireWhole()
     const empty = this.questions.outcomes.find(
       ({ cycle, rightCount, settledCount }) => cycle >= recovered && settledCount > 0 && rightCount === 0,
     )
     const words = `nobody of ${empty?.settledCount} is found for ${empty?.question.where}`
-    this.#stage.simulation.demand('the grid answers queries', empty === undefined, words)
+    this.#stage.simulation.require('the grid answers queries', empty === undefined, words)
   }
 }
 

@@ -1,5 +1,5 @@
 import { keyOf, type Descriptor } from '../../overlay/descriptor/index.ts'
-import { sample, type Rng, type Surroundings } from '../../overlay/env/index.ts'
+import { sample, type Rng, type Runtime } from '../../overlay/env/index.ts'
 import { GuestBook, guestKey, GUESTS_DEFAULTS, Terms, type HeldVisit } from '../../overlay/guests/index.ts'
 import {
   groupingKeys,
@@ -23,14 +23,14 @@ const { cellCountMax, groupingCellShare, groupingCount, attributesPerGrouping } 
  * takes a large grid longest.
  */
 export async function establish(stage: Stage, grid: DiscoveryGrid, count: number): Promise<void> {
-  const { chance } = stage.simulation
+  const { rng } = stage.simulation
   stage.progress(`${count} nodes begin with what they would know`)
   while (grid.nodesCount < count) grid.add()
   const everyone = grid.up.map((index) => grid.discoveryAt(index).own())
   // Neighbours one after another: what they are told is mostly the same, and near at hand in memory.
   everyone.sort((one, other) => keyOf(one) - keyOf(other))
   const home = new CutGrid(everyone, keyOf, cellCountMax)
-  const layout = home.isOneCell ? undefined : layoutOf(everyone, chance, grid.surroundings)
+  const layout = home.isOneCell ? undefined : layoutOf(everyone, rng, grid.runtime)
   const cuts = (layout?.groupings ?? []).map(
     (_attributes, index) =>
       new CutGrid(everyone, (node) => groupingKeys(layout!, node)[index]!, cellCountMax * groupingCellShare),
@@ -39,8 +39,8 @@ export async function establish(stage: Stage, grid: DiscoveryGrid, count: number
   for (const { peer } of everyone)
     for (const visit of grid.discoveryAt(grid.indexOf(peer)).visitsDue()) guests.add(visit)
   for (const [at, { peer }] of everyone.entries()) {
-    const cells = [home, ...cuts].map((cut) => cut.knownTo(at, chance))
-    const known = { layout, cells, sample: draw(everyone, chance) }
+    const cells = [home, ...cuts].map((cut) => cut.knownTo(at, rng))
+    const known = { layout, cells, sample: draw(everyone, rng) }
     grid.discoveryAt(grid.indexOf(peer)).settle(known, guests.of(cells[0]!.members))
     // What its protocols have to say of that, the node hears when this has returned: not of all nodes at once.
     await undefined
@@ -73,17 +73,17 @@ class GuestLists {
 }
 
 /** As some node would have proposed it long ago. */
-function layoutOf(everyone: readonly Descriptor[], chance: Rng, surroundings: Surroundings): Layout {
-  const { self, crypto, rng, nowMs, wallMs } = surroundings
+function layoutOf(everyone: readonly Descriptor[], rng: Rng, runtime: Runtime): Layout {
+  const { self, crypto, nowMs, wallMs } = runtime
   const met = new Sample()
-  for (const descriptor of sample(everyone, LAYOUT_SAMPLE_COUNT, chance)) met.add(descriptor)
+  for (const descriptor of sample(everyone, LAYOUT_SAMPLE_COUNT, rng)) met.add(descriptor)
   const options = { sample: met, popularity: new Popularity(), epoch: 1, groupingCount, attributesPerGrouping }
-  return proposeLayout(options, { self, crypto, rng, nowMs, wallMs: wallMs - LAYOUT_AGE_MS })
+  return proposeLayout(options, { self, crypto, rng: runtime.rng, nowMs, wallMs: wallMs - LAYOUT_AGE_MS })
 }
 
 /** Some of all, perhaps one twice. */
-function draw(everyone: readonly Descriptor[], chance: Rng): Descriptor[] {
-  return Array.from({ length: SAMPLE_COUNT_MAX }, () => everyone[chance.below(everyone.length)]!)
+function draw(everyone: readonly Descriptor[], rng: Rng): Descriptor[] {
+  return Array.from({ length: SAMPLE_COUNT_MAX }, () => everyone[rng.below(everyone.length)]!)
 }
 
 /** Enough to fill nearly all places of a sample. */

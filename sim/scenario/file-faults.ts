@@ -62,15 +62,13 @@ export class FileFaults {
   /** This share of the machines is struck within a cycle; `unlucky` is the one with the bad disk. */
   strike(share: number, unlucky: PeerId): void {
     this.#isOver = false
-    const { chance } = this.#simulation
+    const { rng } = this.#simulation
     // No run goes without these two.
     if (share > 0 && this.counts.clockJumps === 0)
-      this.#simulation.act(chance.below(CYCLE_MS), () =>
-        this.#jump(this.#grid.ids[chance.below(this.#grid.ids.length)]!),
-      )
-    if (share > 0 && this.counts.changes === 0) this.#simulation.act(chance.below(CYCLE_MS), () => this.#split())
-    for (let due = share * this.#grid.ids.length; due > chance.real(); due--)
-      this.#simulation.act(chance.below(CYCLE_MS), () => this.#strikeOne(unlucky))
+      this.#simulation.act(rng.below(CYCLE_MS), () => this.#jump(this.#grid.ids[rng.below(this.#grid.ids.length)]!))
+    if (share > 0 && this.counts.changes === 0) this.#simulation.act(rng.below(CYCLE_MS), () => this.#split())
+    for (let due = share * this.#grid.ids.length; due > rng.real(); due--)
+      this.#simulation.act(rng.below(CYCLE_MS), () => this.#strikeOne(unlucky))
   }
 
   /** From now on nothing does, and everyone is back whose disks are to be had. */
@@ -90,10 +88,10 @@ export class FileFaults {
 
   #strikeOne(unlucky: PeerId): void {
     if (this.#isOver) return
-    const { chance, network } = this.#simulation
-    const id = this.#simulation.drawUp(chance)
+    const { rng, network } = this.#simulation
+    const id = this.#simulation.drawUp(rng)
     if (id === undefined) return
-    const kind = chance.below(18)
+    const kind = rng.below(18)
     if (kind < 5) this.#crash(id)
     else if (kind < 6) this.#pause(id)
     else if (kind < 7)
@@ -113,17 +111,17 @@ export class FileFaults {
   #crash(id: PeerId): void {
     this.counts.crashes++
     this.#grid.crash(id)
-    this.#simulation.act(this.#simulation.chance.below(AWAY_MS_MAX), () => this.#grid.restart(id))
+    this.#simulation.act(this.#simulation.rng.below(AWAY_MS_MAX), () => this.#grid.restart(id))
   }
 
   #pause(id: PeerId): void {
     if (this.#paused.has(id)) return
     this.counts.pauses++
     this.#paused.add(id)
-    const { chance } = this.#simulation
+    const { rng } = this.#simulation
     const life = this.#grid.machines.get(id)!.daemon
-    this.#simulation.pause(id, chance.below(2) === 0 ? 'held' : 'lost')
-    this.#simulation.act(chance.below(PAUSE_MS_MAX), () => {
+    this.#simulation.pause(id, rng.below(2) === 0 ? 'held' : 'lost')
+    this.#simulation.act(rng.below(PAUSE_MS_MAX), () => {
       this.#paused.delete(id)
       // It may have lost its power meanwhile.
       if (this.#simulation.isUp(id) && this.#grid.machines.get(id)!.daemon === life) this.#simulation.resume(id)
@@ -132,7 +130,7 @@ export class FileFaults {
 
   #jump(id: PeerId): void {
     this.counts.clockJumps++
-    const byMs = this.#simulation.chance.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX
+    const byMs = this.#simulation.rng.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX
     this.#jumpedMs.set(id, (this.#jumpedMs.get(id) ?? 0) + byMs)
     this.#simulation.jumpWall(id, byMs)
   }
@@ -166,19 +164,19 @@ export class FileFaults {
   #forAWhile(what: keyof Counts, begin: () => void, end: () => void, msMax = SPLIT_MS_MAX): void {
     this.counts[what]++
     begin()
-    this.#simulation.act(this.#simulation.chance.below(msMax), end)
+    this.#simulation.act(this.#simulation.rng.below(msMax), end)
   }
 
   /** Into two parts, or so that one part is heard and hears nothing; and while that lasts somebody changes who keeps the catalog, and where objects lie. */
   #split(): void {
     if (this.#isSplit) return
-    const { chance, network, ids } = this.#simulation
+    const { rng, network, ids } = this.#simulation
     this.counts.partitions++
     this.#isSplit = true
-    network.partition([ids.filter(() => chance.below(2) === 0)], { oneWay: chance.below(3) === 0 })
-    const lastsMs = 2_000 + chance.below(SPLIT_MS_MAX)
-    this.#simulation.act(chance.below(lastsMs), () => this.#changeKeepers())
-    this.#simulation.act(chance.below(lastsMs), () => this.#rebalance())
+    network.partition([ids.filter(() => rng.below(2) === 0)], { oneWay: rng.below(3) === 0 })
+    const lastsMs = 2_000 + rng.below(SPLIT_MS_MAX)
+    this.#simulation.act(rng.below(lastsMs), () => this.#changeKeepers())
+    this.#simulation.act(rng.below(lastsMs), () => this.#rebalance())
     this.#simulation.act(lastsMs, () => {
       if (!this.#isSplit) return
       this.#isSplit = false
@@ -192,7 +190,7 @@ export class FileFaults {
   }
 
   #changeKeepers(): void {
-    const { chance } = this.#simulation
+    const { rng } = this.#simulation
     const { daemons } = this.#grid
     const group = daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')
     const voters = group?.configuration.voters.map(({ peer }) => peer) ?? []
@@ -203,23 +201,23 @@ export class FileFaults {
     const others = this.#grid.ids.filter((id) => !voters.includes(id))
     const isTooFew = voters.length <= KEEPERS_COUNT_MIN
     const [action, among] = isTooFew ? (['add', others] as const) : (['remove', voters] as const)
-    const peer = among[chance.below(among.length)]
+    const peer = among[rng.below(among.length)]
     if (peer !== undefined) volume.change(action, peer).catch(() => {})
   }
 
   /** Bits change, syncs are said and not done, or the machine gets another disk. */
   #damage(id: PeerId): void {
     this.counts.damages++
-    const { chance } = this.#simulation
+    const { rng } = this.#simulation
     const machine = this.#grid.machines.get(id)!
-    const kind = chance.below(3)
-    if (kind === 0) machine.disk.rot(chance)
+    const kind = rng.below(3)
+    if (kind === 0) machine.disk.rot(rng)
     else if (kind === 1) machine.disk.isLying = true
     else {
       this.#grid.crash(id)
       machine.disk.replace()
       for (const disk of machine.groupDisks.values()) disk.erase()
-      this.#simulation.act(chance.below(AWAY_MS_MAX), () => this.#grid.restart(id))
+      this.#simulation.act(rng.below(AWAY_MS_MAX), () => this.#grid.restart(id))
     }
   }
 }

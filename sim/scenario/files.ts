@@ -92,14 +92,14 @@ class FilesStory {
 
   async play(): Promise<Sections> {
     const { simulation, settings, progress } = this.#stage
-    const { chance } = simulation
+    const { rng } = simulation
     const directories = await this.#makeVolume(Math.ceil(settings.cycles! / CYCLES_A_DIRECTORY) + 1)
     this.#employ()
-    const unlucky = this.#grid.ids[chance.below(this.#grid.ids.length)]!
+    const unlucky = this.#grid.ids[rng.below(this.#grid.ids.length)]!
     for (let cycle = 0; cycle < settings.cycles!; cycle++) {
       this.#directory = directories[Math.floor(cycle / CYCLES_A_DIRECTORY)]!
       this.#faults.strike(settings.faults ?? 0, unlucky)
-      simulation.act(chance.below(CYCLE_MS), () => this.#steal())
+      simulation.act(rng.below(CYCLE_MS), () => this.#steal())
       await simulation.run(CYCLE_MS)
     }
     this.#directory = ''
@@ -118,15 +118,15 @@ class FilesStory {
     await this.#collectAll()
     await this.#drain()
     const taken = await simulation.converse(() => forgeFormer(this.#grid.daemons), REPLACE_MS)
-    simulation.demand('only who may puts objects', taken === undefined, taken ?? '')
-    const [gone, another] = sample(this.#grid.ids, 2, chance)
+    simulation.require('only who may puts objects', taken === undefined, taken ?? '')
+    const [gone, another] = sample(this.#grid.ids, 2, rng)
     this.#grid.crash(gone!)
     progress('one is gone for good')
     const replacedMs = await this.#restore(REPLACE_MS)
     this.#grid.crash(another!)
     await this.#readAll(directories)
-    this.#demandOrder('who opens a file reads what was written last', this.#history)
-    this.#demandOrder('in a strict volume each write is seen at once', this.#strictHistory)
+    this.#requireOrder('who opens a file reads what was written last', this.#history)
+    this.#requireOrder('in a strict volume each write is seen at once', this.#strictHistory)
     return {
       files: {
         operations: this.#history.length,
@@ -142,12 +142,12 @@ class FilesStory {
     }
   }
 
-  #demandOrder(promise: string, history: readonly FileOperation[]): void {
+  #requireOrder(promise: string, history: readonly FileOperation[]): void {
     const broken = findNonlinearizable(
       history.filter(({ isVoid }) => !isVoid),
       directoryModel,
     )
-    this.#stage.simulation.demand(promise, broken === undefined, broken ?? '')
+    this.#stage.simulation.require(promise, broken === undefined, broken ?? '')
   }
 
   async #makeVolume(count: number): Promise<readonly string[]> {
@@ -181,7 +181,7 @@ class FilesStory {
 
   async #use(daemon: FileDaemon): Promise<void> {
     const user = this.#userOf(daemon)
-    const { rng } = daemon.surroundings
+    const { rng } = daemon.runtime
     const holder = new HandleUser({ history: this.#strictHistory, rng, moment: () => this.#moment++ }, daemon)
     while (!this.#isOver) {
       const next = this.#isStrict && rng.below(HANDLE_EVERY) === 0 ? holder : user
@@ -203,14 +203,14 @@ class FilesStory {
       if (outcome === 'acknowledged' && !this.#grid.wereTold(bytes))
         this.#grid.blame('what is acknowledged is on enough disks', 'it was on fewer')
     }
-    const parts = { history: this.#history, rng: daemon.surroundings.rng, moment: () => this.#moment++, onWritten }
+    const parts = { history: this.#history, rng: daemon.runtime.rng, moment: () => this.#moment++, onWritten }
     const isOwner = daemon.self === this.#grid.ids[0]
     return new FileUser({ ...parts, ...(isOwner && { snapshots: this.#snapshots }) }, daemon)
   }
 
   /** Somebody tries to put an object where he may not. */
   #steal(): void {
-    const [thief, other, store] = sample(this.#grid.daemons, 3, this.#stage.simulation.chance)
+    const [thief, other, store] = sample(this.#grid.daemons, 3, this.#stage.simulation.rng)
     if (store === undefined) return
     forge({ thief: thief!, other: other!, store }, this.#grid).then(
       (taken) => void (taken !== undefined && this.#grid.blame('only who may puts objects', taken)),
@@ -249,14 +249,14 @@ class FilesStory {
       const pin = { type: 'pin', place: { path: `${pinned}/${name}` }, forMs: REPAIR_MS } as const
       await simulation.converse(() => volume.tell('entry', pin).catch(() => {}), OPERATION_MS)
     }
-    this.#grid.machines.get(unlucky)!.disk.rot(simulation.chance, ROTTEN_EVERY)
+    this.#grid.machines.get(unlucky)!.disk.rot(simulation.rng, ROTTEN_EVERY)
     await this.#wantCopies(1)
     await this.#waitFor('copies that are too many go', () => this.#grid.surplus, REPAIR_MS)
   }
 
   /** A machine leaves that has the only copies of some objects, while the volume gets its others back. */
   async #drain(): Promise<void> {
-    const machine = this.#grid.machines.get(pick(this.#grid.ids, this.#stage.simulation.chance)!)!
+    const machine = this.#grid.machines.get(pick(this.#grid.ids, this.#stage.simulation.rng)!)!
     machine.isLeaving = true
     await this.#wantCopies(POLICY.copiesCount)
     await this.#restore(REPAIR_MS)
@@ -284,8 +284,8 @@ class FilesStory {
         await simulation.converse(() => collector.collect(GRACE_MS), OPERATION_MS)
     }
     const { orphan, disagreement } = this.#grid
-    simulation.demand('replicas are equal', disagreement === undefined, disagreement ?? '')
-    simulation.demand('what nobody wants goes', orphan === undefined, orphan ?? '')
+    simulation.require('replicas are equal', disagreement === undefined, disagreement ?? '')
+    simulation.require('what nobody wants goes', orphan === undefined, orphan ?? '')
   }
 
   /** Waits until each object has its copies where the catalog says, and nothing else is kept; how long it took. */
@@ -300,7 +300,7 @@ class FilesStory {
     const beganMs = simulation.nowMs
     for (let what = amiss(); what !== undefined; what = amiss()) {
       const tookMs = simulation.nowMs - beganMs
-      simulation.demand(promise, tookMs < boundMs, `${what} after ${tookMs} ms`)
+      simulation.require(promise, tookMs < boundMs, `${what} after ${tookMs} ms`)
       await simulation.run(CYCLE_MS)
     }
     return simulation.nowMs - beganMs
@@ -314,11 +314,11 @@ class FilesStory {
       for (const name of NAMES) {
         const read = (): Promise<FileOperation> => user.do(directory, { type: 'read', name })
         const { output } = await simulation.converse(read, OPERATION_MS)
-        simulation.demand('what was written can be read', output !== undefined, `${directory}/${name} cannot`)
+        simulation.require('what was written can be read', output !== undefined, `${directory}/${name} cannot`)
       }
     for (const [path, content] of this.#snapshots) {
       const found = await simulation.converse(() => user.readAll(path), OPERATION_MS)
-      simulation.demand('a snapshot stays as it was', found === content, `${path} has ${found}, and had ${content}`)
+      simulation.require('a snapshot stays as it was', found === content, `${path} has ${found}, and had ${content}`)
     }
   }
 }

@@ -22,7 +22,7 @@ export const flashCrowd: Scenario = {
         stage.progress(`${nodesCount - firstCount} nodes join at once`)
       },
     })
-    if (settings.cycles! >= RECOVERY_CYCLES) run.demandWhole()
+    if (settings.cycles! >= RECOVERY_CYCLES) run.requireWhole()
     return {
       'flash-crowd': { firstCount, crowdCount: nodesCount - firstCount, ...whenWhole(run, 1) },
       selection: run.selectionSection,

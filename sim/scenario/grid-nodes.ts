@@ -95,7 +95,7 @@ export abstract class GridNodes {
   draw(count: number): number[] {
     const drawn = new Set<number>()
     const countMax = Math.min(count, this.#up.length)
-    while (drawn.size < countMax) drawn.add(this.#up[this.simulation.chance.below(this.#up.length)]!)
+    while (drawn.size < countMax) drawn.add(this.#up[this.simulation.rng.below(this.#up.length)]!)
     return [...drawn]
   }
 

@@ -1,7 +1,7 @@
 import type { Attributes } from '../../overlay/attributes/index.ts'
 import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
 import { createDiscovery, type Discovery } from '../../overlay/discovery/index.ts'
-import { Interning, type Surroundings } from '../../overlay/env/index.ts'
+import { Interning, type Runtime } from '../../overlay/env/index.ts'
 import type { Slice } from '../../overlay/guests/index.ts'
 import { ExpressionCache } from '../../overlay/live/index.ts'
 import { DAEMON_PATIENCE } from '../../overlay/membership/index.ts'
@@ -50,7 +50,7 @@ export class DiscoveryGrid extends GridNodes {
   readonly #attributes: Attributes[] = []
   readonly #addresses: (readonly string[])[] = []
   readonly #discoveries: (Discovery | undefined)[] = []
-  #surroundings: Surroundings | undefined
+  #runtime: Runtime | undefined
 
   constructor(simulation: Simulation, options: GridOptions) {
     super(simulation)
@@ -78,8 +78,8 @@ export class DiscoveryGrid extends GridNodes {
   }
 
   /** Those of the first node. */
-  get surroundings(): Surroundings {
-    return this.#surroundings!
+  get runtime(): Runtime {
+    return this.#runtime!
   }
 
   override add(): number {
@@ -109,7 +109,7 @@ export class DiscoveryGrid extends GridNodes {
 
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
     const { population, keepsDisks = false, infiltration, onStart } = this.#options
-    this.#surroundings ??= host.surroundings
+    this.#runtime ??= host.runtime
     const kept = keepsDisks ? host.disk.read('discovery') : undefined
     const { name, attributes } = population.machine(index)
     const discovery = createDiscovery(

@@ -105,15 +105,15 @@ export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Se
     boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
   })
   const openCount = all.length - nodes.acknowledged.size
-  simulation.demand('who submits is answered', openCount === 0, `${openCount} jobs were never acknowledged`)
+  simulation.require('who submits is answered', openCount === 0, `${openCount} jobs were never acknowledged`)
   await simulation.run(TIDY_MS)
   const unrun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
-  simulation.demand('every job runs to its end', unrun === undefined, `${unrun} has not`)
-  simulation.demand('nothing fails that nobody has foreseen', nodes.mistake === undefined, nodes.mistake ?? '')
+  simulation.require('every job runs to its end', unrun === undefined, `${unrun} has not`)
+  simulation.require('nothing fails that nobody has foreseen', nodes.mistake === undefined, nodes.mistake ?? '')
   const homes = [...nodes.homes.values()]
   const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
   await passUntilNone(stage, unmendedCount, { what: 'boards lack a member', boundMs: CALM_MS })
-  simulation.demand('who is gone from a board is replaced', unmendedCount() === 0, `not on ${unmendedCount()} boards`)
+  simulation.require('who is gone from a board is replaced', unmendedCount() === 0, `not on ${unmendedCount()} boards`)
   // Who confirmed a unit before its home had a board knows nobody else to ask, and keeps its word for so long.
   await passUntilNone(stage, () => nodes.unstartedCount, {
     what: 'units are only confirmed',
@@ -121,7 +121,7 @@ export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Se
   })
   for (const [name, check] of Object.entries({ ...ALWAYS, ...FINALLY })) {
     const broken = check(nodes)
-    simulation.demand(name, broken === undefined, broken ?? '')
+    simulation.require(name, broken === undefined, broken ?? '')
   }
   return {
     jobs: {
@@ -182,13 +182,13 @@ function hasRun(id: JobId, nodes: JobNodes): boolean {
 }
 
 /** Where a user submits next: mostly at his usual node, for which he waits when it is down, until that has left the grid. */
-function homesOfUsers({ chance }: Simulation, grid: Grid, misfortunes: Misfortunes): (user: number) => PeerId {
+function homesOfUsers({ rng }: Simulation, grid: Grid, misfortunes: Misfortunes): (user: number) => PeerId {
   const usual = new Map<number, number>()
   // Where all are down it is tried until the first is back.
   const any = (): number => grid.draw(1)[0] ?? 0
   return (user) => {
     if (!usual.has(user) || misfortunes.hasLeft(usual.get(user)!)) usual.set(user, any())
-    return grid.idAt(chance.real() < ELSEWHERE_SHARE ? any() : usual.get(user)!)
+    return grid.idAt(rng.real() < ELSEWHERE_SHARE ? any() : usual.get(user)!)
   }
 }
 

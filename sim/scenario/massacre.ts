@@ -25,7 +25,7 @@ export const massacre: Scenario = {
       what: `${nodesCount} nodes`,
       onStart(cycle) {
         if (cycle !== killCycle) return
-        const doomed = shuffle([...Array.from({ length: nodesCount }).keys()], simulation.chance).slice(0, killedCount)
+        const doomed = shuffle([...Array.from({ length: nodesCount }).keys()], simulation.rng).slice(0, killedCount)
         for (const index of doomed) grid.crash(index)
         progress(`${killedCount} nodes die, ${nodesCount - killedCount} are left`)
       },
@@ -34,7 +34,7 @@ export const massacre: Scenario = {
     const { series } = figures
     if (share <= 0.5 && cycles >= killCycle + RECOVERY_CYCLES) {
       const components = series.last('components')!
-      simulation.demand('what is left is one grid', components === 1, `it is in ${components} parts`)
+      simulation.require('what is left is one grid', components === 1, `it is in ${components} parts`)
     }
     const cyclesUntil = (name: string, is: (value: number) => boolean): number | null => {
       const found = series.firstCycle(name, is, killCycle)

@@ -53,9 +53,9 @@ export class Misfortunes {
 
   /** Something goes wrong with this share of all nodes, spread over a cycle. */
   strike(share: number): void {
-    const { chance } = this.#simulation
-    for (let due = share * this.#grid.nodesCount; due > chance.real(); due--)
-      this.#simulation.act(chance.below(CYCLE_MS), () => this.#strikeOne())
+    const { rng } = this.#simulation
+    for (let due = share * this.#grid.nodesCount; due > rng.real(); due--)
+      this.#simulation.act(rng.below(CYCLE_MS), () => this.#strikeOne())
   }
 
   /** The grid for churn to work on: who leaves it switches the machine off. */
@@ -93,23 +93,23 @@ export class Misfortunes {
 
   #strikeOne(): void {
     if (this.#isOver) return
-    const { chance } = this.#simulation
+    const { rng } = this.#simulation
     const victim = this.#drawVictim()
-    const kind = chance.below(13)
+    const kind = rng.below(13)
     if (victim === undefined) return
     if (kind < 7) this.#crash(victim, { withPower: kind === 0 })
     else if (kind < 9) this.#pause(victim)
     else if (kind < 11) this.#jump(victim)
     else if (kind < 12) this.#isolate(victim)
-    else if (chance.below(this.#grid.nodesCount) < SPLIT_NODES_COUNT) this.#split()
+    else if (rng.below(this.#grid.nodesCount) < SPLIT_NODES_COUNT) this.#split()
   }
 
   #drawVictim(): number | undefined {
-    const { chance } = this.#simulation
-    const aimedAt = this.#aimedAt(chance.real())
+    const { rng } = this.#simulation
+    const aimedAt = this.#aimedAt(rng.real())
       .map((id) => this.#grid.indexOf(id))
       .filter((index) => this.#grid.isUp(index))
-    return aimedAt.length > 0 ? aimedAt[chance.below(aimedAt.length)] : this.#grid.draw(1)[0]
+    return aimedAt.length > 0 ? aimedAt[rng.below(aimedAt.length)] : this.#grid.draw(1)[0]
   }
 
   #aimedAt(drawn: number): readonly PeerId[] {
@@ -118,8 +118,8 @@ export class Misfortunes {
   }
 
   #drawDuration(): number {
-    const { chance } = this.#simulation
-    const durationMs = chance.below(chance.real() < LONG_SHARE ? LONG_MS_MAX : SHORT_MS_MAX)
+    const { rng } = this.#simulation
+    const durationMs = rng.below(rng.real() < LONG_SHARE ? LONG_MS_MAX : SHORT_MS_MAX)
     this.#overMs = Math.max(this.#overMs, this.#simulation.nowMs + durationMs)
     return durationMs
   }
@@ -146,7 +146,7 @@ export class Misfortunes {
 
   #jump(victim: number): void {
     this.counts.clockJumps++
-    this.#simulation.jumpWall(this.#grid.idAt(victim), this.#simulation.chance.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX)
+    this.#simulation.jumpWall(this.#grid.idAt(victim), this.#simulation.rng.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX)
   }
 
   /** It runs on, and hears nobody. */
@@ -159,8 +159,8 @@ export class Misfortunes {
   /** Into two halves, unless it is in two already. */
   #split(): void {
     if (this.#sides[0]!.length > 0) return
-    const { chance, ids } = this.#simulation
-    const half = ids.filter(() => chance.below(2) === 0)
+    const { rng, ids } = this.#simulation
+    const half = ids.filter(() => rng.below(2) === 0)
     if (half.length === 0) return
     this.counts.partitions++
     this.#cutOff(0, half)

@@ -21,7 +21,7 @@ export const overlay: Scenario = {
     for (let index = 0; index < nodesCount; index++) grid.add()
     const join = await agree(stage, grid, 'joined')
 
-    const doomed = shuffle([...grid.up], simulation.chance).slice(0, Math.floor(nodesCount / 2))
+    const doomed = shuffle([...grid.up], simulation.rng).slice(0, Math.floor(nodesCount / 2))
     for (const index of doomed) grid.crash(index)
     progress(`${doomed.length} nodes are gone`)
     const loss = await agree(stage, grid, 'knows who is gone')

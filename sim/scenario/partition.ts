@@ -22,7 +22,7 @@ export const partition: Scenario = {
     await run.play({
       onStart(cycle) {
         if (cycle === splitCycle) {
-          const half = shuffle([...run.grid.up], simulation.chance).slice(0, run.grid.upCount >> 1)
+          const half = shuffle([...run.grid.up], simulation.rng).slice(0, run.grid.upCount >> 1)
           simulation.network.partition([half.map((index) => run.grid.idAt(index))])
           stage.progress(`split into ${half.length} and ${run.grid.upCount - half.length}`)
         } else if (cycle === healCycle) {
@@ -31,7 +31,7 @@ export const partition: Scenario = {
         }
       },
     })
-    if (settings.cycles! >= healCycle + RECOVERY_CYCLES) run.demandWhole()
+    if (settings.cycles! >= healCycle + RECOVERY_CYCLES) run.requireWhole()
     return {
       partition: { splitCycle, healCycle, ...whenWhole(run, healCycle) },
       selection: run.selectionSection,

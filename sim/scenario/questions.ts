@@ -60,7 +60,7 @@ export class Questions {
    */
   planFor(cycles: number): (cycle: number) => void {
     const { questions = [] } = this.#stage.settings
-    const all = shuffle([...questions], this.#stage.simulation.chance)
+    const all = shuffle([...questions], this.#stage.simulation.rng)
     return (cycle) => {
       const [first, end] = [cycle - 1, cycle].map((bound) => Math.round((bound * all.length) / cycles))
       for (const question of all.slice(first, end)) this.ask(question, cycle)
@@ -71,7 +71,7 @@ export class Questions {
   ask(question: Question, cycle: number): void {
     const { simulation } = this.#stage
     this.#plannedCount++
-    simulation.act(simulation.chance.real() * CYCLE_MS, () => {
+    simulation.act(simulation.rng.real() * CYCLE_MS, () => {
       this.#plannedCount--
       const asker = this.#drawAsker()
       if (asker === undefined) this.lostCount++
@@ -97,22 +97,22 @@ export class Questions {
     const endMs = simulation.nowMs + boundMs
     const tell = tellerOf(this.#stage)
     while (!(await simulation.until(isOver, CYCLE_MS / PIECE_COUNT))) {
-      simulation.demand('no query hangs', simulation.nowMs < endMs, `one is open after ${boundMs} ms`)
+      simulation.require('no query hangs', simulation.nowMs < endMs, `one is open after ${boundMs} ms`)
       tell(`waiting for answers: ${this.outcomes.length} are there, ${this.#open.size} open`)
     }
     this.lostCount += this.#open.size
     this.#open.clear()
-    this.demandSound()
+    this.requireSound()
   }
 
   /** That no answer so far was wrong, and that no node failed at a question. */
-  demandSound(): void {
+  requireSound(): void {
     const { simulation } = this.#stage
     const failure = this.#failure
-    simulation.demand('a node that is asked answers', failure === undefined, `${failure?.message} (${failure?.code})`)
+    simulation.require('a node that is asked answers', failure === undefined, `${failure?.message} (${failure?.code})`)
     const wrong = this.outcomes.find(({ wrongCount }) => wrongCount > 0)
     const words = `${wrong?.wrongCount} wrong answers to ${wrong?.question.where}`
-    simulation.demand('who is found matches and lives', wrong === undefined, words)
+    simulation.require('who is found matches and lives', wrong === undefined, words)
   }
 
   #askAt(asker: number, question: Question, cycle: number): void {

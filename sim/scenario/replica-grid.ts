@@ -58,7 +58,7 @@ export class ReplicaGrid {
     const ids = Array.from({ length: nodesCount }, () => simulation.drawId())
     const groupsCount = Math.max(1, Math.floor(nodesCount / membersCount))
     for (let number = 1; number <= groupsCount; number++)
-      this.groups.push(this.#group(`group ${number}`, sample(ids, membersCount, simulation.chance)))
+      this.groups.push(this.#group(`group ${number}`, sample(ids, membersCount, simulation.rng)))
     for (const id of ids) {
       const machine: Machine = { id, disks: new Map(), replicas: undefined }
       this.#machines.set(id, machine)
@@ -83,7 +83,7 @@ export class ReplicaGrid {
   crash(id: PeerId): void {
     if (!this.#simulation.isUp(id)) return
     const machine = this.#machines.get(id)!
-    for (const disk of machine.disks.values()) disk.crash(this.#simulation.chance.below(disk.queuedCount + 1))
+    for (const disk of machine.disks.values()) disk.crash(this.#simulation.rng.below(disk.queuedCount + 1))
     machine.replicas = undefined
     this.#simulation.crash(id)
   }
@@ -112,7 +112,7 @@ export class ReplicaGrid {
       service: new Registers(),
       storage: diskOf(machine, group).storage({
         after: (delayMs, run) => timers.after(delayMs, run),
-        delayMs: (what) => (what === 'read' ? 0.5 : 1) * SYNC_MS * (1 + 0.5 * node.surroundings.rng.real()),
+        delayMs: (what) => (what === 'read' ? 0.5 : 1) * SYNC_MS * (1 + 0.5 * node.runtime.rng.real()),
       }),
     })
     node.mount(replicaWire, replicas, (event) => {

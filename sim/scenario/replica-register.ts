@@ -1,5 +1,5 @@
 import { shape } from '../../overlay/env/index.ts'
-import { SnapshotTable, type Given, type ReplicatedService } from '../../overlay/replica/index.ts'
+import { SnapshotTable, type DefinedValue, type ReplicatedService } from '../../overlay/replica/index.ts'
 import type { Model } from '../history/index.ts'
 
 /** Numbers by name: what the groups of a simulation keep. */
@@ -27,11 +27,11 @@ export class Registers implements ReplicatedService<RegisterCommand, number, Reg
     return this.#values.get(name) ?? 0
   }
 
-  snapshot(): Iterable<Given> {
+  snapshot(): Iterable<DefinedValue> {
     return this.#values.snapshot()
   }
 
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     return this.#values.restore()
   }
 }

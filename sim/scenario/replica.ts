@@ -40,7 +40,7 @@ export const replica: Scenario = {
       if (event.type !== 'leading') return
       figures.led(event.group, event.term, at, simulation.nowMs)
       const { broken } = figures
-      simulation.demand('a term has one leader', broken === undefined, broken ?? '')
+      simulation.require('a term has one leader', broken === undefined, broken ?? '')
     })
     const { groups } = grid
     await simulation.until(() => groups.every((group) => grid.commitIndex(group) > MEMBERS_COUNT), FORMING_MS)
@@ -77,12 +77,12 @@ export const replica: Scenario = {
       const mayCrash = number <= third || (number > 2 * third && number <= cycles - CALM_CYCLES)
       if (mayCrash) {
         // A leader of one group, and any machine of another: two of three members are hardly ever away at once.
-        const [one] = sample(groups, 1, simulation.chance)
+        const [one] = sample(groups, 1, simulation.rng)
         const leader = one!.members.find((id) => grid.leads(id, one!.name))
         if (leader !== undefined) crash(leader)
       }
       if (number === third + 1) {
-        half = sample(simulation.ids, simulation.ids.length >> 1, simulation.chance)
+        half = sample(simulation.ids, simulation.ids.length >> 1, simulation.rng)
         simulation.network.partition([half])
         progress('split')
       } else if (number === 2 * third + 1) {
@@ -93,7 +93,7 @@ export const replica: Scenario = {
         progress('healed')
       }
       if (number === settings.kill?.cycle) {
-        const doomed = sample(grid.ids, Math.floor(settings.kill.share * nodesCount), simulation.chance)
+        const doomed = sample(grid.ids, Math.floor(settings.kill.share * nodesCount), simulation.rng)
         for (const id of doomed) crash(id)
         progress(`${doomed.length} lose their power`)
       }
@@ -104,15 +104,15 @@ export const replica: Scenario = {
     let isSettled = false
     void Promise.all(operating).then(() => (isSettled = true))
     await simulation.until(() => isSettled, 2 * OPERATION_MS)
-    simulation.demand('every operation ends', isSettled, 'a user still waits')
+    simulation.require('every operation ends', isSettled, 'a user still waits')
     for (const watch of watches) watch.end(simulation.nowMs)
     for (const { history, group } of watches) {
       const broken = findNonlinearizable(history, registerModel)
-      simulation.demand('linearizability', broken === undefined, `${group.name}: ${broken}`)
+      simulation.require('linearizability', broken === undefined, `${group.name}: ${broken}`)
     }
     if (cycles > 2 * CALM_CYCLES + (settings.kill?.cycle ?? 0))
       for (const { isAway, group } of watches)
-        simulation.demand('a group whose members are back answers', !isAway, `${group.name} is silent`)
+        simulation.require('a group whose members are back answers', !isAway, `${group.name} is silent`)
     const operations = watches.flatMap(({ history }) => history)
     const tookMs = watches.flatMap((watch) => watch.tookMs)
     const lastedMs = groups.length * (simulation.nowMs - beganMs)

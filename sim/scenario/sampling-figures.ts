@@ -25,7 +25,7 @@ export class SamplingFigures {
     const views = this.#views()
     const graph = graphOf(views)
     const { strangers, ...figures } = measureViews(views, graph)
-    this.#stage.simulation.demand('whoever is known is a node', strangers === 0, `${strangers} links lead to nobody`)
+    this.#stage.simulation.require('whoever is known is a node', strangers === 0, `${strangers} links lead to nobody`)
     const everyCycles = views.nodesCount <= SHAPE_NODES_MAX ? 1 : Math.ceil(this.#cycles / SHAPE_COUNT)
     const isLast = cycle === this.#cycles
     const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#stage.samples, graph) : {}

@@ -29,11 +29,11 @@ export const slowStores: Scenario = {
     const alone = { reader: new FileReader(user!.parts, { isOff: true }), waitedMs: [] as number[] }
     const hedged = { reader: new FileReader(user!.parts), waitedMs: [] as number[] }
     for (let cycle = 0; cycle < settings.cycles!; cycle++) {
-      const slow = grid.ids[1 + simulation.chance.below(grid.ids.length - 1)]!
+      const slow = grid.ids[1 + simulation.rng.below(grid.ids.length - 1)]!
       simulation.network.slow(slow, SLOW_FACTOR)
       for (let count = 0; count < READS_COUNT; count++)
         for (const { reader, waitedMs } of [alone, hedged]) {
-          const path = paths[simulation.chance.below(paths.length)]!
+          const path = paths[simulation.rng.below(paths.length)]!
           waitedMs.push(await simulation.converse(() => read(user!, reader, path), BOUND_MS))
         }
       simulation.network.slow(slow, 1)
@@ -41,9 +41,9 @@ export const slowStores: Scenario = {
     const { secondsCount } = hedged.reader.hedging
     const readsCount = hedged.waitedMs.length
     const isFew = secondsCount <= SECONDS_COUNT + SECOND_SHARE * readsCount
-    simulation.demand('few are asked twice', isFew, `${secondsCount} of ${readsCount}`)
+    simulation.require('few are asked twice', isFew, `${secondsCount} of ${readsCount}`)
     const [before, after] = [alone, hedged].map(({ waitedMs }) => quantile(waitedMs, 0.99)) as [number, number]
-    simulation.demand(
+    simulation.require(
       'a slow store is not waited for',
       after < before / 2,
       `${after} ms, and ${before} by one store alone`,
@@ -69,13 +69,13 @@ async function writeFiles({ volumes, member, volume, writer }: FileDaemon): Prom
 }
 
 /** How long the bytes of a file are waited for, once it is open. */
-async function read({ volume, surroundings }: FileDaemon, reader: FileReader, path: string): Promise<number> {
+async function read({ volume, runtime }: FileDaemon, reader: FileReader, path: string): Promise<number> {
   const file = await reader.open(volume, path)
   // What its catalog says is another matter.
   await Promise.all([volume.known(), volume.capability('read')])
-  const beganMs = surroundings.nowMs
+  const beganMs = runtime.nowMs
   for await (const _bytes of file.read(0, file.entry.sizeBytes, new Abort()));
-  return surroundings.nowMs - beganMs
+  return runtime.nowMs - beganMs
 }
 
 function figuresOf(waitedMs: readonly number[]): Section {

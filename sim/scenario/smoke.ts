@@ -14,7 +14,7 @@ export const smoke: Scenario = {
   settings: { latency: 'uniform:20-100' },
 
   async play({ simulation, nodesCount, progress }) {
-    const { network, chance } = simulation
+    const { network, rng } = simulation
     network.lossShare = 0.05
     network.duplicateShare = 0.01
     const gossips = addGossips(simulation, nodesCount)
@@ -32,7 +32,7 @@ export const smoke: Scenario = {
     await simulation.run(3 * GOSSIP_MS)
     progress(`${knowingCount()} of ${nodesCount} know it; crashing some`)
 
-    const unlucky = sample(simulation.ids.slice(1), Math.floor(nodesCount * CRASH_SHARE), chance)
+    const unlucky = sample(simulation.ids.slice(1), Math.floor(nodesCount * CRASH_SHARE), rng)
     for (const id of unlucky) simulation.crash(id)
     await simulation.run(2 * GOSSIP_MS)
     for (const id of unlucky) simulation.restart(id)
@@ -41,7 +41,7 @@ export const smoke: Scenario = {
     await waitFor(simulation, () => knowingCount() === nodesCount)
     const outcome = `${knowingCount()} of ${nodesCount} know it`
     progress(outcome)
-    simulation.demand('everybody hears the rumour in the end', knowingCount() === nodesCount, outcome)
+    simulation.require('everybody hears the rumour in the end', knowingCount() === nodesCount, outcome)
     return {
       smoke: {
         crashedCount: unlucky.length,
@@ -106,7 +106,7 @@ function addGossips(simulation: Simulation, nodesCount: number): Map<PeerId, Gos
   const ids = Array.from({ length: nodesCount }, () => simulation.drawId())
   for (const [index, id] of ids.entries()) {
     const contacts = new Set([ids[(index + 1) % nodesCount]!])
-    for (let drawn = 1; drawn < CONTACTS_COUNT; drawn++) contacts.add(ids[simulation.chance.below(nodesCount)]!)
+    for (let drawn = 1; drawn < CONTACTS_COUNT; drawn++) contacts.add(ids[simulation.rng.below(nodesCount)]!)
     contacts.delete(id)
     const mount = [...contacts]
     simulation.addNode({

@@ -20,7 +20,7 @@ export const swizzle: Scenario = {
     const { simulation, settings } = stage
     const run = await DiscoveryRun.begin(stage)
     const stopping = run.grid.draw(Math.floor(run.grid.upCount * STOPPED_SHARE))
-    const reviving = shuffle([...stopping], simulation.chance)
+    const reviving = shuffle([...stopping], simulation.rng)
     const phaseCycles = Math.max(1, Math.floor(settings.cycles! / 4))
     const stopped = new Set<number>()
     const tell = (): void => simulation.network.partition([...stopped].map((index) => [run.grid.idAt(index)]))
@@ -37,7 +37,7 @@ export const swizzle: Scenario = {
       },
     })
     const healedCycle = 2 * phaseCycles
-    if (settings.cycles! >= healedCycle + RECOVERY_CYCLES) run.demandWhole()
+    if (settings.cycles! >= healedCycle + RECOVERY_CYCLES) run.requireWhole()
     return {
       swizzle: { stoppedCount: stopping.length, healedCycle, ...whenWhole(run, healedCycle) },
       selection: run.selectionSection,

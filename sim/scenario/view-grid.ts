@@ -39,9 +39,9 @@ export class ViewGrid extends GridNodes {
 
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
     const kept = this.#keepsDisks ? host.disk.read('sampling') : undefined
-    const { surroundings } = host
+    const { runtime } = host
     // Rounded as its expiry is: two starts within a millisecond must not say different things under one number.
-    const own = shortestDescriptor(Math.round(surroundings.wallMs), this.#checker, surroundings)
+    const own = shortestDescriptor(Math.round(runtime.wallMs), this.#checker, runtime)
     const sampling = new Sampling(
       { own, checker: this.#checker, commons: this.#commons },
       kept === undefined ? { seeds: drawSeeds() } : { reserve: kept },

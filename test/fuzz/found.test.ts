@@ -7,7 +7,7 @@ import {
   type Env,
   type PeerId,
   type ProtocolHost,
-  type Surroundings,
+  type Runtime,
 } from '../../overlay/index.ts'
 import { signLayout } from '../../overlay/placement/layout.ts'
 import { decode, encode } from '../../node/codec/index.ts'
@@ -38,10 +38,10 @@ test('a node without a layout takes none from the end of all epochs, after which
   const simulation = new Simulation({ seed: 1, passage: { encode, decode } })
   const { id, discovery } = addNode(simulation, 'honest')
   let env: Env<unknown, unknown, unknown> | undefined
-  let liar: Surroundings | undefined
+  let liar: Runtime | undefined
   simulation.addNode({
     mount: (node) => {
-      liar = node.surroundings
+      liar = node.runtime
       env = node.mount(selectionWire, { start: () => {}, receive: () => {}, wake: () => {} }, () => {}) as never
     },
   })
@@ -95,7 +95,7 @@ function adding(node: NodeHost, andThen: Another): ProtocolHost {
     }
     return sending(node.mount(wire, changed, onEvent) as never)
   }
-  return { self: node.self, surroundings: node.surroundings, mount, serve: (...served) => node.serve(...served) }
+  return { self: node.self, runtime: node.runtime, mount, serve: (...served) => node.serve(...served) }
 }
 
 /** The message with this descriptor in place of every one; the same where it holds none. */

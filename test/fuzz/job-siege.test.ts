@@ -31,15 +31,15 @@ test.each([FIXED_SEED, QUEUEING_SEED, FRESH_SEED])(
     for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 100 })
     const assailant = addAssailant(grid, seededRng(seed))
     await grid.sim.run(100)
-    const { chance } = grid.sim
+    const { rng } = grid.sim
     const exitCodes = new Map<JobId, number>()
     for (let job = 0; job < JOBS_COUNT; job++)
-      grid.sim.act(chance.below(SIEGE_MS / 2), () => {
-        const run = `exit ${job} after ${1 + chance.below(5_000)}`
-        exitCodes.set(grid.submit(pick(grid.ids, chance)!, { run, nodes: 1 + chance.below(3) }), job)
+      grid.sim.act(rng.below(SIEGE_MS / 2), () => {
+        const run = `exit ${job} after ${1 + rng.below(5_000)}`
+        exitCodes.set(grid.submit(pick(grid.ids, rng)!, { run, nodes: 1 + rng.below(3) }), job)
       })
     for (let lie = 0; lie < LIES_COUNT; lie++)
-      grid.sim.act(chance.below(SIEGE_MS), () => assailant.lie([...exitCodes.keys()]))
+      grid.sim.act(rng.below(SIEGE_MS), () => assailant.lie([...exitCodes.keys()]))
     await grid.sim.run(SIEGE_MS)
     await grid.sim.run(CALM_MS + PLACE_MS * (assailant.replies.get('waiting') ?? 0))
 
@@ -68,7 +68,7 @@ function addAssailant(
   let liar: Liar | undefined
   grid.sim.addNode({
     mount: (node) => {
-      liar = new Liar([node.surroundings], rng)
+      liar = new Liar([node.runtime], rng)
       env = node.serve(jobWire, { answer: () => ({ type: 'noted' }) })
     },
   })

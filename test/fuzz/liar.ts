@@ -1,4 +1,4 @@
-import { mintDescriptor, pick, type Descriptor, type PeerId, type Rng, type Surroundings } from '../../overlay/index.ts'
+import { mintDescriptor, pick, type Descriptor, type PeerId, type Rng, type Runtime } from '../../overlay/index.ts'
 import { signLayout, type Layout } from '../../overlay/placement/layout.ts'
 import { randomBytes } from './mutate-bytes.ts'
 
@@ -12,14 +12,14 @@ const HEARD_COUNT_MAX = 400
 
 export class Liar {
   /** What it may sign as: the first is the node itself. */
-  readonly identities: readonly Surroundings[]
+  readonly identities: readonly Runtime[]
   /** Everyone it has heard of. */
   readonly peers = new Set<PeerId>()
   readonly #rng: Rng
   readonly #heard: Descriptor[] = []
   readonly #numbers: number[] = []
 
-  constructor(identities: readonly Surroundings[], rng: Rng) {
+  constructor(identities: readonly Runtime[], rng: Rng) {
     this.identities = identities
     this.#rng = rng
   }
@@ -156,7 +156,7 @@ export class Liar {
 }
 
 function mint(
-  self: Surroundings,
+  self: Runtime,
   rng: Rng,
   fields: { readonly sequence?: number; readonly attributes?: Descriptor['attributes'] },
 ): Descriptor {
@@ -172,7 +172,7 @@ function mint(
 }
 
 /** The same node with another idea of the time. */
-function at(self: Surroundings, offsetMs: number): Surroundings {
+function at(self: Runtime, offsetMs: number): Runtime {
   return { self: self.self, nowMs: self.nowMs, wallMs: self.wallMs + offsetMs, rng: self.rng, crypto: self.crypto }
 }
 

@@ -12,7 +12,7 @@ import {
   type PeerId,
   type ProtocolHost,
   type Rng,
-  type Surroundings,
+  type Runtime,
 } from '../../overlay/index.ts'
 import { EMPTY_LAYOUT } from '../../overlay/placement/layout.ts'
 import { decode, encode } from '../../node/codec/index.ts'
@@ -130,7 +130,7 @@ export class Siege {
   async settle(): Promise<void> {
     const { simulation } = this
     const isWhole = await this.#allFind(LABEL, this.#honest.size)
-    simulation.demand('the grid comes together', isWhole, `not within ${HEAL_MS_MAX} ms`)
+    simulation.require('the grid comes together', isWhole, `not within ${HEAL_MS_MAX} ms`)
     for (const { discovery } of this.#besiegers) await this.#ask(discovery, LABEL)
   }
 
@@ -150,7 +150,7 @@ export class Siege {
     const usual = (quiet / 5_000) * (simulation.nowMs - startMs)
     this.echoesPerLie = (simulation.counts.sent - before - usual) / count
     const isCheap = this.echoesPerLie <= ECHOES_PER_LIE_MAX
-    simulation.demand('lies cost little', isCheap, `${this.echoesPerLie} messages for one`)
+    simulation.require('lies cost little', isCheap, `${this.echoesPerLie} messages for one`)
   }
 
   /** The liars are gone, and the grid is itself again: all are found by all, and what was said a moment ago is. */
@@ -160,8 +160,8 @@ export class Siege {
     const [first] = this.#honest.values()
     first!.update({ attributes: { [LABEL]: true, Healed: true } })
     const late = `not within ${HEAL_MS_MAX} ms`
-    simulation.demand('all are found again', await this.#allFind(LABEL, this.#honest.size), late)
-    simulation.demand('what was said last is found', await this.#allFind('Healed', 1), late)
+    simulation.require('all are found again', await this.#allFind(LABEL, this.#honest.size), late)
+    simulation.require('what was said last is found', await this.#allFind('Healed', 1), late)
   }
 
   #addHonest(index: number): void {
@@ -171,7 +171,7 @@ export class Siege {
     simulation.addNode({
       id,
       mount: (node) => {
-        const host = { ...hostOf(node), surroundings: this.#noting(node.surroundings) }
+        const host = { ...hostOf(node), runtime: this.#noting(node.runtime) }
         this.#honest.set(id, this.#discover(host, index, { [LABEL]: true, Cores: 1 + (index % 8) }, seedId))
       },
     })
@@ -184,12 +184,12 @@ export class Siege {
     const sybilIds = Array.from({ length: sybilCount }, () => simulation.drawId())
     simulation.addNode({
       mount: (node) => {
-        const surroundings = this.#noting(node.surroundings)
-        const sybils = sybilIds.map((id) => this.#noting(surroundingsOf(node, id, new SimulatedCrypto(id, seed))))
-        const liar = new Liar([surroundings, ...sybils], seededRng(seed + index))
+        const runtime = this.#noting(node.runtime)
+        const sybils = sybilIds.map((id) => this.#noting(runtimeOf(node, id, new SimulatedCrypto(id, seed))))
+        const liar = new Liar([runtime, ...sybils], seededRng(seed + index))
         const envs = new Map<string, Env<unknown, unknown, unknown>>()
         const calls = new Map<string, CallEnv<unknown, unknown>>()
-        const host = this.#lyingHost(node, { liar, envs, calls, surroundings })
+        const host = this.#lyingHost(node, { liar, envs, calls, runtime })
         const discovery = this.#discover(host, 1_000 + index, { Liar: true, Cores: 4 }, seedId)
         this.#besiegers.push({ id: node.self, liar, discovery, envs, calls })
       },
@@ -229,10 +229,10 @@ export class Siege {
       readonly liar: Liar
       readonly envs: Map<string, Env<unknown, unknown, unknown>>
       readonly calls: Map<string, CallEnv<unknown, unknown>>
-      readonly surroundings: Surroundings
+      readonly runtime: Runtime
     },
   ): ProtocolHost {
-    const { liar, envs, calls, surroundings } = of
+    const { liar, envs, calls, runtime } = of
     const changed = (message: unknown, to: PeerId): unknown =>
       this.#isLying && this.#rng.below(CHANGED_SHARE) === 0 ? liar.lie(message, to) : message
     const mount: ProtocolHost['mount'] = (wire, protocol, onEvent) => {
@@ -277,7 +277,7 @@ export class Siege {
       }
       return overridden(env, { call })
     }
-    return { self: node.self, surroundings, mount, serve }
+    return { self: node.self, runtime, mount, serve }
   }
 
   #lieOnce(): void {
@@ -329,7 +329,7 @@ export class Siege {
   }
 
   /** Notes every descriptor as it is signed. */
-  #noting(of: Surroundings): Surroundings {
+  #noting(of: Runtime): Runtime {
     const { crypto } = of
     const sign: typeof crypto.sign = (context, value) => {
       if (context === 'descriptor') this.#signed.add(contentOf(value as unknown as Descriptor))
@@ -383,7 +383,7 @@ function contentOf(of: Pick<Descriptor, 'peer' | 'name' | 'sequence' | 'addresse
 function hostOf(node: NodeHost): ProtocolHost {
   return {
     self: node.self,
-    surroundings: node.surroundings,
+    runtime: node.runtime,
     mount: (...mounted) => node.mount(...mounted),
     serve: (...served) => node.serve(...served),
   }
@@ -400,17 +400,17 @@ export function overridden<Target extends object>(target: Target, fields: Partia
   })
 }
 
-function surroundingsOf(node: NodeHost, self: PeerId, crypto: Surroundings['crypto']): Surroundings {
-  const { surroundings } = node
+function runtimeOf(node: NodeHost, self: PeerId, crypto: Runtime['crypto']): Runtime {
+  const { runtime } = node
   return {
     self,
     crypto,
-    rng: surroundings.rng,
+    rng: runtime.rng,
     get nowMs() {
-      return surroundings.nowMs
+      return runtime.nowMs
     },
     get wallMs() {
-      return surroundings.wallMs
+      return runtime.wallMs
     },
   }
 }

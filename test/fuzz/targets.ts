@@ -236,9 +236,9 @@ function jobRecord(): Target {
 /** A question that is answered: its expressions are the only program that a peer may run here. */
 function liveAnswer(): Target {
   const attributes = { Cores: 8, Os: 'LINUX', Software: ['python3', 'gcc/12.2'], Memory: 2 ** 34, gpu: true }
-  const surroundings = { self: peer, nowMs: 0, wallMs: 1_795_000_000_000, rng: seededRng(1), crypto }
+  const runtime = { self: peer, nowMs: 0, wallMs: 1_795_000_000_000, rng: seededRng(1), crypto }
   const live = new Live({
-    surroundings,
+    runtime,
     expressions: new ExpressionCache(),
     measure: () => ({ static: attributes, dynamic: { Load: 0.5 } }),
   })

@@ -1,5 +1,5 @@
 import type { ChildProcess } from 'node:child_process'
-import { createSurroundings, generateKey, rawPrivateKey } from '../../node/keys/index.ts'
+import { createRuntime, generateKey, rawPrivateKey } from '../../node/keys/index.ts'
 import { createNetwork, type Network } from '../../node/net/index.ts'
 import { authorityOf } from './insider.ts'
 import { Machine, until } from './machine.ts'
@@ -43,7 +43,7 @@ export async function networkIn(grid: Member): Promise<Network> {
   const network = await createNetwork(
     { privateKey: rawPrivateKey(key), listen: [] },
     {
-      surroundings: createSurroundings(key),
+      runtime: createRuntime(key),
       admission: {
         present: () => ({ certificates: [certificate] }),
         check: () => ({ untilMs: Date.now() + 3_600_000 }),

@@ -83,7 +83,7 @@ export async function link(
     return
   }
   const from = gridPath(target)
-  demandSameVolume(from, to)
+  requireSameVolume(from, to)
   await grid.change(to.volume, { type: 'link', from: from.path, to: to.path })
 }
 
@@ -96,7 +96,7 @@ export async function touch(context: CommandContext, paths: readonly string[]): 
     else await grid.write(place, new Uint8Array(0), { headers: { 'if-none-match': '*' } })
 }
 
-function demandSameVolume(one: GridPath, other: GridPath): void {
+function requireSameVolume(one: GridPath, other: GridPath): void {
   if (one.volume !== other.volume)
     throw new RoostError('EXDEV', `${textOf(one)} and ${textOf(other)} are in two volumes`)
 }

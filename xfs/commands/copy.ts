@@ -154,7 +154,7 @@ async function putTree(copying: Copying, source: string, target: GridPath): Prom
     const isNamed = from === source
     const found = await reading<Stats>(from, isNamed ? stat : lstat)
     if (found.isDirectory()) {
-      demandRecursive(options, from)
+      requireRecursive(options, from)
       await makeDirectory(grid, to, found)
       for (const name of await reading(from, (path) => readdir(path))) yield* walk(join(from, name), within(to, name))
     } else if (found.isFile() || found.isSymbolicLink()) yield () => putFile(copying, from, found, to)
@@ -187,7 +187,7 @@ async function putPiped({ grid, tally }: Copying, bytes: AsyncIterable<Uint8Arra
 }
 
 async function getTree(copying: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
-  if (entry.type === 'directory') demandRecursive(copying.options, textOf(source))
+  if (entry.type === 'directory') requireRecursive(copying.options, textOf(source))
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for await (const { place, entry: found, names } of treeOf(copying.grid, source, entry)) {
       const path = join(target, ...names)
@@ -228,7 +228,7 @@ async function moveWithin({ grid, tally }: Copying, source: GridPath, target: Gr
 async function copyWithin(copying: Copying, source: GridPath, target: GridPath): Promise<void> {
   const { grid } = copying
   const entry = await grid.look(source)
-  if (entry.type === 'directory') demandRecursive(copying.options, textOf(source))
+  if (entry.type === 'directory') requireRecursive(copying.options, textOf(source))
   // What is in a snapshot has the numbers that it has here.
   const isPast = source.path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
   if (entry.type === 'directory' && !isPast && (await isBelow(grid, target, entry.inode)))
@@ -284,7 +284,7 @@ function copiedMode({ mode }: { readonly mode: number }): number {
   return (mode & 0o777) | 0o700
 }
 
-function demandRecursive({ recursive }: CopyOptions, path: string): void {
+function requireRecursive({ recursive }: CopyOptions, path: string): void {
   if (!recursive) throw new RoostError('EISDIR', `${path} is a directory`)
 }
 

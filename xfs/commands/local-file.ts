@@ -2,7 +2,7 @@ import { mkdir, open, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
 import { diskFault, RoostError } from '../../overlay/index.ts'
-import { demandUtf8 } from '../protocol/index.ts'
+import { requireUtf8 } from '../protocol/index.ts'
 
 /** What commands read and write on this machine. */
 
@@ -16,7 +16,7 @@ export async function reading<Result>(path: string, read: (path: string) => Resu
   try {
     return await read(path)
   } catch (cause) {
-    demandUtf8(path)
+    requireUtf8(path)
     throw new RoostError('FILE_UNREADABLE', `${path} cannot be read: ${diskFault(cause).words}`, { cause })
   }
 }

@@ -29,7 +29,7 @@ export async function cat(context: CommandContext, paths: readonly string[]): Pr
 
 /** `roost fs head`: the first lines, or bytes. */
 export async function head(context: CommandContext, path: string, { lines, bytes }: EndOptions): Promise<void> {
-  demandCounts({ lines, bytes })
+  requireCounts({ lines, bytes })
   const grid = new GridFiles(context)
   const place = await expandOne(grid, path)
   if (bytes !== undefined) return write(context, (await grid.readPart(place, { from: 0, until: bytes })).body)
@@ -42,7 +42,7 @@ export async function tail(
   path: string,
   { follow, ...options }: EndOptions & { readonly follow?: true },
 ): Promise<void> {
-  demandCounts(options)
+  requireCounts(options)
   const grid = new GridFiles(context)
   const place = await expandOne(grid, path)
   const { sizeBytes, version } = await grid.look(place)
@@ -137,6 +137,6 @@ async function write(
   }
 }
 
-function demandCounts({ lines, bytes = 0 }: { lines: number; bytes?: number | undefined }): void {
+function requireCounts({ lines, bytes = 0 }: { lines: number; bytes?: number | undefined }): void {
   if (Number.isNaN(lines) || Number.isNaN(bytes)) throw new RoostError('USAGE', '-n and -c take whole numbers')
 }

@@ -29,12 +29,12 @@ async function takeKey(context: CommandContext, volume: string, given: Uint8Arra
   const { keyId } = await new GridFiles(context).ask<VolumeReport>(`/volumes/${volume}`)
   if (keyId === undefined) throw new RoostError('USAGE', `${volume} is not encrypted`)
   if (keyId !== idOf(given)) throw new RoostError('KEY_REQUIRED', `that is not the key to ${volume}`)
-  await demandNoKey(context, volume)
+  await requireNoKey(context, volume)
   await context.keys.add(volume, given)
 }
 
 /** Whoever has a key to a volume never writes plain text into one of its name. */
-export async function demandNoKey({ keys }: Pick<CommandContext, 'keys'>, volume: string): Promise<void> {
+export async function requireNoKey({ keys }: Pick<CommandContext, 'keys'>, volume: string): Promise<void> {
   if (await keys.get(volume))
     throw new RoostError('CONFLICT', `a key to a volume named ${volume} is here already`, {
       hint: `\`roost fs key ${volume} --forget\`, if that volume is gone`,

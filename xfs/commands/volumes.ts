@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { COPIES_COUNT_MAX, STRIPE_COUNT_MAX } from '../protocol/index.ts'
 import type { VolumeReport } from '../service/index.ts'
-import { demandNoKey, withNewKey } from './volume-keys.ts'
+import { requireNoKey, withNewKey } from './volume-keys.ts'
 import { countText, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { bytesOf } from './quantities.ts'
@@ -29,7 +29,7 @@ export async function makeVolume(context: CommandContext, name: string, options:
     throw new RoostError('USAGE', `a volume cannot be named ${name}: addresses begin like that`, {
       hint: '`roost fs cp` takes them beside paths of volumes',
     })
-  await demandNoKey(context, name)
+  await requireNoKey(context, name)
   const make = (keyId?: string): Promise<VolumeReport> =>
     new GridFiles(context).send(name, 'POST', '/volumes', { name, ...policyOf(options), keyId })
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
@@ -90,10 +90,10 @@ async function answerTo(question: string, signal: AbortSignal): Promise<string> 
 }
 
 function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyOptions) {
-  demandWithin('--copies', copies, [1, COPIES_COUNT_MAX])
-  demandWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
-  demandWithin('--stripe', stripe, [0, STRIPE_COUNT_MAX])
-  demandWithin('--spare', spare, [0, COPIES_COUNT_MAX])
+  requireWithin('--copies', copies, [1, COPIES_COUNT_MAX])
+  requireWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
+  requireWithin('--stripe', stripe, [0, STRIPE_COUNT_MAX])
+  requireWithin('--spare', spare, [0, COPIES_COUNT_MAX])
   return {
     ...(copies !== undefined && { copiesCount: copies }),
     ...(quorum !== undefined && { quorumCount: quorum }),
@@ -104,7 +104,7 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyO
   }
 }
 
-function demandWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {
+function requireWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {
   if (count === undefined || (count >= least && count <= most)) return
   throw new RoostError('USAGE', `${option} is a whole number from ${least} to ${most}`)
 }

@@ -19,7 +19,7 @@ import {
 import { publish } from './publication.ts'
 
 export interface BorrowingDependencies {
-  readonly host: Pick<Host, 'surroundings'>
+  readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly reader: FileReader
   readonly writer: FileWriter

@@ -33,7 +33,7 @@ import type {
 const COPIES_COUNT = 3
 
 export interface FilesDependencies {
-  readonly host: Pick<Host, 'surroundings'>
+  readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly stores: Stores
   readonly reader: FileReader

@@ -34,7 +34,7 @@ const routes = {
 }
 
 export interface GroupAnswering {
-  readonly host: Pick<Host, 'surroundings'>
+  readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly members: Members
 }

@@ -2,10 +2,10 @@ import type { Host } from '../../overlay/contract/index.ts'
 import { LEAVING_ATTRIBUTE, ROOM_ATTRIBUTE, type ObjectStore } from '../protocol/index.ts'
 
 /** Whether this node is to be emptied: its owner gives files no room any more, or has drained it for good and had its jobs go elsewhere. */
-function isLeaving({ maintenance, surroundings }: Host, capacityBytes: number): boolean {
+function isLeaving({ maintenance, runtime }: Host, capacityBytes: number): boolean {
   const isDrained = maintenance
     .windows()
-    .some(({ fromMs, untilMs, movesOut }) => movesOut && untilMs === undefined && fromMs <= surroundings.wallMs)
+    .some(({ fromMs, untilMs, movesOut }) => movesOut && untilMs === undefined && fromMs <= runtime.wallMs)
   return isDrained || capacityBytes === 0
 }
 

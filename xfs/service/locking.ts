@@ -4,7 +4,7 @@ import { lockFile, RENEW_MS, UsedVolume, type Member, type Volumes } from '../pr
 import type { HeldLock, LockedFile, LockParams, LockRequest, WantedRange } from './lock-schemas.ts'
 
 export interface LockingDependencies {
-  readonly host: Pick<Host, 'surroundings'>
+  readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
 }
 
@@ -21,9 +21,9 @@ export class Locking {
     { path, handle: given, from = 0, until, isExclusive = true, waitMs = 0 }: LockRequest,
     { member, signal }: { readonly member: Member; readonly signal: AbortSignal },
   ): Promise<LockedFile> {
-    const { surroundings } = this.#dependencies.host
-    const handle = given ?? surroundings.rng.below(2 ** 32)
-    const host = { surroundings, sleep: (delayMs: number) => sleep(delayMs) }
+    const { runtime } = this.#dependencies.host
+    const handle = given ?? runtime.rng.below(2 ** 32)
+    const host = { runtime, sleep: (delayMs: number) => sleep(delayMs) }
     const range = { from, ...(until !== undefined && { until }) }
     const wanted = { place: { path }, handle, isMore: given !== undefined, ...range }
     const options = { isExclusive, waitMs, signal }

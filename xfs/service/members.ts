@@ -7,7 +7,7 @@ import {
   shape,
   STATEMENT_AGE_MS_MAX,
   STATEMENT_AHEAD_MS_MAX,
-  type Surroundings,
+  type Runtime,
 } from '../../overlay/index.ts'
 import { USE_ACTION, type Member } from '../protocol/index.ts'
 import { keyOfText } from '../sealing/index.ts'
@@ -26,13 +26,13 @@ const readBody = shape.record({ volume: shape.text(64), node: shape.peerId })
 /** Says for which member a request is. */
 export class Members {
   readonly #trust: Trust
-  readonly #surroundings: Pick<Surroundings, 'self' | 'wallMs'>
+  readonly #runtime: Pick<Runtime, 'self' | 'wallMs'>
   /** Statements as they were read: a command sends one with each of its requests, and what signed it is looked at once. */
   readonly #read = new Map<string, SignedStatement>()
 
-  constructor(trust: Trust, surroundings: Pick<Surroundings, 'self' | 'wallMs'>) {
+  constructor(trust: Trust, runtime: Pick<Runtime, 'self' | 'wallMs'>) {
     this.#trust = trust
-    this.#surroundings = surroundings
+    this.#runtime = runtime
   }
 
   /** Who has signed, or the user of this node, where it comes from a program of his that has not. */
@@ -53,11 +53,11 @@ export class Members {
     const signed = this.#read.get(text) ?? read(text)
     const { id } = this.#trust.check(signed, USE_ACTION, { fresh: false })
     const { atMs, nonce, body } = signed.statement
-    const ageMs = this.#surroundings.wallMs - atMs
+    const ageMs = this.#runtime.wallMs - atMs
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
       throw new RoostError('STATEMENT_STALE', 'this signed request is not taken: it is not of now')
     const use = readBody(body, 'body')
-    if (use.volume !== volume || use.node !== this.#surroundings.self)
+    if (use.volume !== volume || use.node !== this.#runtime.self)
       throw new RoostError('DENIED', `this was signed for another volume than ${volume}, or for another node`)
     this.#read.set(text, signed)
     if (this.#read.size > READ_COUNT_MAX) this.#read.delete(this.#read.keys().next().value!)

@@ -6,7 +6,7 @@ import { told } from './files.ts'
 import type { FileEntry } from './schemas.ts'
 
 export interface PartsDependencies {
-  readonly host: Pick<Host, 'surroundings'>
+  readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly handles: FileHandles
 }

@@ -18,7 +18,7 @@ export async function publish(volume: UsedVolume, writer: FileWriter, publishing
   const parent = posix.dirname(directory)
   const before = await published(volume, directory)
   if (before && before.by === by && before.turn === turn) return
-  demandReplaceable(before, publishing)
+  requireReplaceable(before, publishing)
   await makeDirectories(volume, parent)
   const prefix = `.${by}.`
   const aside = posix.join(parent, `${prefix}${turn}`)
@@ -52,7 +52,7 @@ async function published(volume: UsedVolume, path: string): Promise<Published | 
   return { turn: Number(turn ?? 0), isEmpty: entries.length === 0, ...(by !== undefined && { by }) }
 }
 
-function demandReplaceable(there: Published | undefined, { directory, by, turn }: Publishing): void {
+function requireReplaceable(there: Published | undefined, { directory, by, turn }: Publishing): void {
   if (!there || (there.isEmpty && there.by === undefined)) return
   if (there.by !== by) throw posixError('EEXIST', directory)
   if (there.turn > turn) throw posixError('ESTALE', directory, 'it was published again since')
@@ -85,11 +85,11 @@ async function takePlace(volume: UsedVolume, aside: string, publishing: Publishi
       if (!['ENOTEMPTY', 'ENOTDIR', 'EEXIST'].includes(asRoostError(thrown).code) || triesCount === TRIES_COUNT_MAX)
         throw thrown
     }
-    demandReplaceable(await published(volume, directory), publishing)
+    requireReplaceable(await published(volume, directory), publishing)
     await removeAll(volume, former)
     await rename(volume, directory, former).catch(unlessAbsent)
     try {
-      demandReplaceable(await published(volume, former), publishing)
+      requireReplaceable(await published(volume, former), publishing)
     } catch (thrown) {
       await rename(volume, former, directory)
       throw thrown

@@ -8,7 +8,7 @@ import { scrubbedSchema, type Scrubbed } from './upkeep-schemas.ts'
 const PAGE_MS = 2_000
 
 export interface ScrubbingDependencies {
-  readonly host: Pick<Host, 'self' | 'surroundings' | 'peerFetch'>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch'>
   readonly store: ObjectStore
 }
 
@@ -26,13 +26,13 @@ export class Scrubbing {
     if (this.#isReading) throw new RoostError('BUSY', 'this store is being looked through already')
     this.#isReading = true
     const { store, host } = this.#dependencies
-    const untilMs = host.surroundings.nowMs + PAGE_MS
+    const untilMs = host.runtime.nowMs + PAGE_MS
     let [objectsCount, damagedCount] = [0, 0]
     try {
       for await (const name of store.names(volume, after)) {
         objectsCount++
         damagedCount += await store.get(name).then(() => 0, countDamaged)
-        if (host.surroundings.nowMs >= untilMs) return { objectsCount, damagedCount, next: name.hash }
+        if (host.runtime.nowMs >= untilMs) return { objectsCount, damagedCount, next: name.hash }
       }
       return { objectsCount, damagedCount }
     } finally {

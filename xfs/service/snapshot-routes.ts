@@ -46,7 +46,7 @@ const routes = {
 }
 
 export interface SnapshotAnswering {
-  readonly host: Pick<Host, 'surroundings'>
+  readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly members: Members
 }

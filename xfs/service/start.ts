@@ -86,7 +86,7 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   const upkeep = new Upkeep({ host, volumes, copies })
   const scrubbing = new Scrubbing({ host: given, store })
   const transfers = await Transfers.open({ host: given, files }, join(given.dataDir, 'transfers'))
-  const members = new Members(given.trust, given.surroundings)
+  const members = new Members(given.trust, given.runtime)
   return {
     services: { files: gridFiles({ ...ways, handles, copies }) },
     routes: asRoutes(
@@ -113,9 +113,9 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   }
 }
 
-function dataHost({ self, surroundings, nodes, groups, log, trust, policy }: Host, signal: AbortSignal): DataHost {
+function dataHost({ self, runtime, nodes, groups, log, trust, policy }: Host, signal: AbortSignal): DataHost {
   return {
-    ...{ self, surroundings, nodes, groups, log, trust, policy },
+    ...{ self, runtime, nodes, groups, log, trust, policy },
     hash: objectHash,
     cipher: volumeCipher,
     sleep: sleeperOf(signal),

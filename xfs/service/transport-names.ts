@@ -21,7 +21,7 @@ const CONNECTIONS_COUNT_MAX = 32
 const IDLE_MS = 60_000
 
 export interface TransportDependencies {
-  readonly host: Pick<Host, 'surroundings' | 'config'>
+  readonly host: Pick<Host, 'runtime' | 'config'>
   readonly files: Pick<Files, 'open'>
 }
 
@@ -49,7 +49,7 @@ export class TransportNames {
     const { files, host } = this.#dependencies
     const { entry } = await files.open(place.volume, place.path, place.member)
     await (this.#listening ??= this.#listen())
-    const { nowMs } = host.surroundings
+    const { nowMs } = host.runtime
     for (const [token, { untilMs }] of this.#given) if (untilMs <= nowMs) this.#given.delete(token)
     if (this.#given.size >= NAMES_COUNT_MAX)
       throw new RoostError('BUSY', `${NAMES_COUNT_MAX} addresses of files still hold at this node`)
@@ -96,7 +96,7 @@ export class TransportNames {
   async #open(token: string) {
     const { files, host } = this.#dependencies
     const given = this.#given.get(token)
-    if (!given || given.untilMs <= host.surroundings.nowMs) throw posixError('ENOENT', token)
+    if (!given || given.untilMs <= host.runtime.nowMs) throw posixError('ENOENT', token)
     const file = await files.open(given.volume, given.path, given.member)
     if (file.entry.version !== given.version) throw posixError('ESTALE', given.path)
     return file

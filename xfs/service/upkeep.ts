@@ -5,7 +5,7 @@ import type { VolumeReport } from './schemas.ts'
 import type { Policy, Replica } from './upkeep-schemas.ts'
 
 export interface UpkeepDependencies {
-  readonly host: Pick<Host, 'surroundings'>
+  readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly copies: Copies
 }

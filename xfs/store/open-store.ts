@@ -14,7 +14,7 @@ import { storeError } from './store-error.ts'
 /** Every object is read again within 30 days, at a moment of chance, so that its copies at several nodes are not all read in the same hour. */
 const VERIFY_MS = { min: 15 * 86_400_000, max: 30 * 86_400_000 } as const
 
-export interface StoreSurroundings {
+export interface StoreRuntime {
   readonly disk: Disk
   /** Unix time. */
   readonly nowMs: () => number
@@ -30,8 +30,8 @@ export async function openStore(options: StoreOptions): Promise<ObjectStore> {
 }
 
 /** The same, of a disk and a time that somebody else has in hand. */
-export async function openFileStore(options: StoreOptions, surroundings: StoreSurroundings): Promise<FileStore> {
-  const { disk, nowMs, random } = surroundings
+export async function openFileStore(options: StoreOptions, runtime: StoreRuntime): Promise<FileStore> {
+  const { disk, nowMs, random } = runtime
   const layout = new Layout(options.directory)
   const dueMs = (): number => Math.round(nowMs() + VERIFY_MS.min + random() * (VERIFY_MS.max - VERIFY_MS.min))
   const entryOf = (pack: PackId, { from, bytesCount }: Place): ObjectEntry => {

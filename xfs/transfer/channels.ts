@@ -23,7 +23,7 @@ interface Channel {
 }
 
 export interface ChannelsDependencies {
-  readonly host: Pick<Host, 'nodes' | 'surroundings'>
+  readonly host: Pick<Host, 'nodes' | 'runtime'>
   /** Asks a peer how to connect to its listener. */
   readonly askInvitation: (peer: PeerId, signal: AbortSignal) => Promise<Invitation>
 }
@@ -93,7 +93,7 @@ export class Channels {
   }
 
   #takeIdle({ idle }: Channel): Channel['idle'][number] | undefined {
-    const { nowMs } = this.#dependencies.host.surroundings
+    const { nowMs } = this.#dependencies.host.runtime
     for (let open = idle.pop(); open !== undefined; open = idle.pop()) {
       if (open.connection.isOpen && nowMs - open.openedMs < CONNECTION_MS_MAX) return open
       open.connection.close()
@@ -103,16 +103,16 @@ export class Channels {
 
   async #open(peer: PeerId, channel: Channel, signal: AbortSignal): Promise<Channel['idle'][number] | undefined> {
     const { host, askInvitation } = this.#dependencies
-    if (channel.shutUntilMs > host.surroundings.nowMs) return undefined
+    if (channel.shutUntilMs > host.runtime.nowMs) return undefined
     // Who does not answer this does not answer the other way either, and there it is learnt why.
     const invitation = await askInvitation(peer, signal).catch(() => undefined)
     if (invitation === undefined) return undefined
-    const openedMs = host.surroundings.nowMs
+    const openedMs = host.runtime.nowMs
     for (const address of hostsOf(host.nodes.get(peer)?.addresses ?? [])) {
       const connection = await Connection.open(address, invitation).catch(() => undefined)
       if (connection !== undefined) return { connection, openedMs }
     }
-    channel.shutUntilMs = host.surroundings.nowMs + SHUT_MS
+    channel.shutUntilMs = host.runtime.nowMs + SHUT_MS
     return undefined
   }
 }

@@ -21,7 +21,7 @@ const CONNECTIONS_OF_PEER_MAX = 2 * CONNECTIONS_PER_PEER_MAX
 const IDLE_MS = 2 * REQUEST_MS
 
 export interface ListenerDependencies {
-  readonly host: Pick<Host, 'self' | 'surroundings' | 'nodes'>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'nodes'>
   readonly own: OwnObjects
 }
 
@@ -37,10 +37,10 @@ export class Listener {
 
   /** Port 0 takes any free one. */
   constructor(dependencies: ListenerDependencies, { port }: { readonly port: number }) {
-    const { surroundings } = dependencies.host
+    const { runtime } = dependencies.host
     this.#dependencies = dependencies
     this.#port = port
-    this.#grants = new Grants(() => surroundings.nowMs)
+    this.#grants = new Grants(() => runtime.nowMs)
   }
 
   /** Begins to listen with the first one. */

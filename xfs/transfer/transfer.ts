@@ -9,7 +9,7 @@ import { objectRoutes } from './routes.ts'
 import { askOver } from './ways.ts'
 
 export interface TransferDependencies {
-  readonly host: Pick<Host, 'self' | 'surroundings' | 'peerFetch' | 'nodes'>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'nodes'>
   readonly store: ObjectStore
   readonly check: CheckCapability
 }
@@ -30,7 +30,7 @@ export function startTransfer(dependencies: TransferDependencies, { port = 0 } =
   const channels = new Channels({ host, askInvitation: (peer, signal) => routes.invitation(peer, signal) })
   return {
     objects: new GridObjects({
-      host: { self: host.self, surroundings: host.surroundings, hash: objectHash },
+      host: { self: host.self, runtime: host.runtime, hash: objectHash },
       own,
       ask: askOver({ channels, routes }),
     }),

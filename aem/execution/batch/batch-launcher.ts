@@ -22,7 +22,7 @@ import { Remover } from '../remover.ts'
 import { ShelvedUnits } from '../shelved-units.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
-import { demandWanted, hasEnded, nothingLeft, runningAmong } from '../unit.ts'
+import { requireWanted, hasEnded, nothingLeft, runningAmong } from '../unit.ts'
 import type { BatchQueue } from './batch-queue.ts'
 import type { BatchJob } from './batch-system.ts'
 import { hasScript, newBatchUnit, readLabel, wishesOf, writeScript, type BatchUnit } from './batch-unit.ts'
@@ -118,7 +118,7 @@ export class BatchLauncher implements BackEnd {
       const cwd = await this.#setup.prepare(unit)
       this.#setup.tellPeers(unit)
       await writeScript(unit.directory!, this.#scriptFor(unit, cwd))
-      demandWanted(unit)
+      requireWanted(unit)
       void this.#do(this.#submit(unit, { isNew: true }))
     } catch (thrown) {
       this.#giveUp(unit, diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED'))

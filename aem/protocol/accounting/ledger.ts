@@ -37,7 +37,7 @@ export class Ledger {
   ): Promise<void> {
     const owner = ownerOf(submittedIdOf(parseUnitId(record.unitId)!.jobId))
     const isOurs = record.node === from && record.home === tenure.home && (owner ?? record.owner) === record.owner
-    if (!isOurs || !isTrueRecord(record, this.#world.surroundings.crypto))
+    if (!isOurs || !isTrueRecord(record, this.#world.runtime.crypto))
       return this.#world.trouble(
         record.unitId,
         new RoostError('DENIED', `${from} gave a usage record that is not true`),
@@ -55,7 +55,7 @@ export class Ledger {
 
   /** From who controls the jobs of a home, to who may do so after it. */
   async keep(from: PeerId, { mandate, records }: { mandate: Mandate; records: readonly UsageRecord[] }): Promise<void> {
-    const { crypto, self } = this.#world.surroundings
+    const { crypto, self } = this.#world.runtime
     if (!mandate.holders.includes(self) || !allows(mandate, from, crypto))
       throw new RoostError('DENIED', `no usage records of ${mandate.home} are kept here for ${from}`)
     if (!records.every((record) => record.home === mandate.home && isTrueRecord(record, crypto)))
@@ -81,7 +81,7 @@ export class Ledger {
   }
 
   async #write(records: readonly UsageRecord[], { mandate }: Tenure): Promise<void> {
-    const { self } = this.#world.surroundings
+    const { self } = this.#world.runtime
     const others = mandate?.holders.filter((holder) => holder !== self) ?? []
     const copies = [
       this.#store.put(records),

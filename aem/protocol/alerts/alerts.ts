@@ -7,7 +7,7 @@ import {
   shape,
   type Attributes,
   type Expression,
-  type Surroundings,
+  type Runtime,
 } from '../../../overlay/index.ts'
 import { malformedJob, type FieldReader } from '../field-reader.ts'
 import { eventName, isEventName } from '../shapes.ts'
@@ -57,7 +57,7 @@ export class AlertWatch {
   }
 
   /** Those that go off now; each again the next time, until it was `told`. */
-  look(facts: Attributes, { wallMs, rng }: Pick<Surroundings, 'wallMs' | 'rng'>): readonly Alarm[] {
+  look(facts: Attributes, { wallMs, rng }: Pick<Runtime, 'wallMs' | 'rng'>): readonly Alarm[] {
     const scope = scopeOf(facts)
     const alarms: Alarm[] = []
     for (const [name, expression] of this.#expressions) {

@@ -1,4 +1,4 @@
-import type { Crypto, GroupAsker, Groups, Log, Nodes, PeerId, Surroundings } from '../../../overlay/index.ts'
+import type { Crypto, GroupAsker, Groups, Log, Nodes, PeerId, Runtime } from '../../../overlay/index.ts'
 import type { BoardCommand, BoardReply } from './board.ts'
 
 /** What boards need of the node that keeps them. */
@@ -6,7 +6,7 @@ export interface BoardHost {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'list' | 'get'>
   readonly groups: Groups
-  readonly surroundings: Surroundings
+  readonly runtime: Runtime
   readonly log: Log
 }
 

@@ -67,7 +67,7 @@ export class BoardStore implements JobStore {
     await this.#execute({ type: 'remove', epoch: this.#epoch, jobId: jobIds[0]!, others: jobIds.slice(1) })
   }
 
-  async demandHeld(): Promise<void> {
+  async requireHeld(): Promise<void> {
     const { epoch, holder } = await this.#asker.read({}, { timeoutMs: CALL_MS })
     if (epoch === this.#epoch) return
     this.#onSuperseded()

@@ -3,7 +3,7 @@ import {
   shape,
   SnapshotTable,
   type ApplyContext,
-  type Given,
+  type DefinedValue,
   type PeerId,
   type Plain,
   type ReplicatedService,
@@ -20,7 +20,7 @@ import { APPEND_BYTES_MAX, jobId, plainBytes } from '../shapes.ts'
 export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Record<string, never>> {
   readonly command = boardCommand
   readonly query = shape.record({}) as shape.Shape<Record<string, never>>
-  readonly #rows = new SnapshotTable<Given>(row)
+  readonly #rows = new SnapshotTable<DefinedValue>(row)
   readonly #hears: BoardHears
   /** How long each log is; made from the rows when it is wanted after a snapshot. */
   #lengths: Map<JobId, number> | undefined = new Map()
@@ -64,11 +64,11 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     return head ? { epoch: head.epoch, ...(head.holder !== undefined && { holder: head.holder }) } : { epoch: 0 }
   }
 
-  snapshot(): Iterable<Given> {
+  snapshot(): Iterable<DefinedValue> {
     return this.#rows.snapshot()
   }
 
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     const take = this.#rows.restore()
     this.#lengths = undefined
     return (chunk) => {
@@ -99,7 +99,7 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
 
   /** Again: nothing. The last append may be replaced by a later word of the holder, who was not told that it landed. */
   #append({ epoch, serial, jobId: id, events }: BoardCommand & { type: 'append' }, peer: PeerId): BoardReply {
-    this.#demandHolder(epoch, peer)
+    this.#requireHolder(epoch, peer)
     const lengths = this.#lengthsNow()
     const length = lengths.get(id) ?? 0
     const last = this.#eventRow(id, length)
@@ -128,7 +128,7 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
   }
 
   #remove({ epoch, jobId: first, others = [] }: BoardCommand & { type: 'remove' }, peer: PeerId): BoardReply {
-    this.#demandHolder(epoch, peer)
+    this.#requireHolder(epoch, peer)
     const lengths = this.#lengthsNow()
     for (const id of [first, ...others]) {
       const log = this.log(id, 1)
@@ -139,14 +139,14 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     return this.read()
   }
 
-  #demandHolder(epoch: number, peer: PeerId): void {
+  #requireHolder(epoch: number, peer: PeerId): void {
     const head = this.head
     if (head?.holder === peer && head.epoch === epoch) return
     throw new RoostError('CONTROLLER_SUPERSEDED', `${head?.holder ?? 'nobody'} holds this board`)
   }
 
   #setHead(head: BoardHead): void {
-    this.#rows.set(HEAD, head as unknown as Given)
+    this.#rows.set(HEAD, head as unknown as DefinedValue)
   }
 
   #eventRow(id: JobId, number: number): EventRow | undefined {
@@ -154,7 +154,7 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
   }
 
   #setEvent(id: JobId, eventRow: EventRow): void {
-    this.#rows.set(keyOf(id, eventRow.event.number), eventRow as unknown as Given)
+    this.#rows.set(keyOf(id, eventRow.event.number), eventRow as unknown as DefinedValue)
   }
 
   #lengthsNow(): Map<JobId, number> {
@@ -224,7 +224,7 @@ const eventRow = shape.record({ epoch, serial, event })
 const row = ((value: unknown, path: string) =>
   typeof value === 'object' && value !== null && 'mandate' in value
     ? headShape(value, path)
-    : eventRow(value, path)) as unknown as shape.Shape<Given>
+    : eventRow(value, path)) as unknown as shape.Shape<DefinedValue>
 
 const boardCommand = shape.union({
   found: shape.record({ mandate: mandateShape }),

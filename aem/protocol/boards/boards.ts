@@ -136,8 +136,8 @@ export class Boards {
       return new JobBoard(hears)
     })
     if (this.#unfinished().length > 0) this.#beginLooking()
-    const untilMs = host.surroundings.nowMs + TAKE_UP_MS_MAX
-    while (loneJobs.isClosed && this.#holder() === undefined && host.surroundings.nowMs < untilMs) {
+    const untilMs = host.runtime.nowMs + TAKE_UP_MS_MAX
+    while (loneJobs.isClosed && this.#holder() === undefined && host.runtime.nowMs < untilMs) {
       keeper.look()
       await env.sleep(POLL_MS)
     }
@@ -148,7 +148,7 @@ export class Boards {
     const { host, homeOf } = this.#dependencies
     if (first?.type !== 'submitted' || first.statement === undefined) return false
     const isOfHome = first.controller === home && homeOf(first.statement) === home
-    return isOfHome && first.jobId === jobId && jobIdOf(first.statement, host.surroundings.crypto) === jobId
+    return isOfHome && first.jobId === jobId && jobIdOf(first.statement, host.runtime.crypto) === jobId
   }
 
   /** Most nodes keep no board and are submitted no job: they have nothing to wake up for. */
@@ -167,11 +167,11 @@ export class Boards {
     const { host, loneJobs } = this.#dependencies
     this.#beginLooking()
     if (!loneJobs.isClosed && this.#ownBoard.reachableCount > 1) await this.#founded()
-    const untilMs = host.surroundings.nowMs + READY_MS_MAX
+    const untilMs = host.runtime.nowMs + READY_MS_MAX
     for (;;) {
       const holder = this.#holder()
       if (holder !== undefined) return holder
-      if (host.surroundings.nowMs > untilMs)
+      if (host.runtime.nowMs > untilMs)
         throw new RoostError('GROUP_UNREACHABLE', 'nobody controls the jobs of this node at the moment', {
           certain: true,
           hint: 'most of the nodes that keep them must be there: `roost nodes` shows who is away',
@@ -183,15 +183,15 @@ export class Boards {
   /** Has the board made, and waits for that for a moment once. */
   async #founded(): Promise<void> {
     const { host, loneJobs } = this.#dependencies
-    this.#foundUntilMs ??= host.surroundings.nowMs + FOUND_MS_MAX
+    this.#foundUntilMs ??= host.runtime.nowMs + FOUND_MS_MAX
     this.#found()
-    while (!loneJobs.isClosed && host.surroundings.nowMs < this.#foundUntilMs) await this.#env!.sleep(POLL_MS)
+    while (!loneJobs.isClosed && host.runtime.nowMs < this.#foundUntilMs) await this.#env!.sleep(POLL_MS)
   }
 
   #found(): void {
     if (this.#isFounding) return
     this.#isFounding = true
-    this.#demandShortJobs()
+    this.#requireShortJobs()
       .then(() => this.#ownBoard.found())
       .then(() => this.#keeper!.look())
       .catch((thrown: unknown) => this.#trouble(this.#own, thrown))
@@ -199,7 +199,7 @@ export class Boards {
   }
 
   /** A job of a former version, or from before it was to be kept by several, may be too large for a board: it ends first. */
-  async #demandShortJobs(): Promise<void> {
+  async #requireShortJobs(): Promise<void> {
     const { loneJobs } = this.#dependencies
     for (const { id } of this.#unfinished()) {
       const [first] = await loneJobs.read(id, 1)
@@ -221,8 +221,8 @@ export class Boards {
       loneJobs.isClosed &&
       this.#ownBoard.group?.role === 'leader' &&
       !service.tenures.some(({ home }) => home === host.self)
-    const untilMs = host.surroundings.nowMs + TAKE_UP_MS_MAX
-    while (isAbout() && host.surroundings.nowMs < untilMs) await this.#env!.sleep(POLL_MS)
+    const untilMs = host.runtime.nowMs + TAKE_UP_MS_MAX
+    while (isAbout() && host.runtime.nowMs < untilMs) await this.#env!.sleep(POLL_MS)
   }
 
   #holder(): PeerId | undefined {
@@ -406,6 +406,6 @@ export class Boards {
   }
 
   #nameOf(home: PeerId): string {
-    return boardNameOf(home, this.#dependencies.host.surroundings.crypto)
+    return boardNameOf(home, this.#dependencies.host.runtime.crypto)
   }
 }

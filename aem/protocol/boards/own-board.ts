@@ -96,7 +96,7 @@ export class OwnBoard {
   }
 
   async #equipNew(): Promise<void> {
-    const { nowMs } = this.#dependencies.host.surroundings
+    const { nowMs } = this.#dependencies.host.runtime
     for (const [peer, dueMs] of this.#unequipped)
       if (!this.#members().includes(peer)) this.#unequipped.delete(peer)
       else if (dueMs <= nowMs && !this.group!.configuration.learners.includes(peer)) {
@@ -108,7 +108,7 @@ export class OwnBoard {
 
   /** While some do not count yet no voter leaves for them; one that never comes in leaves itself. */
   #leavingFor(wanted: PeerId | undefined): PeerId | undefined {
-    const { nowMs } = this.#dependencies.host.surroundings
+    const { nowMs } = this.#dependencies.host.runtime
     const { learners = [] } = this.group?.configuration ?? {}
     const sinceMs = new Map(learners.map((peer) => [peer, this.#learningSinceMs.get(peer) ?? nowMs]))
     this.#learningSinceMs = sinceMs
@@ -168,11 +168,11 @@ export class OwnBoard {
   /** Until all members count. Those who do not in time, or are gone, make room for others, who are tried the next time. */
   async #joined(): Promise<void> {
     const { host, sleep, name } = this.#dependencies
-    const untilMs = host.surroundings.nowMs + JOIN_MS_MAX
+    const untilMs = host.runtime.nowMs + JOIN_MS_MAX
     for (;;) {
       const { voters = [], learners = [] } = this.group?.configuration ?? {}
       if (voters.length > 1 && voters.length % 2 === 1 && learners.length === 0) return
-      if (host.surroundings.nowMs > untilMs || learners.some((peer) => this.#absences.awayMs(peer) > 0)) {
+      if (host.runtime.nowMs > untilMs || learners.some((peer) => this.#absences.awayMs(peer) > 0)) {
         await this.#change('remove', learners)
         throw new RoostError('GROUP_UNREACHABLE', `${learners.length} nodes did not come into the group ${name}`)
       }
@@ -187,14 +187,14 @@ export class OwnBoard {
 
   async #mandate(holders: readonly PeerId[]): Promise<void> {
     const { host, asker } = this.#dependencies
-    const mandate = signMandate(host.self, holders, host.surroundings.crypto)
+    const mandate = signMandate(host.self, holders, host.runtime.crypto)
     await asker().execute({ type: 'found', mandate }, { timeoutMs: ASK_MS })
   }
 
   #choose(count: number, except: ReadonlySet<PeerId>): readonly PeerId[] {
-    const { nodes, surroundings } = this.#dependencies.host
+    const { nodes, runtime } = this.#dependencies.host
     const alive = nodes.list().filter(({ id, state }) => state === 'alive' && !except.has(id))
-    return likelyToStay(alive, count, surroundings.rng)
+    return likelyToStay(alive, count, runtime.rng)
   }
 
   #members(): readonly PeerId[] {

@@ -22,16 +22,16 @@ export async function watchAlerts(
   const { alerts, controller: home } = unit.order
   if (alerts === undefined || unit.isWatched) return
   unit.isWatched = true
-  const { surroundings } = world
+  const { runtime } = world
   const watch = new AlertWatch(alerts)
   /** What was sent and not answered yet, by name. */
   const sent = new Map<string, { readonly value: string; readonly wish: JobId }>()
   for (; !unit.hasEnded; await world.sleep(ALERT_LOOK_MS))
-    for (const alarm of watch.look(factsOf(unit.metrics, launcher.usageOf?.(unit.id)), surroundings)) {
+    for (const alarm of watch.look(factsOf(unit.metrics, launcher.usageOf?.(unit.id)), runtime)) {
       const { name, value } = alarm
       const before = sent.get(name)
       const isAgain = before?.value === value
-      const wish = isAgain ? before.wish : jobIdOf([unit.id, name, surroundings.rng.real()], surroundings.crypto)
+      const wish = isAgain ? before.wish : jobIdOf([unit.id, name, runtime.rng.real()], runtime.crypto)
       sent.set(name, { value, wish })
       const event = { type: 'unit-event', unitId: unit.id, home, name, data: shorten(value), wish } as const
       const reply = await world.ask(controllerOf(home), event).catch(unlessStopping)

@@ -38,7 +38,7 @@ export class KeptUnits {
   /** All was told of it just now. */
   add(unitId: UnitId): void {
     if (this.has(unitId)) return
-    this.restore(unitId, this.#world.surroundings.nowMs)
+    this.restore(unitId, this.#world.runtime.nowMs)
     if (this.#untilMs.size > UNITS_KEPT_COUNT_MAX) void this.#forget(this.#oldest())
     this.#watch()
   }
@@ -63,16 +63,16 @@ export class KeptUnits {
   #watch(): void {
     if (this.#isExpiring) return
     this.#isExpiring = true
-    inBackground(this.#world, this.#world.surroundings.self, this.#expire())
+    inBackground(this.#world, this.#world.runtime.self, this.#expire())
   }
 
   /** One sleep for all, until the time of the oldest is over. */
   async #expire(): Promise<void> {
-    const { surroundings, sleep } = this.#world
+    const { runtime, sleep } = this.#world
     while (this.#untilMs.size > 0) {
-      const leftMs = this.#untilMs.values().next().value! - surroundings.nowMs
+      const leftMs = this.#untilMs.values().next().value! - runtime.nowMs
       await sleep(leftMs > 0 ? leftMs + EXPIRY_GAP_MS : 0)
-      await this.#forget(this.#oldest().filter((unitId) => this.#untilMs.get(unitId)! <= surroundings.nowMs))
+      await this.#forget(this.#oldest().filter((unitId) => this.#untilMs.get(unitId)! <= runtime.nowMs))
     }
     this.#isExpiring = false
   }

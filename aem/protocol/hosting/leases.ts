@@ -38,7 +38,7 @@ export class UnitLeases {
 
   /** Resolves when the unit may start, or was told to end. Its confirmation came with a first lease, which a restart forgets. */
   async ready(unit: UnitRecord): Promise<void> {
-    const backoff = new Backoff(this.#world.surroundings.rng, LEASE_BACKOFF)
+    const backoff = new Backoff(this.#world.runtime.rng, LEASE_BACKOFF)
     while (unit.status.stopping === undefined && this.#leftMs(unit) <= 0)
       if (!(await this.#renew([unit]))) await this.#world.sleep(backoff.next())
   }
@@ -64,7 +64,7 @@ export class UnitLeases {
   }
 
   async #keepAll(home: PeerId, waker: Waker): Promise<void> {
-    const backoff = new Backoff(this.#world.surroundings.rng, LEASE_BACKOFF)
+    const backoff = new Backoff(this.#world.runtime.rng, LEASE_BACKOFF)
     for (;;) {
       const units = this.#actions.leasedOf(home)
       this.#overdue.delete(waker)

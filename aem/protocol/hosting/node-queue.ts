@@ -68,7 +68,7 @@ export class NodeQueue {
   }
 
   wait(from: PeerId, asked: JobRequest & { type: 'wait' }): JobReply {
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const request = this.#requestOf(from, asked, asked.claim)
     const { unitId: id } = request
     const refusal = this.#node.keepsFromWaiting(request) ?? this.#add(request)
@@ -145,7 +145,7 @@ export class NodeQueue {
       this.#isToSettle = false
       this.settle()
     })
-    inBackground(this.#world, this.#world.surroundings.self, settling)
+    inBackground(this.#world, this.#world.runtime.self, settling)
   }
 
   /** Nobody waits here any more. */
@@ -155,19 +155,19 @@ export class NodeQueue {
 
   /** Offers its room to a controller until that takes it, does not want it, or is silent: then the others come first. */
   async #tell(entry: Entry): Promise<void> {
-    const { surroundings } = this.#world
-    const backoff = new Backoff(surroundings.rng, OFFER_BACKOFF)
-    let heardMs = surroundings.nowMs
+    const { runtime } = this.#world
+    const backoff = new Backoff(runtime.rng, OFFER_BACKOFF)
+    let heardMs = runtime.nowMs
     entry.isTold = true
     while (this.#isOffered(entry)) {
       try {
         const reply = await this.#world.ask(entry.controller, { type: 'offer', jobId: entry.jobId })
-        heardMs = surroundings.nowMs
+        heardMs = runtime.nowMs
         const keptMs = heardMs - (entry.keptSinceMs ?? heardMs)
         if (reply.type === 'given-up' || keptMs >= OFFER_MS_MAX) this.leave(entry.controller, entry.jobId)
       } catch (thrown) {
         if (isStopping(thrown)) throw thrown
-        const isSilent = surroundings.nowMs - heardMs >= OFFER_SILENCE_MS
+        const isSilent = runtime.nowMs - heardMs >= OFFER_SILENCE_MS
         if (isSilent && this.#isOffered(entry)) return this.#passOver(entry)
       }
       if (this.#isOffered(entry)) await entry.waker.wait(backoff.next())
@@ -222,14 +222,14 @@ export class NodeQueue {
     const looking = async (): Promise<void> => {
       while (this.#entries.size > 0) {
         await this.#world.sleep(QUEUE_LOOK_MS)
-        const { nowMs } = this.#world.surroundings
+        const { nowMs } = this.#world.runtime
         for (const { id, untilMs } of this.#entries.values()) if (untilMs <= nowMs) this.#forget(id)
         this.#sendAway()
         this.settle()
       }
       this.#isLookedAt = false
     }
-    inBackground(this.#world, this.#world.surroundings.self, looking())
+    inBackground(this.#world, this.#world.runtime.self, looking())
   }
 
   /**
@@ -248,7 +248,7 @@ export class NodeQueue {
 
   /** The whole queue is gone through for it, so the longer it is the older may an answer be. */
   #placeOf(id: string): QueuePlace | undefined {
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     if (!this.#estimates || nowMs - this.#estimates.madeMs >= Math.min(this.#queue.count, ESTIMATE_REUSED_MS_MAX)) {
       const estimates = this.#queue.estimate(this.#node.state())
       this.#estimates = { madeMs: nowMs, byId: new Map(estimates.map((estimate) => [estimate.unitId, estimate])) }
@@ -273,7 +273,7 @@ export class NodeQueue {
       cores,
       memoryBytes,
       priority,
-      queuedAtMs: this.#world.surroundings.nowMs - waitedMs,
+      queuedAtMs: this.#world.runtime.nowMs - waitedMs,
       ...(limitMs !== undefined && { limitMs }),
       ...(gangSinceMs !== undefined && { gang: { jobId, sinceMs: gangSinceMs } }),
     }

@@ -51,7 +51,7 @@ export class Preemptor {
         await this.#world.sleep(PREEMPT_GAP_MS)
       }
     }
-    const { self } = this.#world.surroundings
+    const { self } = this.#world.runtime
     inBackground(
       this.#world,
       self,
@@ -71,14 +71,14 @@ export class Preemptor {
 
   /** Whether it leaves. */
   async #preempt(unit: UnitRecord, reason: string): Promise<boolean> {
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const isJustAsked = nowMs - (this.#wordOn(unit)?.atMs ?? -Infinity) < QUEUE_LOOK_MS
     if (unit.hasEnded || unit.status.stopping !== undefined || isJustAsked) return true
     this.#asked.set(unit, { atMs: nowMs, isInVain: false })
     const home = unit.order.controller
     const request = { type: 'unit-preempt', unitId: unit.id, home, reason } as const
     const isLeaving = await this.#isGranted(this.#ports.controllerOf(home), request)
-    if (!isLeaving) this.#asked.set(unit, { atMs: this.#world.surroundings.nowMs, isInVain: true })
+    if (!isLeaving) this.#asked.set(unit, { atMs: this.#world.runtime.nowMs, isInVain: true })
     return isLeaving
   }
 
@@ -99,7 +99,7 @@ export class Preemptor {
 
   #wordOn(unit: UnitRecord): { readonly atMs: number; readonly isInVain: boolean } | undefined {
     const word = this.#asked.get(unit)
-    return word && this.#world.surroundings.nowMs - word.atMs < PREEMPT_WORD_MS ? word : undefined
+    return word && this.#world.runtime.nowMs - word.atMs < PREEMPT_WORD_MS ? word : undefined
   }
 }
 

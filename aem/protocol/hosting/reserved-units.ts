@@ -21,7 +21,7 @@ export class ReservedUnits {
   constructor(world: JobWorld, node: ReservedUnitsNode) {
     this.#world = world
     this.#node = node
-    this.room = new ReservedRoom(world.surroundings, node)
+    this.room = new ReservedRoom(world.runtime, node)
   }
 
   /** Until its time is over, or it was ended. */
@@ -31,7 +31,7 @@ export class ReservedUnits {
     this.#wakers.add(waker)
     try {
       while (!unit.hasEnded) {
-        const { wallMs } = this.#world.surroundings
+        const { wallMs } = this.#world.runtime
         const closed = this.#node.closedDuring(span)
         if (wallMs >= span.untilMs) await this.#node.exited(unit, { kind: 'exited', code: 0 })
         else if (closed !== undefined) await this.#node.exited(unit, { kind: 'unstartable', reason: closed })
@@ -65,7 +65,7 @@ export class ReservedUnits {
 
   /** Ends who should be gone by his limit, and waited for files or stood still, where he has room that is reserved at this time. */
   #clear(atMs: number): void {
-    const { wallMs } = this.#world.surroundings
+    const { wallMs } = this.#world.runtime
     let { cores, memoryBytes } = this.room.spareAt(atMs) ?? { cores: 0, memoryBytes: 0 }
     for (const unit of this.#node.units()) {
       if (cores >= 0 && memoryBytes >= 0) return

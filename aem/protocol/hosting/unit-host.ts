@@ -70,7 +70,7 @@ export class UnitHost {
     this.#world = world
     this.#ports = ports
     this.#calendar = new Calendar(ports.capacity)
-    this.#maintenance = new Maintenance(world.surroundings, ports.maintenance)
+    this.#maintenance = new Maintenance(world.runtime, ports.maintenance)
     this.#reserved = new ReservedUnits(world, {
       capacity: ports.capacity,
       present: () => this.#present(),
@@ -82,7 +82,7 @@ export class UnitHost {
       exited: (unit, exit) => this.#noteExit(unit, exit),
     })
     this.#kept = new KeptUnits(world, ports, (unitId) => this.#units.delete(unitId))
-    this.#usage = new Usage(world.surroundings.nowMs)
+    this.#usage = new Usage(world.runtime.nowMs)
     this.#queue = new NodeQueue(world, {
       capacity: ports.capacity,
       state: () => this.#nodeState(),
@@ -90,7 +90,7 @@ export class UnitHost {
       keepsFromWaiting: (request) => this.#maintenance.keepsFromWaiting(request),
       onWaiting: () => this.#preemptor?.look(),
     })
-    this.#governors = new Governors(ports.governors, world.surroundings.crypto, (home) => this.#isOf(home))
+    this.#governors = new Governors(ports.governors, world.runtime.crypto, (home) => this.#isOf(home))
     const governed: Governed = (from, home, right) => this.#governors.govern(from, { home, ...right })
     const giveUp = (unit: UnitRecord, reason: string): Promise<void> => this.#end(unit, reason)
     const controllerOf = (home: PeerId): PeerId => this.#governors.of(home)
@@ -120,8 +120,8 @@ export class UnitHost {
   /** What a newcomer may have: neither promised, nor reserved, nor somebody's whose turn it is. Nothing while the node drains. */
   get free(): Capacity {
     if (this.#maintenance.isOn) return { cores: 0, memoryBytes: 0 }
-    const { cores, memoryBytes } = this.#queue.beside(this.#calendar.free(this.#world.surroundings.nowMs))
-    const spare = this.#reserved.room.spareAt(this.#world.surroundings.wallMs) ?? { cores, memoryBytes }
+    const { cores, memoryBytes } = this.#queue.beside(this.#calendar.free(this.#world.runtime.nowMs))
+    const spare = this.#reserved.room.spareAt(this.#world.runtime.wallMs) ?? { cores, memoryBytes }
     return {
       cores: Math.max(0, Math.min(cores, spare.cores)),
       memoryBytes: Math.max(0, Math.min(memoryBytes, spare.memoryBytes)),
@@ -172,19 +172,19 @@ export class UnitHost {
 
   /** Takes up the units of an earlier life, before anything is answered. */
   async recover(): Promise<void> {
-    const { surroundings, sleep } = this.#world
+    const { runtime, sleep } = this.#world
     await this.#governors.recover()
     const unitIds = await this.#ports.units.list()
     for (let from = 0; from < unitIds.length; from += READ_AT_ONCE_COUNT) {
       const some = unitIds.slice(from, from + READ_AT_ONCE_COUNT)
       for (const events of await Promise.all(some.map((unitId) => this.#ports.units.read(unitId, 1)))) {
         if (events.length === 0) continue
-        const unit = new UnitRecord(events, this.#ports.units, surroundings, sleep)
+        const unit = new UnitRecord(events, this.#ports.units, runtime, sleep)
         this.#units.set(unit.id, unit)
         if (unit.status.isSettled) this.#kept.restore(unit.id, this.#steadyMs(lastNewsMs(unit)))
       }
     }
-    this.#usage = new Usage(surroundings.nowMs, this.#pastUse())
+    this.#usage = new Usage(runtime.nowMs, this.#pastUse())
     const recovered = await this.#ports.launcher.recover((unitId) => this.#isShelved(unitId))
     const found = new Map(recovered.map((unit) => [unit.order.unitId, unit]))
     this.#kept.resume()
@@ -207,7 +207,7 @@ export class UnitHost {
     const need = { cores, memoryBytes }
     if (this.#isOver(unitId)) return refused('the unit is over')
     if (this.#isDraining) return refused('the node is going down')
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
     const { jobId } = parseUnitId(unitId)!
     if (asked.reserved) {
@@ -267,7 +267,7 @@ export class UnitHost {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const known = this.#units.get(unitId)
     if (known) {
-      this.#demand(known, from)
+      this.#require(known, from)
       return known.status.phase === 'released' ? refused('it was stopped') : confirmed(known.order)
     }
     if (this.#isShelved(unitId)) return refused('the unit is over')
@@ -280,7 +280,7 @@ export class UnitHost {
       ? this.#reserved.room.confirm(unitId, reservedBy(order))
       : (this.#ports.launcher.objectionTo?.(order) ??
         this.#keepsFromConfirming(order) ??
-        this.#calendar.confirm(unitId, needOf(order), this.#world.surroundings.nowMs, order.reservation))
+        this.#calendar.confirm(unitId, needOf(order), this.#world.runtime.nowMs, order.reservation))
     if (reason !== undefined) return refused(reason)
     const confirming = this.#admit(order, uptimeMs)
     this.#confirming.set(unitId, confirming)
@@ -295,7 +295,7 @@ export class UnitHost {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const unit = this.#units.get(unitId)
     if (!unit) return refused('nothing is confirmed for it')
-    this.#demand(unit, from)
+    this.#require(unit, from)
     const isFirst = await unit.append(({ phase }) => (phase === 'confirmed' ? { type: 'starting' } : undefined))
     if (isFirst) this.#launch(unit)
     return unit.status.phase === 'released' ? refused('it was stopped') : { type: 'noted' }
@@ -309,7 +309,7 @@ export class UnitHost {
       this.#release(unitId)
       return { type: 'noted' }
     }
-    this.#demand(unit, from)
+    this.#require(unit, from)
     if (!isOnlyHeld) await this.#end(unit, reason)
     return { type: 'noted' }
   }
@@ -352,8 +352,8 @@ export class UnitHost {
   async #find(unitId: UnitId, from: PeerId): Promise<UnitRecord> {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const unit = this.#units.get(unitId)
-    if (!unit) throw new RoostError('UNIT_NOT_FOUND', `${this.#world.surroundings.self} has no unit ${unitId}`)
-    this.#demand(unit, from)
+    if (!unit) throw new RoostError('UNIT_NOT_FOUND', `${this.#world.runtime.self} has no unit ${unitId}`)
+    this.#require(unit, from)
     return unit
   }
 
@@ -384,9 +384,9 @@ export class UnitHost {
 
   /** What the user signed, made into an order; every refusal is an error that says why. */
   #orderFor(from: PeerId, assignment: Assignment): UnitOrder {
-    const { self, crypto } = this.#world.surroundings
+    const { self, crypto } = this.#world.runtime
     const { index, peers, absent, controller, jobId, statement } = assignment
-    this.#governors.demand(controller, from)
+    this.#governors.require(controller, from)
     if (peers[index] !== self) throw new RoostError('DENIED', `unit ${index} is not meant for ${self}`)
     if (jobIdOf(statement, crypto) !== submittedIdOf(jobId))
       throw new RoostError('DENIED', 'the job id is not that of the statement')
@@ -405,8 +405,8 @@ export class UnitHost {
   }
 
   async #admit(order: UnitOrder, askedMs: number): Promise<JobReply> {
-    const { surroundings, sleep } = this.#world
-    const event = { type: 'confirmed', order, number: 1, atMs: Math.floor(surroundings.wallMs) } as const
+    const { runtime, sleep } = this.#world
+    const event = { type: 'confirmed', order, number: 1, atMs: Math.floor(runtime.wallMs) } as const
     try {
       await this.#ports.units.append(order.unitId, [event])
     } catch (thrown) {
@@ -416,7 +416,7 @@ export class UnitHost {
       throw thrown
     }
     this.#countUse()
-    const unit = new UnitRecord([event], this.#ports.units, surroundings, sleep)
+    const unit = new UnitRecord([event], this.#ports.units, runtime, sleep)
     unit.leasedUntilMs = askedMs + (order.leaseMs ?? 0)
     this.#units.set(order.unitId, unit)
     this.#report(unit)
@@ -549,17 +549,17 @@ export class UnitHost {
     const used = this.#promised().filter((unit) => !unit.hasEnded || unit === ending)
     this.#usage.count(
       used.map((unit) => unit.order),
-      this.#world.surroundings.nowMs,
+      this.#world.runtime.nowMs,
     )
   }
 
   /** Confirmed units that have room now: a few, among a thousand that have ended. */
   #promised(): UnitRecord[] {
-    return this.#calendar.promised(this.#world.surroundings.nowMs).flatMap(([unitId]) => this.#units.get(unitId) ?? [])
+    return this.#calendar.promised(this.#world.runtime.nowMs).flatMap(([unitId]) => this.#units.get(unitId) ?? [])
   }
 
   #nodeState(): NodeState {
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     this.#countUse()
     const closures = [...this.#maintenance.closures, ...this.#reserved.room.closures]
     return {
@@ -572,7 +572,7 @@ export class UnitHost {
 
   /** Whoever has room now, and until when at the latest. */
   #present(): readonly Present[] {
-    const { nowMs } = this.#world.surroundings
+    const { nowMs } = this.#world.runtime
     return this.#calendar.promised(nowMs).map(([unitId, { cores, memoryBytes, claim, within }]) => {
       const unit = this.#units.get(unitId)
       const startedAtMs = this.#steadyMs(unit && startOf(unit))
@@ -595,7 +595,7 @@ export class UnitHost {
 
   /** When something was that a log has in Unix time; now, where it has not been yet. */
   #steadyMs(atMs = Infinity): number {
-    const { nowMs, wallMs } = this.#world.surroundings
+    const { nowMs, wallMs } = this.#world.runtime
     return nowMs - Math.max(0, wallMs - atMs)
   }
 
@@ -625,8 +625,8 @@ export class UnitHost {
     return this.#noteExit(unit, { kind: 'unstartable', reason: `stopped: ${stopping}` })
   }
 
-  #demand(unit: UnitRecord, from: PeerId): void {
-    this.#governors.demand(unit.order.controller, from)
+  #require(unit: UnitRecord, from: PeerId): void {
+    this.#governors.require(unit.order.controller, from)
   }
 
   #isOf(home: PeerId): boolean {

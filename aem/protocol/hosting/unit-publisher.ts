@@ -29,15 +29,15 @@ export function isPassing(thrown: unknown): boolean {
  * restarted in between finds a unit that has not ended, and does it again.
  */
 export async function publishOutputs(
-  { surroundings, sleep }: JobWorld,
+  { runtime, sleep }: JobWorld,
   unit: UnitRecord,
   exit: UnitExit,
   { publisher, launcher }: Pick<JobPorts, 'publisher' | 'launcher'>,
 ): Promise<UnitExit> {
   const { publishTo } = unit.order
   if (publishTo === undefined || exit.kind !== 'exited' || exit.code !== 0) return exit
-  const backoff = new Backoff(surroundings.rng, REPEAT_BACKOFF)
-  for (const untilMs = surroundings.nowMs + PUBLISH_MS_MAX; unit.status.stopping === undefined;) {
+  const backoff = new Backoff(runtime.rng, REPEAT_BACKOFF)
+  for (const untilMs = runtime.nowMs + PUBLISH_MS_MAX; unit.status.stopping === undefined;) {
     // Its job may have begun anew elsewhere.
     if (unit.order.leaseMs !== undefined && launcher.uptimeMs > (unit.leasedUntilMs ?? Infinity))
       return { kind: 'unleased' }
@@ -48,7 +48,7 @@ export async function publishOutputs(
     } catch (thrown) {
       if (unit.status.stopping !== undefined) return exit
       if (isStopping(thrown)) throw thrown
-      if (!isPassing(thrown) || surroundings.nowMs >= untilMs)
+      if (!isPassing(thrown) || runtime.nowMs >= untilMs)
         return { kind: 'unpublished', reason: shorten(`${publishTo}: ${reasonOf(thrown)}`) }
     }
     await sleep(backoff.next())

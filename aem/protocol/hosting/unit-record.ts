@@ -1,4 +1,4 @@
-import { Mutex, type Attributes, type Surroundings } from '../../../overlay/index.ts'
+import { Mutex, type Attributes, type Runtime } from '../../../overlay/index.ts'
 import type { UsageRecord } from '../accounting/index.ts'
 import type { UnitId } from '../ids.ts'
 import type { UnitOrder } from '../launcher.ts'
@@ -11,7 +11,7 @@ import { Waker, Wishes, type Sleep } from '../waiting.ts'
 export class UnitRecord {
   readonly id: UnitId
   readonly #store: UnitStore
-  readonly #surroundings: Surroundings
+  readonly #runtime: Runtime
   readonly #mutex = new Mutex()
   #status: UnitStatus
   /** The log without its order: a handful of small events. */
@@ -41,11 +41,11 @@ export class UnitRecord {
   /** When its controller was asked to have it go on elsewhere, and did not refuse. */
   moveAskedMs: number | undefined
 
-  constructor(events: readonly UnitEvent[], store: UnitStore, surroundings: Surroundings, sleep: Sleep) {
+  constructor(events: readonly UnitEvent[], store: UnitStore, runtime: Runtime, sleep: Sleep) {
     this.#status = events.reduce<UnitStatus | undefined>(applyUnitEvent, undefined)!
     this.id = this.#status.order.unitId
     this.#store = store
-    this.#surroundings = surroundings
+    this.#runtime = runtime
     this.news = events.map(newsOf)
     this.reporting = new Waker(sleep)
   }
@@ -73,7 +73,7 @@ export class UnitRecord {
       const event: UnitEvent = {
         ...happening,
         number: this.#status.lastNumber + 1,
-        atMs: Math.floor(this.#surroundings.wallMs),
+        atMs: Math.floor(this.#runtime.wallMs),
       }
       await this.#store.append(this.id, [event])
       this.#status = applyUnitEvent(this.#status, event)

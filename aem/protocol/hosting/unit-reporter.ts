@@ -25,8 +25,8 @@ export class UnitReporter {
   async report(unit: UnitRecord): Promise<void> {
     if (unit.isReporting) return
     unit.isReporting = true
-    const backoff = new Backoff(this.#world.surroundings.rng, REPEAT_BACKOFF)
-    let answeredMs = this.#world.surroundings.nowMs
+    const backoff = new Backoff(this.#world.runtime.rng, REPEAT_BACKOFF)
+    let answeredMs = this.#world.runtime.nowMs
     try {
       while (!isAllTold(unit)) {
         const isWaiting = unit.status.phase === 'confirmed'
@@ -34,9 +34,9 @@ export class UnitReporter {
         if (isWaiting && unit.status.phase !== 'confirmed') continue
         if (unit.status.phase === 'running') await this.#linger(unit)
         if (await this.#tell(unit)) {
-          answeredMs = this.#world.surroundings.nowMs
+          answeredMs = this.#world.runtime.nowMs
           backoff.reset()
-        } else if (isWaiting && this.#world.surroundings.nowMs - answeredMs > CONFIRMED_MS_MAX) {
+        } else if (isWaiting && this.#world.runtime.nowMs - answeredMs > CONFIRMED_MS_MAX) {
           await this.#actions.giveUp(unit, WAITED_IN_VAIN)
         } else if (!isWaiting) {
           await unit.reporting.wait(backoff.next())
@@ -64,9 +64,9 @@ export class UnitReporter {
 
   /** A moment, or until it has ended. */
   async #linger(unit: UnitRecord): Promise<void> {
-    const { surroundings } = this.#world
-    const untilMs = surroundings.nowMs + STARTED_TELL_MS
-    while (!unit.hasEnded && surroundings.nowMs < untilMs) await unit.reporting.wait(untilMs - surroundings.nowMs)
+    const { runtime } = this.#world
+    const untilMs = runtime.nowMs + STARTED_TELL_MS
+    while (!unit.hasEnded && runtime.nowMs < untilMs) await unit.reporting.wait(untilMs - runtime.nowMs)
   }
 
   /** Whether the controller answered. */
@@ -89,7 +89,7 @@ export class UnitReporter {
   }
 
   #recordOf(unit: UnitRecord): UsageRecord | undefined {
-    const { self, crypto } = this.#world.surroundings
+    const { self, crypto } = this.#world.runtime
     return (unit.usageRecord ??= recordOf(unit.order, unit.news, { self, crypto }))
   }
 }

@@ -56,12 +56,12 @@ export class UnitSaver {
   async #haveWritten(unit: UnitRecord): Promise<void> {
     const { signal, withinMs = 0, tool } = unit.order.checkpoint ?? {}
     if (signal === undefined || unit.hasEnded) return
-    const { surroundings, sleep } = this.#world
+    const { runtime, sleep } = this.#world
     await this.#ports.launcher.signal(unit.id, signal)
-    for (const untilMs = surroundings.nowMs + withinMs; !unit.hasEnded && surroundings.nowMs < untilMs;) {
+    for (const untilMs = runtime.nowMs + withinMs; !unit.hasEnded && runtime.nowMs < untilMs;) {
       if (tool !== undefined && (await this.#ports.saver.hasToolFailed?.(unit.id)))
         throw new RoostError('UNIT_FAILED', `${tool} could not save its processes; its stderr says why`)
-      await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - surroundings.nowMs))
+      await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - runtime.nowMs))
     }
     // Without its processes what is in its sandbox is not what it goes on with.
     if (tool !== undefined && !unit.hasEnded)
@@ -74,7 +74,7 @@ export class UnitSaver {
     this.#isMovingOut = true
     inBackground(
       this.#world,
-      this.#world.surroundings.self,
+      this.#world.runtime.self,
       this.#moveOut().finally(() => (this.#isMovingOut = false)),
     )
   }
@@ -83,7 +83,7 @@ export class UnitSaver {
     const movable = (): UnitRecord[] => [...this.#ports.units()].filter(isMovable)
     while (movable().length > 0) {
       const reason = this.#ports.movesOut()
-      const { nowMs } = this.#world.surroundings
+      const { nowMs } = this.#world.runtime
       const asking = movable().filter(({ moveAskedMs = -Infinity }) => nowMs - moveAskedMs >= MOVE_AGAIN_MS)
       if (reason !== undefined) await Promise.all(asking.map((unit) => this.#move(unit, reason)))
       await this.#world.sleep(MOVE_LOOK_MS)
@@ -96,7 +96,7 @@ export class UnitSaver {
     const request = { type: 'unit-move', unitId: unit.id, home, reason } as const
     try {
       const reply = await this.#world.ask(this.#ports.controllerOf(home), request)
-      if (reply.type === 'noted') unit.moveAskedMs = this.#world.surroundings.nowMs
+      if (reply.type === 'noted') unit.moveAskedMs = this.#world.runtime.nowMs
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
     }

@@ -125,16 +125,16 @@ export class ArrayRun {
   }
 
   #keep(element: number, events: readonly JobEvent[]): JobRecord {
-    const { surroundings, sleep } = this.#ports.world
+    const { runtime, sleep } = this.#ports.world
     const id = elementIdOf(this.#array.id, element)
     const onEvent = ({ type }: JobEvent): void => {
       if (type === 'ended') this.#active.delete(id)
       if (type === 'ended' || type === 'placed') this.#array.placing.poke()
     }
     const store = { append: (_id: JobId, said: readonly JobEvent[]) => this.#log.append(element, said) }
-    const atMs = events[0]?.atMs ?? Math.floor(surroundings.wallMs)
+    const atMs = events[0]?.atMs ?? Math.floor(runtime.wallMs)
     const submitted = submissionOf(this.#first, { element, atMs })
-    const record = new JobRecord([submitted, ...events], { store, surroundings, sleep, onEvent })
+    const record = new JobRecord([submitted, ...events], { store, runtime, sleep, onEvent })
     this.#active.set(id, record)
     return record
   }

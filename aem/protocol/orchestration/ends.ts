@@ -44,7 +44,7 @@ export class Ends {
 
   async #watch(jobId: JobId, waker: Waker): Promise<FinalState> {
     const { world, here, elsewhere } = this.#ports
-    const backoff = new Backoff(world.surroundings.rng, SEEK_BACKOFF)
+    const backoff = new Backoff(world.runtime.rng, SEEK_BACKOFF)
     for (;;) {
       const view = here(jobId)
       if (view && isFinal(view.state)) return view.state

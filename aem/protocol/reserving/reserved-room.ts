@@ -1,4 +1,4 @@
-import type { Surroundings } from '../../../overlay/index.ts'
+import type { Runtime } from '../../../overlay/index.ts'
 import type { JobId, UnitId } from '../ids.ts'
 import {
   fits,
@@ -53,12 +53,12 @@ export const CLEARANCE_MS = 30_000
  * It counts in whole milliseconds of Unix time, so that one reservation may begin when another one ends.
  */
 export class ReservedRoom {
-  readonly #surroundings: Pick<Surroundings, 'nowMs' | 'wallMs'>
+  readonly #runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
   readonly #node: ReservingNode
   readonly #reserved = new Map<UnitId, Reserved & { readonly heldUntilMs?: number }>()
 
-  constructor(surroundings: Pick<Surroundings, 'nowMs' | 'wallMs'>, node: ReservingNode) {
-    this.#surroundings = surroundings
+  constructor(runtime: Pick<Runtime, 'nowMs' | 'wallMs'>, node: ReservingNode) {
+    this.#runtime = runtime
     this.#node = node
   }
 
@@ -111,7 +111,7 @@ export class ReservedRoom {
 
   /** What others must leave alone, and what is left to them meanwhile, in order. */
   get closures(): readonly Closure[] {
-    const { nowMs, wallMs } = this.#surroundings
+    const { nowMs, wallMs } = this.#runtime
     return this.#pieces().map(({ fromMs, untilMs, spare }) => ({
       fromMs: nowMs + fromMs - wallMs - CLEARANCE_MS,
       untilMs: nowMs + untilMs - wallMs,
@@ -126,7 +126,7 @@ export class ReservedRoom {
 
   /** Why such a unit may not start now beside what is reserved. */
   keepsFromStarting(unit: Room & { readonly limitMs?: number | undefined }): string | undefined {
-    const { wallMs } = this.#surroundings
+    const { wallMs } = this.#runtime
     const closures = this.#pieces().map((piece) => ({ ...piece, fromMs: piece.fromMs - CLEARANCE_MS }))
     if (openFrom(unit, wallMs, closures) === wallMs) return undefined
     const untilMs = wallMs + (unit.limitMs ?? Infinity) + CLEARANCE_MS
@@ -136,7 +136,7 @@ export class ReservedRoom {
 
   /** Why a unit of this size, for a job of the same member, has no room in a reservation now. */
   keepsOut(jobId: JobId, needed: Room): string | undefined {
-    const { wallMs } = this.#surroundings
+    const { wallMs } = this.#runtime
     const reserved = this.list.find((one) => one.jobId === jobId && wallMs < one.span.untilMs)
     if (!reserved) return 'its reservation is not here, or over'
     if (wallMs < reserved.span.fromMs) return `its reservation begins at ${utcText(reserved.span.fromMs)}`
@@ -154,7 +154,7 @@ export class ReservedRoom {
   }
 
   #all(): readonly (readonly [UnitId, Reserved & { readonly heldUntilMs?: number }])[] {
-    const { nowMs } = this.#surroundings
+    const { nowMs } = this.#runtime
     for (const [unitId, { heldUntilMs = Infinity }] of this.#reserved)
       if (heldUntilMs <= nowMs) this.#reserved.delete(unitId)
     return [...this.#reserved]
@@ -165,7 +165,7 @@ export class ReservedRoom {
     others: readonly (readonly [UnitId, Reserved])[],
   ): { readonly atMs?: number; readonly reason?: string } {
     const { cores, memoryBytes, span } = asked
-    const startMs = Math.max(span.fromMs, this.#surroundings.wallMs)
+    const startMs = Math.max(span.fromMs, this.#runtime.wallMs)
     const pieces = piecesBeside([...others.map(takenBy), ...this.#present()], this.#node.capacity)
     const maintenance = this.#node.closures().map((closure) => this.#inUnixTime(closure))
     const closures = [...pieces, ...maintenance].toSorted((one, other) => one.fromMs - other.fromMs)
@@ -186,7 +186,7 @@ export class ReservedRoom {
       return `${capacity.cores - left.cores} of ${capacity.cores} cores there run units without a time limit`
     const [, reserved] = others.find(([, other]) => overlaps(other.span, span)) ?? []
     return reserved
-      ? reservedText(reserved, this.#surroundings.wallMs)
+      ? reservedText(reserved, this.#runtime.wallMs)
       : 'units may run there until then, or it is in maintenance'
   }
 
@@ -200,12 +200,12 @@ export class ReservedRoom {
     const coreMs = own.reduce((sum, [, one]) => sum + one.cores * lengthOf(one.span), cores * lengthOf(span))
     if (coreMs > capacity.cores * RESERVED_MS_MAX)
       return `a member may reserve all cores of a node for ${RESERVED_MS_MAX / 86_400_000} days in all, and this is more`
-    return spanFault(span, this.#surroundings.wallMs)
+    return spanFault(span, this.#runtime.wallMs)
   }
 
   /** Those that are here, but for who has the room of a reservation. */
   #present(): Taken[] {
-    const { nowMs } = this.#surroundings
+    const { nowMs } = this.#runtime
     const present = this.#node.present().filter(({ within }) => within === undefined)
     return present.map(({ cores, memoryBytes, startedAtMs, endsByMs = Infinity }) => {
       const untilMs = Math.max(endsByMs, nowMs) + CLEARANCE_MS
@@ -214,7 +214,7 @@ export class ReservedRoom {
   }
 
   #inUnixTime({ fromMs, untilMs }: Span): Span {
-    const { nowMs, wallMs } = this.#surroundings
+    const { nowMs, wallMs } = this.#runtime
     return { fromMs: Math.round(wallMs + fromMs - nowMs), untilMs: Math.round(wallMs + untilMs - nowMs) }
   }
 }

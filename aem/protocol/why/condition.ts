@@ -16,7 +16,7 @@ import {
   type BinaryOperator,
   type Conjunct,
   type Expression,
-  type Surroundings,
+  type Runtime,
 } from '../../../overlay/index.ts'
 import type { Arrangement, Placed } from '../arrangement.ts'
 import type { Need } from '../description.ts'
@@ -31,7 +31,7 @@ export interface Condition {
   readonly isLive: boolean
   /** Where it compares one attribute with a constant. */
   readonly comparison?: Comparison
-  holds(attributes: Attributes, surroundings: Pick<Surroundings, 'wallMs' | 'rng'>): boolean
+  holds(attributes: Attributes, runtime: Pick<Runtime, 'wallMs' | 'rng'>): boolean
 }
 
 export interface Comparison {
@@ -91,7 +91,7 @@ function together(conditions: readonly Condition[]): Condition {
     text: `${conditions.length} further conditions`,
     names: [...new Set(conditions.flatMap(({ names }) => names))],
     isLive: conditions.some(({ isLive }) => isLive),
-    holds: (attributes, surroundings) => conditions.every((condition) => condition.holds(attributes, surroundings)),
+    holds: (attributes, runtime) => conditions.every((condition) => condition.holds(attributes, runtime)),
   }
 }
 

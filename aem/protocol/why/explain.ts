@@ -1,4 +1,4 @@
-import type { PeerId, Surroundings } from '../../../overlay/index.ts'
+import type { PeerId, Runtime } from '../../../overlay/index.ts'
 import { needsOf, promisedBytes, type JobDescription } from '../description.ts'
 import type { Lack } from '../lack.ts'
 import { conditionsOf, type Wanted } from './condition.ts'
@@ -49,11 +49,11 @@ export function explain(
   everybody: readonly NodeFacts[],
   {
     coverage,
-    surroundings,
+    runtime,
     lack,
   }: {
     readonly coverage: Coverage
-    readonly surroundings: Pick<Surroundings, 'wallMs' | 'rng'>
+    readonly runtime: Pick<Runtime, 'wallMs' | 'rng'>
     /** Of a job that runs and is to have more units. */
     readonly lack?: Pick<Lack, 'count' | 'taken'> | undefined
   },
@@ -63,14 +63,14 @@ export function explain(
   const beside = everybody.filter(({ id }) => taken?.has(id))
   const wanted = { ...wantedOf(description), nodes: count, beside }
   const conditions = conditionsOf(wanted)
-  const verdicts = nodes.map((node) => verdictOf(node, { conditions, wanted }, surroundings))
+  const verdicts = nodes.map((node) => verdictOf(node, { conditions, wanted }, runtime))
   const tallies = talliesOf(verdicts, conditions)
   const relaxation = relaxationOf(verdicts, tallies, wanted)
   return {
     headline:
       nodes.length === 0 && beside.length > 0
         ? 'every node that is known runs one of its units already'
-        : headlineOf(verdicts, conditions, { wanted, coverage, relaxation, wallMs: surroundings.wallMs }),
+        : headlineOf(verdicts, conditions, { wanted, coverage, relaxation, wallMs: runtime.wallMs }),
     wantedCount: wanted.nodes,
     matchingCount: verdicts.filter(isMatching).length,
     groups: groupsOf(verdicts, conditions),

@@ -1,4 +1,4 @@
-import { attributeOf, type Attributes, type PeerId, type Surroundings } from '../../../overlay/index.ts'
+import { attributeOf, type Attributes, type PeerId, type Runtime } from '../../../overlay/index.ts'
 import { inTheWayText } from '../reserving/index.ts'
 import { fits, UNLIMITED_MS } from '../scheduling/index.ts'
 import { valuesFor, type Condition, type Wanted } from './condition.ts'
@@ -56,11 +56,11 @@ export interface Verdict {
 export function verdictOf(
   node: NodeFacts,
   { conditions, wanted }: { readonly conditions: readonly Condition[]; readonly wanted: Wanted },
-  surroundings: Pick<Surroundings, 'wallMs' | 'rng'>,
+  runtime: Pick<Runtime, 'wallMs' | 'rng'>,
 ): Verdict {
   const failed = [...conditions.keys()].filter((index) => {
     const condition = conditions[index]!
-    return isKnowable(condition, node) && !condition.holds(node.attributes, surroundings)
+    return isKnowable(condition, node) && !condition.holds(node.attributes, runtime)
   })
   const about = { node, failed }
   const [first] = failed
@@ -80,10 +80,10 @@ export function verdictOf(
     const text = `avoided for ${spanText(leftMs)}: the last ${jobsCount} jobs there failed within seconds`
     return { ...about, kind: 'avoided', text }
   }
-  const reserved = node.room && reservedInTheWay(node.room, wanted, surroundings.wallMs)
+  const reserved = node.room && reservedInTheWay(node.room, wanted, runtime.wallMs)
   if (reserved !== undefined) return { ...about, kind: 'reserved', text: reserved }
   if (node.queued !== undefined) return { ...about, kind: 'busy', text: queueText(node.queued, node.attributes) }
-  if (lack !== undefined) return { ...about, ...busy(lack, node, wanted, surroundings.wallMs) }
+  if (lack !== undefined) return { ...about, ...busy(lack, node, wanted, runtime.wallMs) }
   const kept = node.room && keptForNext(node.room, wanted)
   if (kept !== undefined) return { ...about, kind: 'busy', text: kept }
   if (node.refusal !== undefined) {

@@ -21,7 +21,7 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
     ...(reason !== undefined && { reason }),
     ...(checkpoint && { movesOut: true }),
   }
-  const id = await demandOwn(session, name)
+  const id = await requireOwn(session, name)
   const reply = await send<MaintenanceWindows>(session, 'POST', '/maintenance', request)
   session.output.document(reply)
   tellMaintenance(session, reply.windows)
@@ -32,7 +32,7 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
 
 /** `roost node undrain [NODE]` */
 export async function undrainNode(session: Session, [name]: readonly string[]): Promise<void> {
-  await demandOwn(session, name)
+  await requireOwn(session, name)
   const reply = await send<MaintenanceWindows>(session, 'DELETE', '/maintenance')
   session.output.document(reply)
   tellMaintenance(session, reply.windows)
@@ -50,7 +50,7 @@ export function tellMaintenance({ output }: Session, windows: MaintenanceWindows
 }
 
 /** The id of this node. Only its owner drains a machine, and only there. */
-async function demandOwn(session: Session, name: string | undefined): Promise<string> {
+async function requireOwn(session: Session, name: string | undefined): Promise<string> {
   const own = await get<Status>(session, '/status')
   if (name === undefined) return own.id
   const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(name)}`)

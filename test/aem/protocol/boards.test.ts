@@ -13,7 +13,7 @@ test('who submits while the jobs of a node go onto its board waits until they ar
     self,
     nodes: { list: () => [], get: () => undefined },
     groups: { list: () => [], register: async () => {}, client: () => ({}) },
-    surroundings: new HandEnv(self!),
+    runtime: new HandEnv(self!),
     log: { warn: () => {}, debug: () => {} },
   }
   const boards = new Boards({ host, service, loneJobs, copiesCount: 3 } as never)
@@ -37,12 +37,12 @@ test('who submits while the jobs of a node go onto its board waits until they ar
 
 test('what leaves the board of one home takes nothing from a job of another', async () => {
   const [self, home, stranger] = peerIds(3) as [string, string, string]
-  const surroundings = new HandEnv(self)
+  const runtime = new HandEnv(self)
   let makeBoard!: () => JobBoard
   const groups = { list: () => [], register: async (_kind: string, make: () => JobBoard) => void (makeBoard = make) }
   const touched: string[] = []
   const touch = async (jobId: string): Promise<void> => void touched.push(jobId)
-  const host = { self, groups, surroundings }
+  const host = { self, groups, runtime }
   const dependencies = {
     host,
     service: { views: () => [] },
@@ -53,7 +53,7 @@ test('what leaves the board of one home takes nothing from a job of another', as
   }
   await new Boards(dependencies as never).start({ sleep: () => new Promise(() => {}) })
   const statement = { statement: { body: { controller: home } } }
-  const jobId = jobIdOf(statement, surroundings.crypto)
+  const jobId = jobIdOf(statement, runtime.crypto)
   const passOver = (peer: string, signed: object): void => {
     const board = makeBoard()
     const apply = (command: object) => board.apply(command as never, { peer, index: 1, atMs: 0 })

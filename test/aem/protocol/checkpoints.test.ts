@@ -176,21 +176,21 @@ test('that notices nodes that drop what they were to keep', async () => {
 /** A minute of faults over jobs that save themselves, are saved, and are moved. */
 async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
   const grid = stormyGrid(seed, options)
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   for (let job = 0; job < 8; job++) {
-    const at = grid.ids[chance.below(grid.ids.length)]!
-    grid.sim.act(chance.below(10_000), () => {
-      const by = chance.below(2) === 0 ? ` by ${8_000 + chance.below(5_000)}` : ''
+    const at = grid.ids[rng.below(grid.ids.length)]!
+    grid.sim.act(rng.below(10_000), () => {
+      const by = rng.below(2) === 0 ? ` by ${8_000 + rng.below(5_000)}` : ''
       const description = {
-        run: `exit 0 in ${10_000 + chance.below(20_000)}${by}`,
-        nodes: 1 + chance.below(3),
-        cores: 1 + chance.below(2),
-        checkpoint: chance.below(2) === 0 ? true : { every: '4s' },
+        run: `exit 0 in ${10_000 + rng.below(20_000)}${by}`,
+        nodes: 1 + rng.below(3),
+        cores: 1 + rng.below(2),
+        checkpoint: rng.below(2) === 0 ? true : { every: '4s' },
         retry: { 'node-loss': 100 },
       }
       const jobId = grid.submit(at, description)
       for (const wish of ['checkpoint', 'migrate', 'restart'] as const)
-        if (chance.below(2) === 0) grid.sim.act(chance.below(40_000), () => grid.sign(wish, jobId, at))
+        if (rng.below(2) === 0) grid.sim.act(rng.below(40_000), () => grid.sign(wish, jobId, at))
     })
   }
   await weather(grid, seed)

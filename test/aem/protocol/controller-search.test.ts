@@ -9,16 +9,16 @@ function searchWhere(
   partOf: (node: string, nowMs: number) => Part,
   { living = ['a', 'b'], pointed = [] as string[] } = {},
 ) {
-  const surroundings = { self: 'self', nowMs: 0 }
+  const runtime = { self: 'self', nowMs: 0 }
   const ask = vi.fn<JobWorld['ask']>(async (node) => {
-    const part = partOf(node, surroundings.nowMs)
+    const part = partOf(node, runtime.nowMs)
     if (part === 'away') throw new Error('no answer')
     return part ? { type: 'has', isController: part === 'controls' } : { type: 'refused', reason: 'unknown' }
   })
-  const sleep = async (delayMs: number): Promise<void> => void (surroundings.nowMs += delayMs)
+  const sleep = async (delayMs: number): Promise<void> => void (runtime.nowMs += delayMs)
   const pointers = vi.fn(async () => pointed)
-  const found = findController('job', { surroundings, ask, sleep } as never, { living: () => living, pointers })
-  return { found, ask, pointers, surroundings }
+  const found = findController('job', { runtime, ask, sleep } as never, { living: () => living, pointers })
+  return { found, ask, pointers, runtime }
 }
 
 test('a small grid is asked as a whole, and the directory is left alone', async () => {
@@ -40,13 +40,13 @@ test.each(['self', 'b'])('a job that is in no directory yet is waited for until 
 })
 
 test('a job that somebody keeps and nobody takes over is not said to be unknown', async () => {
-  const { found, surroundings } = searchWhere((node) => (node === 'a' ? 'keeps' : undefined))
+  const { found, runtime } = searchWhere((node) => (node === 'a' ? 'keeps' : undefined))
   await expect(found).rejects.toMatchObject({ code: 'GROUP_UNREACHABLE' })
-  expect(surroundings.nowMs).toBe(TAKEOVER_MS)
+  expect(runtime.nowMs).toBe(TAKEOVER_MS)
 })
 
 test('a job that all have forgotten is not waited for, whatever the directory says', async () => {
-  const { found, surroundings } = searchWhere(() => undefined, { pointed: ['a'] })
+  const { found, runtime } = searchWhere(() => undefined, { pointed: ['a'] })
   await expect(found).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
-  expect(surroundings.nowMs).toBe(0)
+  expect(runtime.nowMs).toBe(0)
 })

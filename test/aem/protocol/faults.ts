@@ -24,9 +24,9 @@ export function stormyGrid(seed: number, options: Partial<GridOptions>): JobGrid
 
 /** A minute of faults, then calm; rejects with the promise that was broken. */
 export async function weather(grid: JobGrid, seed: number, kinds = FAULT_KINDS): Promise<void> {
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   for (let fault = 0; fault < 20; fault++)
-    grid.sim.act(chance.below(45_000), () => oneFault(grid, kinds[chance.below(kinds.length)]!))
+    grid.sim.act(rng.below(45_000), () => oneFault(grid, kinds[rng.below(kinds.length)]!))
   await grid.sim.run(60_000)
   grid.heal()
   grid.sim.network.lossShare = 0
@@ -50,17 +50,17 @@ export const TIMELY_FAULT_KINDS = FAULT_KINDS.filter((kind) => kind !== 8)
 
 /** Something that goes wrong now, and is over within three quarters of a minute. */
 function oneFault(grid: JobGrid, kind: number): void {
-  const { chance } = grid.sim
-  const victim = grid.ids[chance.below(grid.ids.length)]!
+  const { rng } = grid.sim
+  const victim = grid.ids[rng.below(grid.ids.length)]!
   if (kind === 0) grid.powerLoss(victim)
   else if (kind < 7) grid.crash(victim)
-  else if (kind === 7) return grid.pause(victim, chance.below(15_000))
-  else if (kind === 8) return grid.sim.jumpWall(victim, chance.below(7_200_000) - 3_600_000)
+  else if (kind === 7) return grid.pause(victim, rng.below(15_000))
+  else if (kind === 8) return grid.sim.jumpWall(victim, rng.below(7_200_000) - 3_600_000)
   else {
-    grid.partition([grid.ids.filter(() => chance.below(2) === 0)])
-    grid.sim.act(chance.below(chance.below(2) === 0 ? 12_000 : 45_000), () => grid.heal())
+    grid.partition([grid.ids.filter(() => rng.below(2) === 0)])
+    grid.sim.act(rng.below(rng.below(2) === 0 ? 12_000 : 45_000), () => grid.heal())
     return
   }
   // Some come back within the grace, some within the lease, the others after it.
-  grid.sim.act(chance.below(chance.below(2) === 0 ? 10_000 : 45_000), () => grid.restart(victim))
+  grid.sim.act(rng.below(rng.below(2) === 0 ? 10_000 : 45_000), () => grid.restart(victim))
 }

@@ -29,8 +29,8 @@ beforeEach(() => {
 
 test('a home is obeyed until somebody takes over, the last of them counts, and that outlives a restart', async () => {
   const governors = await open()
-  governors.demand(HOME, HOME)
-  expect(() => governors.demand(HOME, OTHER)).toThrow(expect.objectContaining({ code: 'CONTROLLER_UNKNOWN' }))
+  governors.require(HOME, HOME)
+  expect(() => governors.require(HOME, OTHER)).toThrow(expect.objectContaining({ code: 'CONTROLLER_UNKNOWN' }))
   await governors.govern(OTHER, { home: HOME, epoch: 5, mandate })
   await governors.govern(THIRD, { home: HOME, epoch: 9, mandate })
   for (const epoch of [4, 5, 9])
@@ -38,11 +38,11 @@ test('a home is obeyed until somebody takes over, the last of them counts, and t
       code: 'CONTROLLER_SUPERSEDED',
     })
   const after = await open()
-  after.demand(HOME, THIRD)
-  expect(() => after.demand(HOME, HOME)).toThrow('not by')
+  after.require(HOME, THIRD)
+  expect(() => after.require(HOME, HOME)).toThrow('not by')
   // The home itself needs nobody's word but a higher epoch.
   await after.govern(HOME, { home: HOME, epoch: 10 })
-  after.demand(HOME, HOME)
+  after.require(HOME, HOME)
 })
 
 test('nobody takes over without the word of the home, for himself and for this home', async () => {

@@ -76,7 +76,7 @@ export class GridBoards {
       const others = sample(
         ids.filter((id) => id !== home),
         MEMBERS_COUNT - 1,
-        this.#sim.chance,
+        this.#sim.rng,
       )
       this.#groups.push({ name: `board ${index}`, home, members: [home, ...others] })
     }
@@ -91,7 +91,7 @@ export class GridBoards {
     const parts = (name: string) => {
       const board = new JobBoard()
       boards.set(name, board)
-      const delayMs = (): number => SYNC_MS * (1 + 0.5 * node.surroundings.rng.real())
+      const delayMs = (): number => SYNC_MS * (1 + 0.5 * node.runtime.rng.real())
       const after = (ms: number, run: () => void): void => timers.after(ms, run)
       return { service: board, storage: this.#diskOf(node.self, name).storage({ after, delayMs }) }
     }
@@ -132,7 +132,7 @@ export class GridBoards {
     })
     const found = async (): Promise<void> => {
       const own = this.#groups.find(({ home }) => home === node.self)!
-      const mandate = signMandate(node.self, own.members, node.surroundings.crypto)
+      const mandate = signMandate(node.self, own.members, node.runtime.crypto)
       await clients.get(own.name)!.execute({ type: 'found', mandate }, { timeoutMs: 600_000 })
     }
     found().catch(() => undefined)
@@ -144,7 +144,7 @@ export class GridBoards {
       const furthest = this.#furthest(name)
       if (furthest) this.#fallen.set(name, furthest)
       const disk = this.#diskOf(id, name)
-      disk.crash(this.#sim.chance.below(disk.queuedCount + 1))
+      disk.crash(this.#sim.rng.below(disk.queuedCount + 1))
     }
     this.#lives.delete(id)
   }

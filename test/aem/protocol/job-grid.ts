@@ -489,8 +489,8 @@ export class JobGrid {
   /** Pub/sub that loses, doubles and reorders. */
   #publish(controller: PeerId, jobId: JobId, event: JobEvent): void {
     const feed = this.#feedsOpen.get(jobId)
-    for (let copy = feed ? this.sim.chance.below(3) : 0; copy > 0; copy--)
-      this.sim.act(this.sim.chance.below(200), () => feed?.hint(controller, structuredClone(publicEvent(event))))
+    for (let copy = feed ? this.sim.rng.below(3) : 0; copy > 0; copy--)
+      this.sim.act(this.sim.rng.below(200), () => feed?.hint(controller, structuredClone(publicEvent(event))))
   }
 
   #watch(jobId: JobId, controller: PeerId, { cutMs }: Watching, got: JobEvent[] = []): void {

@@ -61,7 +61,7 @@ test.each([false, true])(
 test('only beyond their bound the oldest go before their time, and one sleep serves all', () => {
   const forgotten: string[] = []
   const sleptMs: number[] = []
-  const world = { surroundings: { nowMs: 0 }, sleep: (delayMs: number) => new Promise(() => sleptMs.push(delayMs)) }
+  const world = { runtime: { nowMs: 0 }, sleep: (delayMs: number) => new Promise(() => sleptMs.push(delayMs)) }
   const ports = { launcher: { forget: (unitId: string) => forgotten.push(unitId) }, units: { remove: () => {} } }
   const kept = new KeptUnits(world as never, ports as never, () => {})
   for (let index = 0; index < UNITS_KEPT_COUNT_MAX; index++) kept.add(`${index}`)

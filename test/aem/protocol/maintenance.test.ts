@@ -16,7 +16,7 @@ async function quietGrid(options: Partial<GridOptions>): Promise<JobGrid> {
 
 test('a unit is told why it may not start, by clocks that go on while they are read', () => {
   let ms = 0
-  const surroundings = {
+  const runtime = {
     get nowMs() {
       return ms++
     },
@@ -25,7 +25,7 @@ test('a unit is told why it may not start, by clocks that go on while they are r
     },
   }
   const window = { fromMs: 1e12 + 600_000, untilMs: 1e12 + 900_000, reason: 'new disks' }
-  const maintenance = new Maintenance(surroundings, () => [window])
+  const maintenance = new Maintenance(runtime, () => [window])
   expect(maintenance.keepsFromStarting({ limitMs: 300_000 })).toBeUndefined()
   expect(maintenance.keepsFromStarting({ limitMs: 700_000 })).toBe(
     'maintenance begins there in 10 min, and the unit may take 12 min',
@@ -112,16 +112,16 @@ describe('while nodes drain one after another, daemons crash and messages are lo
 /** Two minutes in which two of five nodes drain at any time, one by one; rejects with the promise that was broken. */
 async function drainingGrid(options: Partial<GridOptions>): Promise<void> {
   const grid = await quietGrid({ machineCount: 5, cores: 4, lossShare: 0.05, duplicateShare: 0.05, ...options })
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   for (let job = 0; job < 60; job++)
-    grid.sim.act(chance.below(100_000), () => {
-      const description = { nodes: 1 + chance.below(3), cores: 1 + chance.below(3) }
-      grid.submit(grid.ids[chance.below(5)]!, { run: `exit 0 after ${1 + chance.below(8_000)}`, ...description })
+    grid.sim.act(rng.below(100_000), () => {
+      const description = { nodes: 1 + rng.below(3), cores: 1 + rng.below(3) }
+      grid.submit(grid.ids[rng.below(5)]!, { run: `exit 0 after ${1 + rng.below(8_000)}`, ...description })
     })
   for (let turn = 0; turn < 12; turn++) {
     const node = grid.ids[turn % 5]!
-    grid.sim.act(turn * 10_000, () => grid.drain(node, { inMs: chance.below(5_000), forMs: 15_000 }))
-    if (turn % 3 === 0) grid.sim.act(turn * 10_000 + chance.below(10_000), () => grid.crash(node))
+    grid.sim.act(turn * 10_000, () => grid.drain(node, { inMs: rng.below(5_000), forMs: 15_000 }))
+    if (turn % 3 === 0) grid.sim.act(turn * 10_000 + rng.below(10_000), () => grid.crash(node))
     grid.sim.act((turn + 1) * 10_000, () => grid.restart(node))
   }
   await grid.sim.run(600_000)

@@ -120,23 +120,23 @@ describe('each promise notices the mistake that breaks it', () => {
 /** A minute of faults over five machines that run chains of jobs and arrays, then calm; rejects with the promise that was broken. */
 async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
   const grid = stormyGrid(seed, options)
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   const submitted: JobId[] = []
   for (let job = 0; job < 9; job++) {
-    const at = grid.ids[chance.below(grid.ids.length)]!
+    const at = grid.ids[rng.below(grid.ids.length)]!
     grid.sim.act(job * 1_000, () => {
-      const run = `exit ${chance.below(4) === 0 ? 3 : 0} after ${1 + chance.below(5_000)}`
-      const array = [undefined, '0-39:2', '1-30%3'][chance.below(3)]
-      const before = submitted.filter((id) => grid.acknowledged.has(id) && chance.below(3) === 0)
-      const after = before.map((id) => ({ job: id, on: (['done', 'failed', 'any'] as const)[chance.below(3)]! }))
+      const run = `exit ${rng.below(4) === 0 ? 3 : 0} after ${1 + rng.below(5_000)}`
+      const array = [undefined, '0-39:2', '1-30%3'][rng.below(3)]
+      const before = submitted.filter((id) => grid.acknowledged.has(id) && rng.below(3) === 0)
+      const after = before.map((id) => ({ job: id, on: (['done', 'failed', 'any'] as const)[rng.below(3)]! }))
       const description = {
         run,
-        nodes: 1 + chance.below(2),
-        retry: { 'node-loss': chance.below(4), exit: chance.below(2) },
+        nodes: 1 + rng.below(2),
+        retry: { 'node-loss': rng.below(4), exit: rng.below(2) },
         ...(array && { array }),
         ...(after.length > 0 && { after }),
       }
-      const how = { watched: chance.below(2) === 0, key: `key ${job}` }
+      const how = { watched: rng.below(2) === 0, key: `key ${job}` }
       const jobId = grid.submit(at, description, how)
       // Whoever has heard no answer asks again.
       for (const atMs of [10, 3_000, 20_000, 65_000])
@@ -144,12 +144,12 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } 
           if (!grid.acknowledged.has(jobId)) grid.submit(at, description, how)
         })
       submitted.push(jobId)
-      if (chance.below(4) === 0) {
-        grid.sim.act(chance.below(10_000), () => grid.sign('hold', jobId, at))
+      if (rng.below(4) === 0) {
+        grid.sim.act(rng.below(10_000), () => grid.sign('hold', jobId, at))
         for (const atMs of [62_000, 70_000]) grid.sim.act(atMs, () => grid.sign('release', jobId, at))
       }
-      if (chance.below(5) === 0) grid.sim.act(chance.below(15_000), () => grid.cancel(jobId, at))
-      if (chance.below(2) === 0) grid.sim.act(chance.below(15_000), () => grid.cancel(elementIdOf(jobId, 20), at))
+      if (rng.below(5) === 0) grid.sim.act(rng.below(15_000), () => grid.cancel(jobId, at))
+      if (rng.below(2) === 0) grid.sim.act(rng.below(15_000), () => grid.cancel(elementIdOf(jobId, 20), at))
     })
   }
   await weather(grid, seed)

@@ -54,7 +54,7 @@ test('members are any of the elder half of the nodes, and younger ones only wher
 
 /** The board of `home` with `a`, and `b`, who is long dead. Whoever is added stays a learner until the test lets it in. */
 function boardWithSlowSpare(equip: (peer: string) => void = () => {}) {
-  const surroundings = { nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
+  const runtime = { nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
   const all = ['a', 'b', 'spare'].map((id) => ({ id, state: id === 'b' ? 'dead' : 'alive', sinceMs: 0 }))
   const configuration = { voters: ['home', 'a', 'b'].map((peer) => ({ peer })), learners: [] as string[] }
   const head = { mandate: { holders: ['home', 'a', 'b'] } }
@@ -70,7 +70,7 @@ function boardWithSlowSpare(equip: (peer: string) => void = () => {}) {
   }
   const host = {
     self: 'home',
-    surroundings,
+    runtime,
     nodes: { list: () => all, get: (id: string) => all.find((node) => node.id === id) },
     groups: { list: () => [{ kind: BOARDS_KIND, name: 'board', role: 'leader', configuration }] },
     log: { info: () => {} },
@@ -88,7 +88,7 @@ function boardWithSlowSpare(equip: (peer: string) => void = () => {}) {
     letIn: () => configuration.voters.push(...configuration.learners.splice(0).map((peer) => ({ peer }))),
     /** Gives voters and learners. */
     async mendAfter(passedMs: number): Promise<readonly string[]> {
-      surroundings.nowMs += passedMs
+      runtime.nowMs += passedMs
       await board.mend().catch(() => {})
       return [configuration.voters.map(({ peer }) => peer).join(), configuration.learners.join()]
     },

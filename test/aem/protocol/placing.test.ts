@@ -36,7 +36,7 @@ function scene(
   const asked: string[] = []
   const log: JobEvent[] = []
   const excepted: number[] = []
-  const surroundings = { self: SELF, nowMs: 0, wallMs: 0, rng: seededRng(3), crypto: undefined as never }
+  const runtime = { self: SELF, nowMs: 0, wallMs: 0, rng: seededRng(3), crypto: undefined as never }
   const sleep = async (): Promise<void> => undefined
   const loans = [{ volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }]
   const described = { run: 'true', nodes: count, ...description }
@@ -52,10 +52,10 @@ function scene(
     statement: { body },
   }
   const store = { append: async (_id: string, events: readonly JobEvent[]) => void log.push(...events) }
-  const newJob = () => new JobRecord([first], { store: store as never, surroundings, sleep, onEvent: () => undefined })
+  const newJob = () => new JobRecord([first], { store: store as never, runtime, sleep, onEvent: () => undefined })
   const placer = new Placer(
     {
-      surroundings,
+      runtime,
       sleep,
       trouble: () => undefined,
       ask: async (to, request) => {
@@ -82,21 +82,21 @@ function scene(
     },
     { home: SELF, epoch: 1 },
   )
-  return { job: newJob(), newJob, surroundings, placer, asked, log, excepted, store }
+  return { job: newJob(), newJob, runtime, placer, asked, log, excepted, store }
 }
 
 describe('jobs of one kind', () => {
   test('share a search for a moment, and those that come together ask different nodes', async () => {
-    const { newJob, surroundings, placer, asked, excepted: searches } = scene(1, { [A]: willing, [B]: willing })
+    const { newJob, runtime, placer, asked, excepted: searches } = scene(1, { [A]: willing, [B]: willing })
     const placeTwo = () => Promise.all([placer.attempt(newJob()), placer.attempt(newJob())])
     await placer.attempt(newJob())
     await placeTwo()
     expect(asked).toEqual(['confirm a', 'confirm a', 'confirm b'])
     expect(searches).toHaveLength(1)
-    surroundings.nowMs += VACANCY_MS / 2
+    runtime.nowMs += VACANCY_MS / 2
     await placeTwo()
     expect(searches).toHaveLength(2)
-    surroundings.nowMs += VACANCY_MS
+    runtime.nowMs += VACANCY_MS
     await placeTwo()
     expect(searches).toHaveLength(4)
   })

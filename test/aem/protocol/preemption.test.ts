@@ -187,16 +187,16 @@ describe.each([false, true])('under all faults, with boards: %s', (boards) => {
     let preemptedCount = 0
     for (let seed = 1; seed <= SEEDS_COUNT; seed++) {
       const grid = stormyGrid(seed, { boards, preemptingCount: 4 })
-      const { chance } = grid.sim
+      const { rng } = grid.sim
       for (let job = 0; job < 14; job++)
-        grid.sim.act(chance.below(25_000), () => {
-          grid.submit(grid.ids[chance.below(grid.ids.length)]!, {
-            run: `exit 0 after ${1 + chance.below(15_000)}`,
-            nodes: 1 + chance.below(3),
-            cores: 2 + chance.below(3),
-            priority: chance.below(4),
-            retry: { 'node-loss': chance.below(4) },
-            ...(chance.below(4) === 0 && { checkpoint: true }),
+        grid.sim.act(rng.below(25_000), () => {
+          grid.submit(grid.ids[rng.below(grid.ids.length)]!, {
+            run: `exit 0 after ${1 + rng.below(15_000)}`,
+            nodes: 1 + rng.below(3),
+            cores: 2 + rng.below(3),
+            priority: rng.below(4),
+            retry: { 'node-loss': rng.below(4) },
+            ...(rng.below(4) === 0 && { checkpoint: true }),
           })
         })
       await weather(grid, seed)

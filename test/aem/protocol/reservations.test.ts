@@ -178,19 +178,19 @@ describe('a reservation', () => {
 
 test.each([1, 2, 3, 4, 5, 6])('seed %i: however busy its nodes are, its jobs begin when it does', async (seed) => {
   const grid = await quietGrid({ seed, machineCount: 4, lossShare: 0.05 })
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   const home = grid.ids[0]!
   const reservation = grid.reserve(home, { inMs: 5 * MINUTE_MS, forMs: 5 * MINUTE_MS, nodes: 3, cores: 4 })
   await grid.sim.run(10_000)
   const { fromMs } = grid.view(reservation)!.reserved!
   const inside = grid.submit(grid.ids[1]!, { run: 'exit 0 in 60000', nodes: 3, cores: 4, reservation })
   for (let count = 0; count < 60; count++)
-    grid.sim.act(chance.below(5 * MINUTE_MS), () => {
-      const time = chance.below(4) === 0 ? {} : { limits: { time: 1 + chance.below(200) } }
-      const run = `exit 0 after ${1 + chance.below(200_000)}`
-      const other = grid.submit(home, { run, cores: 1 + chance.below(4), nodes: 1 + chance.below(2), ...time })
+    grid.sim.act(rng.below(5 * MINUTE_MS), () => {
+      const time = rng.below(4) === 0 ? {} : { limits: { time: 1 + rng.below(200) } }
+      const run = `exit 0 after ${1 + rng.below(200_000)}`
+      const other = grid.submit(home, { run, cores: 1 + rng.below(4), nodes: 1 + rng.below(2), ...time })
       // Its limit waits as long as it stands still: it is not over when it said that it would be.
-      if (chance.below(4) === 0) grid.sim.act(10_000, () => grid.sign('suspend', other, home))
+      if (rng.below(4) === 0) grid.sim.act(10_000, () => grid.sign('suspend', other, home))
     })
   const beginMs = grid.sim.nowMs + fromMs - grid.wallMs
   await grid.sim.run(8 * MINUTE_MS)
@@ -248,28 +248,28 @@ const TOLD_MS = 15_000
 /** A minute of faults over five machines, a dozen reservations and jobs within and beside them, then calm; rejects with the promise that was broken. */
 async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
   const grid = stormyGrid(seed, options)
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   grid.sim.invariant('who has reserved a node that dies is told at once', () => untold(grid), { everyMs: 500 })
   for (let count = 0; count < 12; count++) {
-    const at = grid.ids[chance.below(grid.ids.length)]!
-    grid.sim.act(chance.below(40_000), () => {
-      const asked = { inMs: chance.below(MINUTE_MS), forMs: 1_000 * (1 + chance.below(90)), nodes: 1 + chance.below(3) }
-      const reservation = grid.reserve(at, { ...asked, cores: 1 + chance.below(3) })
-      const within = { run: `exit 0 after ${1 + chance.below(20_000)}`, nodes: 1 + chance.below(2), reservation }
-      const other = grid.ids[chance.below(grid.ids.length)]!
+    const at = grid.ids[rng.below(grid.ids.length)]!
+    grid.sim.act(rng.below(40_000), () => {
+      const asked = { inMs: rng.below(MINUTE_MS), forMs: 1_000 * (1 + rng.below(90)), nodes: 1 + rng.below(3) }
+      const reservation = grid.reserve(at, { ...asked, cores: 1 + rng.below(3) })
+      const within = { run: `exit 0 after ${1 + rng.below(20_000)}`, nodes: 1 + rng.below(2), reservation }
+      const other = grid.ids[rng.below(grid.ids.length)]!
       // Who submits a job for a reservation knows that it is there.
-      if (chance.below(2) === 0)
+      if (rng.below(2) === 0)
         grid.sim.act(3_000, () => void (grid.acknowledged.has(reservation) && grid.submit(other, within)))
-      if (chance.below(4) === 0) grid.sim.act(chance.below(60_000), () => grid.cancel(reservation, at))
-      if (chance.below(3) === 0)
-        grid.sim.act(chance.below(30_000), () => {
+      if (rng.below(4) === 0) grid.sim.act(rng.below(60_000), () => grid.cancel(reservation, at))
+      if (rng.below(3) === 0)
+        grid.sim.act(rng.below(30_000), () => {
           const before = grid.acknowledged.has(reservation) ? grid.view(reservation)?.reserved : undefined
-          const byMs = 1_000 * (chance.below(60) - 20)
+          const byMs = 1_000 * (rng.below(60) - 20)
           if (before) grid.sign('modify', reservation, at, { reserved: { ...before, untilMs: before.untilMs + byMs } })
         })
-      const time = chance.below(2) === 0 ? { limits: { time: '20s' } } : {}
-      const run = `exit 0 after ${1 + chance.below(15_000)}`
-      grid.submit(at, { run, nodes: 1 + chance.below(2), cores: 1 + chance.below(3), ...time })
+      const time = rng.below(2) === 0 ? { limits: { time: '20s' } } : {}
+      const run = `exit 0 after ${1 + rng.below(15_000)}`
+      grid.submit(at, { run, nodes: 1 + rng.below(2), cores: 1 + rng.below(3), ...time })
     })
   }
   await weather(grid, seed, TIMELY_FAULT_KINDS)

@@ -211,18 +211,18 @@ test.each([
 /** A minute of faults over five machines and jobs that are resized again and again, then calm; rejects with the promise that was broken. */
 async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean }): Promise<JobGrid> {
   const grid = stormyGrid(seed, options)
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   for (let job = 0; job < 8; job++) {
-    const at = grid.ids[chance.below(grid.ids.length)]!
-    const run = `exit ${chance.below(5) === 0 ? 3 : 0} after ${5_000 + chance.below(25_000)}`
-    const retry = { 'node-loss': chance.below(4), exit: chance.below(2) }
-    const description = { run, nodes: 1 + chance.below(3), retry }
-    grid.sim.act(chance.below(15_000), () => {
-      const id = grid.submit(at, description, { watched: chance.below(2) === 0 })
+    const at = grid.ids[rng.below(grid.ids.length)]!
+    const run = `exit ${rng.below(5) === 0 ? 3 : 0} after ${5_000 + rng.below(25_000)}`
+    const retry = { 'node-loss': rng.below(4), exit: rng.below(2) }
+    const description = { run, nodes: 1 + rng.below(3), retry }
+    grid.sim.act(rng.below(15_000), () => {
+      const id = grid.submit(at, description, { watched: rng.below(2) === 0 })
       for (let times = 0; times < 6; times++)
-        grid.sim.act(chance.below(40_000), () => {
-          const size = chance.below(3) === 0 ? { units: [chance.below(5)] } : { change: chance.below(6) - 2 }
-          if (chance.below(2) === 0) grid.sign('resize', id, at, size)
+        grid.sim.act(rng.below(40_000), () => {
+          const size = rng.below(3) === 0 ? { units: [rng.below(5)] } : { change: rng.below(6) - 2 }
+          if (rng.below(2) === 0) grid.sign('resize', id, at, size)
           else askFromInside(grid, id, size)
         })
     })
@@ -234,7 +234,7 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean })
 /** A program in one of a job's units asks for another size. */
 function askFromInside(grid: JobGrid, id: string, size: Size): void {
   const units = grid.acknowledged.has(id) ? (grid.view(id)?.units ?? []) : []
-  const unit = units[grid.sim.chance.below(units.length || 1)]
+  const unit = units[grid.sim.rng.below(units.length || 1)]
   if (unit?.unitId === undefined) return
   grid.services
     .get(unit.node!)

@@ -134,17 +134,17 @@ describe('each promise notices the mistake that breaks it', () => {
 /** A minute of faults over five machines and a dozen jobs, then calm; rejects with the promise that was broken. */
 async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
   const grid = stormyGrid(seed, options)
-  const { chance } = grid.sim
+  const { rng } = grid.sim
   for (let job = 0; job < 12; job++) {
-    const at = grid.ids[chance.below(grid.ids.length)]!
-    grid.sim.act(chance.below(20_000), () => {
-      const longestMs = chance.below(3) === 0 ? 30_000 : 15_000
-      const run = `exit ${chance.below(4) === 0 ? 3 : 0} after ${1 + chance.below(longestMs)}`
-      const time = chance.below(4) === 0 ? { limits: { time: '5s' } } : {}
-      const retry = { 'node-loss': chance.below(4), exit: chance.below(2) }
-      const description = { run, nodes: 1 + chance.below(4), cores: 1 + chance.below(3), retry, ...time }
-      const jobId = grid.submit(at, description, { watched: chance.below(2) === 0 })
-      if (chance.below(4) === 0) grid.sim.act(chance.below(15_000), () => grid.cancel(jobId, at))
+    const at = grid.ids[rng.below(grid.ids.length)]!
+    grid.sim.act(rng.below(20_000), () => {
+      const longestMs = rng.below(3) === 0 ? 30_000 : 15_000
+      const run = `exit ${rng.below(4) === 0 ? 3 : 0} after ${1 + rng.below(longestMs)}`
+      const time = rng.below(4) === 0 ? { limits: { time: '5s' } } : {}
+      const retry = { 'node-loss': rng.below(4), exit: rng.below(2) }
+      const description = { run, nodes: 1 + rng.below(4), cores: 1 + rng.below(3), retry, ...time }
+      const jobId = grid.submit(at, description, { watched: rng.below(2) === 0 })
+      if (rng.below(4) === 0) grid.sim.act(rng.below(15_000), () => grid.cancel(jobId, at))
     })
   }
   await weather(grid, seed)

@@ -35,7 +35,7 @@ test('after a takeover the home sees and clears whom the holder avoids, and no o
     new WhyNot({
       self,
       nodes: new Map(),
-      surroundings: { nowMs: 0 },
+      runtime: { nowMs: 0 },
       boards: { holdersOf: () => [home, holder, bad], ownHolder: async () => holder },
       controllers: { ask },
       service: {

@@ -25,7 +25,7 @@ import {
   type PeerId,
   type Plain,
   type Service,
-  type Surroundings,
+  type Runtime,
 } from '../../../overlay/index.ts'
 import { quiet, temporaryDirectory } from '../execution/fixture.ts'
 
@@ -77,7 +77,7 @@ export class Grid {
   }
 
   #hostOf(node: MemberNode): Host {
-    const surroundings = surroundingsOf(node.id)
+    const runtime = runtimeOf(node.id)
     const living = (): MemberNode[] => [...this.#members.values()].filter((member) => member.isAlive)
     return {
       self: node.id,
@@ -85,7 +85,8 @@ export class Grid {
       // Users are made up here: none of them is one of this machine.
       config: { cores: 4, memoryBytes: 2 ** 30, copies: 1, users: false, ...this.settings },
       log: quiet,
-      surroundings,
+      runtime,
+      surroundings: runtime,
       nodes: {
         list: () => [...this.#members.values()].map(infoOf),
         get: (id) => (this.#members.has(id) ? infoOf(this.#members.get(id)!) : undefined),
@@ -118,14 +119,14 @@ export class Grid {
       serveJob: async () => ({ end: async () => {} }),
       events: this.#eventsOf(node),
       trust: trustfulness(),
-      policy: { declare: () => {}, demand: () => {} },
+      policy: { declare: () => {}, authorize: () => {}, demand: () => {} },
       maintenance: { windows: () => [] },
       mount: () => {
         throw new Error('nothing is mounted')
       },
       serve: <Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>) => {
         node.service = service as Service<unknown, unknown>
-        return this.#callEnv(node, surroundings, wire)
+        return this.#callEnv(node, runtime, wire)
       },
       peerFetch: (peer) => async (input, init) =>
         this.#member(peer).surface(new Request(input, init), { via: 'peer', peer: node.id }),
@@ -136,10 +137,10 @@ export class Grid {
 
   #callEnv<Request, Reply>(
     node: MemberNode,
-    surroundings: Surroundings,
+    runtime: Runtime,
     wire: CallWire<Request, Reply>,
   ): CallEnv<Request, Reply> {
-    return Object.assign(Object.create(surroundings) as Surroundings, {
+    return Object.assign(Object.create(runtime) as Runtime, {
       call: async (to: PeerId, request: Request): Promise<Reply> =>
         wire.parseReply(
           structuredClone(await this.#member(to).service!.answer(node.id, wire.parseRequest(structuredClone(request)))),
@@ -345,7 +346,7 @@ const EXPLANATION: Explanation = {
   reason: 'nobody-left',
 }
 
-function surroundingsOf(self: PeerId): Surroundings {
+function runtimeOf(self: PeerId): Runtime {
   return {
     self,
     get nowMs() {

@@ -12,8 +12,8 @@ test('jobs that come at once are announced one after another, those first that h
     },
   }
   const views = [{ id: 'first', state: 'running' }]
-  const surroundings = { nowMs: 0, wallMs: 0 }
-  const host = { self: 'self', directory, surroundings, log: { debug: () => {} } }
+  const runtime = { nowMs: 0, wallMs: 0 }
+  const host = { self: 'self', directory, runtime, log: { debug: () => {} } }
   const records = new JobRecords(host as never, { views: () => views, tenures: [] } as never, { isSmallGrid: false })
   onTestFinished(() => records.stop())
   void records.refresh()
@@ -38,8 +38,8 @@ test('a record that nobody took is not put again and again', async () => {
       throw new Error('nobody is there')
     },
   }
-  const surroundings = { nowMs: 0, wallMs: 0 }
-  const host = { self: 'self', directory, surroundings, log: { debug: () => {} } }
+  const runtime = { nowMs: 0, wallMs: 0 }
+  const host = { self: 'self', directory, runtime, log: { debug: () => {} } }
   const records = new JobRecords(
     host as never,
     { views: () => [{ id: 'a', state: 'running' }], tenures: [] } as never,
@@ -49,7 +49,7 @@ test('a record that nobody took is not put again and again', async () => {
   await records.refresh()
   await records.refresh()
   expect(triesCount).toBe(1)
-  surroundings.nowMs = 60_000
+  runtime.nowMs = 60_000
   await records.refresh()
   expect(triesCount).toBe(2)
 })
@@ -65,7 +65,7 @@ test('in a small grid only jobs that last get a record, and the others when it h
     { id: 'new', state: 'running', submittedAtMs: 59_000 },
     { id: 'lasting', state: 'running', submittedAtMs: 0 },
   ]
-  const host = { self: 'self', directory, surroundings: { nowMs: 0, wallMs: 60_000 } }
+  const host = { self: 'self', directory, runtime: { nowMs: 0, wallMs: 60_000 } }
   const grid = { isSmallGrid: true }
   const records = new JobRecords(host as never, { views: () => views, tenures: [] } as never, grid)
   onTestFinished(() => records.stop())

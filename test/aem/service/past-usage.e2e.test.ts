@@ -35,14 +35,14 @@ test('who comes to keep the jobs of a node fetches what was used before, from al
       ),
     )
   }
-  const surroundings = { nowMs: 0, wallMs: 30 * 86_400_000 }
+  const runtime = { nowMs: 0, wallMs: 30 * 86_400_000 }
   const kept: Kept[] = [{ home: NODE, holders: ['home', 'other', 'self'] }]
   const past = new PastUsage({
     self: 'self',
     ledger,
     controllers: { ask },
     crypto: { verify: (_signer, _context, _body, signature) => signature[0] === 7 },
-    surroundings,
+    runtime,
     log: quiet,
     kept: () => kept,
   })
@@ -57,7 +57,7 @@ test('who comes to keep the jobs of a node fetches what was used before, from al
   for await (const { unitId } of ledger.read({ fromMs: 0, untilMs: Infinity })) found.push(unitId)
   expect(found).toEqual([...Array(200).keys(), 300].map((index) => `${JOB}.1.${index}`))
 
-  surroundings.wallMs += 3_600_000
+  runtime.wallMs += 3_600_000
   await past.look()
   expect(asked.slice(3)).toEqual(['home', 'other'].map((node) => `${node} ${23 * 86_400_000}`))
 })
@@ -67,14 +67,14 @@ test('it does so at once, before new records have come that it would fetch too; 
   onTestFinished(() => database.close())
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   onTestFinished(() => void vi.useRealTimers())
-  const surroundings = { nowMs: 0, wallMs: 0 }
+  const runtime = { nowMs: 0, wallMs: 0 }
   const kept: Kept[] = []
   const past = new PastUsage({
     self: 'self',
     ledger: await UsageLedger.open(database),
     controllers: { ask: () => Promise.reject(new Error('nobody is there')) },
     crypto: { verify: () => true },
-    surroundings,
+    runtime,
     log: quiet,
     kept: () => kept,
   })
@@ -83,7 +83,7 @@ test('it does so at once, before new records have come that it would fetch too; 
   const lookedAtS: number[] = []
   for (let second = 1; second <= 40; second++) {
     if (second === 5) kept.push({ home: NODE, holders: ['home', 'self'] })
-    surroundings.nowMs += 1_000
+    runtime.nowMs += 1_000
     vi.advanceTimersByTime(1_000)
     if (look.mock.calls.length > lookedAtS.length) lookedAtS.push(second)
     await look.mock.results.at(-1)?.value

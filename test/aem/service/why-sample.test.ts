@@ -30,9 +30,9 @@ function whyAt(
       return { candidates, rejections, explanation: { complete } }
     },
   }
-  const surroundings = { nowMs: 0, wallMs: 0, rng: seededRng(1) }
+  const runtime = { nowMs: 0, wallMs: 0, rng: seededRng(1) }
   const service = { avoided: new Map() }
-  return new WhyNot({ self: 'self', nodes, service, surroundings } as unknown as WhyDependencies)
+  return new WhyNot({ self: 'self', nodes, service, runtime } as unknown as WhyDependencies)
 }
 
 describe('in a grid with more nodes than are asked', () => {

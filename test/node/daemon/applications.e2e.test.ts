@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { createSurroundings, generateKey } from '../../../node/keys/index.ts'
+import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import {
   applicationsWire,
   checkPublication,
@@ -224,9 +224,9 @@ describe('what is refused', () => {
           atMs: Date.now(),
           ...fields,
         }
-        return signApplicationRecord(record, liar.surroundings.crypto)
+        return signApplicationRecord(record, liar.runtime.crypto)
       }
-      const others = createSurroundings(generateKey())
+      const others = createRuntime(generateKey())
       const outcomes = await put([
         sign({ publisher: second.id }),
         { ...sign(), signature: others.crypto.sign('application-record', 'x') },

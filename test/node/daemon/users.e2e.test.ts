@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createNetwork, type Network } from '../../../node/net/index.ts'
-import { createSurroundings, generateKey, loadKey, rawPrivateKey } from '../../../node/keys/index.ts'
+import { createRuntime, generateKey, loadKey, rawPrivateKey } from '../../../node/keys/index.ts'
 import { jobIdOf, jobWire, type JobReply, type JobRequest } from '../../../aem/protocol/index.ts'
 import { Authority } from '../../../node/vo/authority.ts'
 import { CertificateChecker, readAuthority } from '../../../node/vo/check.ts'
@@ -181,7 +181,7 @@ describe('a node of the grid that is free to misbehave', () => {
               wallMs: Date.now(),
             }),
         },
-        surroundings: createSurroundings(key),
+        runtime: createRuntime(key),
         vo: () => fingerprint,
         log: new MemoryLog(),
       },
@@ -214,7 +214,7 @@ describe('a node of the grid that is free to misbehave', () => {
 
   test('cannot have a description run that the user did not sign, nor place units for another controller', async () => {
     const signed = await signedBy(first, fingerprint, submission('echo signed', network.self))
-    const crypto = createSurroundings(generateKey()).crypto
+    const crypto = createRuntime(generateKey()).crypto
     const assign = async (statement: SignedStatement, changes: object = {}): Promise<string> => {
       const plain = statement as unknown as Plain & {}
       const request = {

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import {
   BoundedCache,
   createCrypto,
-  createSurroundings,
+  createRuntime,
   generateKey,
   peerIdOf,
   publicKeyOf,
@@ -103,7 +103,7 @@ test('a bounded cache forgets what was asked for longest ago', () => {
 
 test('the real world tells time and has chance', () => {
   const key = generateKey()
-  const world = createSurroundings(key)
+  const world = createRuntime(key)
   expect(world.self).toBe(key.id)
   expect(world.wallMs).toBeGreaterThan(1_700_000_000_000)
   expect(world.nowMs).toBeLessThanOrEqual(world.nowMs)

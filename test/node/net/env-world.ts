@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createSurroundings, generateKey } from '../../../node/keys/index.ts'
+import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import type { PeerId, ProtocolHost } from '../../../overlay/index.ts'
 import type { EnvWorld, RunningNode } from '../../suite/env.ts'
 import { TestGrid } from './grid.ts'
@@ -12,11 +12,11 @@ export async function makeNetworkWorld(): Promise<EnvWorld> {
   return {
     async addNode(mount: (node: ProtocolHost) => void): Promise<RunningNode> {
       const key = generateKey()
-      const surroundings = createSurroundings(key)
-      const { network } = await grid.add({ key, surroundings })
+      const runtime = createRuntime(key)
+      const { network } = await grid.add({ key, runtime })
       mount({
         self: network.self,
-        surroundings,
+        runtime,
         mount: (wire, protocol, onEvent) => network.mount(wire, protocol, onEvent),
         serve: (wire, service) => network.serve(wire, service),
       })

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createNetwork } from '../../../node/net/index.ts'
 import type { Admission, Network, NetworkDependencies, NetworkOptions } from '../../../node/net/index.ts'
-import { createSurroundings, generateKey, rawPrivateKey } from '../../../node/keys/index.ts'
+import { createRuntime, generateKey, rawPrivateKey } from '../../../node/keys/index.ts'
 import type { Key } from '../../../node/keys/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
@@ -55,7 +55,7 @@ export class TestGrid {
       },
       {
         admission: options.admission ?? wordAdmission('friend'),
-        surroundings: options.surroundings ?? createSurroundings(key),
+        runtime: options.runtime ?? createRuntime(key),
         vo: () => 'f'.repeat(64),
         log,
       },

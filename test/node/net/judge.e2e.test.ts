@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Libp2p, Stream } from '@libp2p/interface'
 import { encode } from '../../../node/codec/index.ts'
-import { createSurroundings, generateKey } from '../../../node/keys/index.ts'
+import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import { Counters } from '../../../node/net/counters.ts'
 import { encodeEnvelope, FRAME_BYTES_MAX } from '../../../node/net/envelope.ts'
 import { Judge, protocolName } from '../../../node/net/judge.ts'
 import { REBUFF_MS } from '../../../node/net/rebuffs.ts'
-import { RoostError, SCORE_DEFAULTS, weightOf, type Surroundings } from '../../../overlay/index.ts'
+import { RoostError, SCORE_DEFAULTS, weightOf, type Runtime } from '../../../overlay/index.ts'
 import { noteWire, Probe, questionWire } from '../../suite/env-probe.ts'
 import { MemoryLog, TestGrid, until, type TestNode } from './grid.ts'
 import { dialAsMember, dialNetwork, fateOf, frame, makeOutsider } from './outsider.ts'
@@ -30,9 +30,9 @@ async function makeRogue(): Promise<Libp2p> {
 /** A node whose clock the test moves on. */
 async function addTimed(): Promise<TestNode & { pass(ms: number): void }> {
   const key = generateKey()
-  const inner = createSurroundings(key)
+  const inner = createRuntime(key)
   let offsetMs = 0
-  const surroundings: Surroundings = {
+  const runtime: Runtime = {
     self: inner.self,
     rng: inner.rng,
     crypto: inner.crypto,
@@ -43,7 +43,7 @@ async function addTimed(): Promise<TestNode & { pass(ms: number): void }> {
       return inner.wallMs
     },
   }
-  const node = await grid.add({ key, surroundings })
+  const node = await grid.add({ key, runtime })
   return { ...node, pass: (ms) => void (offsetMs += ms) }
 }
 

@@ -154,7 +154,7 @@ describe('the owner', () => {
     const { owner } = envs()
     const minted: Descriptor[] = []
     const own = new DescriptorOwner(
-      { surroundings: owner, onMinted: (descriptor) => minted.push(descriptor) },
+      { runtime: owner, onMinted: (descriptor) => minted.push(descriptor) },
       { ...fields, startSequence: 10 },
     )
     const first = own.current()
@@ -169,7 +169,7 @@ describe('the owner', () => {
 
   test('renews when half of the life is over', () => {
     const { owner } = envs()
-    const own = new DescriptorOwner({ surroundings: owner, onMinted: () => {} }, { ...fields, startSequence: 1 })
+    const own = new DescriptorOwner({ runtime: owner, onMinted: () => {} }, { ...fields, startSequence: 1 })
     owner.nowMs += DESCRIPTOR_LIFE_MS / 2 - 1
     expect(own.current().sequence).toBe(1)
     owner.nowMs++
@@ -180,7 +180,7 @@ describe('the owner', () => {
     const { owner } = envs()
     const addresses = Array.from({ length: 20 }, (_, index) => `/ip4/10.0.0.${index}/tcp/1`)
     const own = new DescriptorOwner(
-      { surroundings: owner, onMinted: () => {} },
+      { runtime: owner, onMinted: () => {} },
       { name: 'n'.repeat(200), addresses, attributes: {}, startSequence: 1 },
     )
     expect(readDescriptor(own.current(), 'd')).toMatchObject({ name: 'n'.repeat(64), addresses: addresses.slice(0, 8) })
@@ -188,7 +188,7 @@ describe('the owner', () => {
 
   test('stays as it was when what it shall say is out of bounds', () => {
     const { owner } = envs()
-    const own = new DescriptorOwner({ surroundings: owner, onMinted: () => {} }, { ...fields, startSequence: 1 })
+    const own = new DescriptorOwner({ runtime: owner, onMinted: () => {} }, { ...fields, startSequence: 1 })
     expect(() => own.update({ attributes: { Cores: 'many' } })).toThrow(RoostError)
     own.renewAbove(1)
     expect(own.current().attributes).toEqual({ Cores: 4 })

@@ -18,8 +18,8 @@ function aNode(): NodeHost {
 }
 
 describe('what is worked out of a descriptor', () => {
-  const { surroundings } = aNode()
-  const descriptor = mintDescriptor({ name: 'a', sequence: 1, addresses: [], attributes: {} }, surroundings)
+  const { runtime } = aNode()
+  const descriptor = mintDescriptor({ name: 'a', sequence: 1, addresses: [], attributes: {} }, runtime)
 
   test('is worked out once for each of the two latest who ask, and follows from the descriptor alone', () => {
     const [one, other, third] = [{}, {}, {}]
@@ -57,8 +57,8 @@ describe('what is worked out of a descriptor', () => {
   })
 
   test('is kept with what was verified', () => {
-    const checked = new DescriptorChecker().check({ ...descriptor }, surroundings)
-    expect(checked.ok && keyOf(checked.descriptor)).toBe(peerKey(surroundings.self))
+    const checked = new DescriptorChecker().check({ ...descriptor }, runtime)
+    expect(checked.ok && keyOf(checked.descriptor)).toBe(peerKey(runtime.self))
   })
 
   test('keys of peers spread over all 32 bits', () => {

@@ -36,7 +36,7 @@ export class ApplicationGrid {
     return this.simulation.addNode({
       id,
       mount: (node) => {
-        const applications = new Applications(this.#portsOf(id), node.surroundings)
+        const applications = new Applications(this.#portsOf(id), node.runtime)
         const service: Service<ApplicationRequest, ApplicationReply> = {
           answer: (from, request) => this.liars.get(id)?.(request) ?? applications.answer(from, request),
         }

@@ -53,7 +53,7 @@ function statementFor(fields: ApplicationRecordFields, action = PUBLISH_ACTION):
 
 function judge(wallMs = NOW_MS): RecordJudge {
   return {
-    surroundings: { crypto: theirs, wallMs },
+    runtime: { crypto: theirs, wallMs },
     vo,
     checkMember: ({ signer, statement }) => {
       if (statement.action !== PUBLISH_ACTION) throw new RoostError('DENIED', 'another action')

@@ -107,9 +107,9 @@ describe('the order of records', () => {
     const newest = (records: readonly SignedJobRecord[]): SignedJobRecord =>
       records.reduce((kept, next) => (compareJobRecords(kept, next) < 0 ? next : kept))
     fc.assert(
-      fc.property(fc.array(signed, { minLength: 1, maxLength: 8 }), fc.infiniteStream(fc.nat()), (records, chance) => {
+      fc.property(fc.array(signed, { minLength: 1, maxLength: 8 }), fc.infiniteStream(fc.nat()), (records, rng) => {
         const shuffled = records
-          .map((entry) => ({ entry, rank: chance.next().value }))
+          .map((entry) => ({ entry, rank: rng.next().value }))
           .toSorted((a, b) => a.rank - b.rank)
           .map(({ entry }) => entry)
         expect(newest(shuffled)).toEqual(newest(records))

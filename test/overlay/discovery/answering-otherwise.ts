@@ -15,7 +15,7 @@ export function answeringOtherwise(
 ): ProtocolHost {
   return {
     self: node.self,
-    surroundings: node.surroundings,
+    runtime: node.runtime,
     mount: (wire, protocol, onEvent) => node.mount(wire, protocol, onEvent),
     serve: (wire, service) => {
       if (wire.id !== questionWire.id) return node.serve(wire, service)

@@ -36,7 +36,7 @@ async function gridWith(
       const said = { ...answer, ...lie(answer) }
       return isForged
         ? said
-        : { ...said, signature: node.surroundings.crypto.sign(ANSWER_CONTEXT, statementOf(question, said)) }
+        : { ...said, signature: node.runtime.crypto.sign(ANSWER_CONTEXT, statementOf(question, said)) }
     })
   for (let index = 0; index < nodesCount; index++) {
     const first = simulation.ids[0]

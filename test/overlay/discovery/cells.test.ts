@@ -46,7 +46,7 @@ async function bereavedGrid(
 ): Promise<Grid> {
   const grid = await settledGrid(seed)
   const { simulation } = grid
-  for (const id of shuffle([...simulation.ids], simulation.chance).slice(0, goneCount)) simulation.crash(id)
+  for (const id of shuffle([...simulation.ids], simulation.rng).slice(0, goneCount)) simulation.crash(id)
   await simulation.run(sinceMs)
   return grid
 }
@@ -58,7 +58,7 @@ async function compare(
   matches: (attributes: Attributes) => boolean,
 ): Promise<{ found: PeerId[]; there: PeerId[] }> {
   const { simulation } = grid
-  const asker = grid.up()[simulation.chance.below(grid.up().length)]!
+  const asker = grid.up()[simulation.rng.below(grid.up().length)]!
   const { candidates } = await grid.ask(() => asker.find({ where, count: 1_000 }, { timeoutMs: 20_000 }))
   const there = simulation.upIds.filter((id) => matches(grid.at(id).own().attributes))
   return { found: candidates.map(({ id }) => id).sort(), there: [...there].sort() }
@@ -159,7 +159,7 @@ test('a search for some ends when it has them or has asked everyone, and never b
   const { simulation } = grid
   const reasons = new Set<string>()
   for (let asked = 0; asked < 400; asked++) {
-    const asker = grid.up()[simulation.chance.below(grid.up().length)]!
+    const asker = grid.up()[simulation.rng.below(grid.up().length)]!
     const query = { where: `Memory >= ${asked % 60}GiB`, count: 10 + (asked % 30) }
     const { explanation } = await grid.ask(() => asker.find(query, { timeoutMs: 20_000 }))
     reasons.add(explanation.reason)

@@ -371,11 +371,11 @@ test(`any run: after crashes, restarts and loss one grid answers, and nobody wro
   for (const discovery of grid.up()) discovery.offer('test', () => ({ FreeCores: 2 }))
   simulation.network.lossShare = 0.02
   for (let step = 0; step < 12; step++) {
-    const id = grid.ids[simulation.chance.below(grid.ids.length)]!
+    const id = grid.ids[simulation.rng.below(grid.ids.length)]!
     if (simulation.isUp(id)) simulation.crash(id)
     else simulation.restart(id)
-    await simulation.run(simulation.chance.below(15_000))
-    const asker = grid.up()[simulation.chance.below(grid.up().length)]!
+    await simulation.run(simulation.rng.below(15_000))
+    const asker = grid.up()[simulation.rng.below(grid.up().length)]!
     const result = await grid.ask(() => asker.find({ where: 'Cores >= 6', count: 50 }, FIND))
     for (const { id: found, attributes } of result.candidates) {
       expect(simulation.isUp(found)).toBe(true)

@@ -38,7 +38,7 @@ beforeAll(async () => {
 }, 240_000)
 
 function prospectsAt(index: number, where: string): Prospects {
-  return new Prospects(selections[index]!, planQuery(parseExpression(where)), grid.surroundings)
+  return new Prospects(selections[index]!, planQuery(parseExpression(where)), grid.runtime)
 }
 
 test('nodes hold about the share of all matches that they promise, those who promise more too', () => {

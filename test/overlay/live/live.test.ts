@@ -8,7 +8,7 @@ const [self, asker, other] = peerIds(3) as [string, string, string]
 function live(attributes: Partial<LiveAttributes> = {}): { service: Live; env: HandEnv<never, never, never> } {
   const env = new HandEnv<never, never, never>(self)
   const all = { static: { Cores: 8, Os: 'LINUX' }, dynamic: { FreeCores: 3 }, ...attributes }
-  return { env, service: new Live({ surroundings: env, expressions: new ExpressionCache(), measure: () => all }) }
+  return { env, service: new Live({ runtime: env, expressions: new ExpressionCache(), measure: () => all }) }
 }
 
 describe('a live question', () => {

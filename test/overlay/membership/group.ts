@@ -28,9 +28,9 @@ export function addGroup(
   const learners: (() => void)[] = []
 
   const mount = (node: NodeHost): void => {
-    const { self, surroundings } = node
+    const { self, runtime } = node
     const owner = new DescriptorOwner(
-      { surroundings, onMinted: () => {} },
+      { runtime, onMinted: () => {} },
       { name: 'node', addresses: ['/ip4/10.0.0.1/tcp/4001'], attributes: { Cores: 8 }, startSequence: 1 },
     )
     const membership = new Membership(

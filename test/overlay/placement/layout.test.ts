@@ -85,9 +85,9 @@ describe('layouts', () => {
     const counting = new HandEnv(peerIds(1)[0]!)
     let count = 0
     const crypto = { ...counting.crypto, hash: () => new Uint8Array(), sign: () => new Uint8Array() }
-    const surroundings = { ...counting, crypto: { ...crypto, verify: () => ++count > 0 } }
-    expect(checker.check(layout, surroundings)).toBe(layout)
-    expect(checker.check(structuredClone(layout), surroundings)).toBe(layout)
+    const runtime = { ...counting, crypto: { ...crypto, verify: () => ++count > 0 } }
+    expect(checker.check(layout, runtime)).toBe(layout)
+    expect(checker.check(structuredClone(layout), runtime)).toBe(layout)
     expect(count).toBe(1)
     expect(checker.check({ ...other, epoch: 7 }, env)).toBeUndefined()
   })

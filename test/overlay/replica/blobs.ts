@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { shape } from '../../../overlay/index.ts'
-import { SnapshotTable, type Given, type ReplicatedService } from '../../../overlay/replica/index.ts'
+import { SnapshotTable, type DefinedValue, type ReplicatedService } from '../../../overlay/replica/index.ts'
 
 /** A service for tests whose state is large, though its commands are small: each has a row made of as many bytes as it says. */
 export interface BlobCommand {
@@ -39,11 +39,11 @@ export class Blobs implements ReplicatedService<BlobCommand, number | BlobDigest
     return [this.#rows.size, bytes, checksum]
   }
 
-  snapshot(): Iterable<Given> {
+  snapshot(): Iterable<DefinedValue> {
     return this.#rows.snapshot()
   }
 
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     return this.#rows.restore()
   }
 }

@@ -308,7 +308,7 @@ export class GroupRun {
     notes.onApply = (command, { index }) => this.safety.applied(machine.id, index, command)
     const storage = machine.disk.storage({
       after: (delayMs, run) => timers.after(delayMs, run),
-      delayMs: (what) => machine.syncMs * (0.5 + node.surroundings.rng.real()) * (what === 'read' ? 0.5 : 1),
+      delayMs: (what) => machine.syncMs * (0.5 + node.runtime.rng.real()) * (what === 'read' ? 0.5 : 1),
     })
     const watched: ReplicaStorage = {
       readChunk: storage.readChunk,

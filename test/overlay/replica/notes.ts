@@ -1,5 +1,10 @@
 import { shape } from '../../../overlay/index.ts'
-import { SnapshotTable, type ApplyContext, type Given, type ReplicatedService } from '../../../overlay/replica/index.ts'
+import {
+  SnapshotTable,
+  type ApplyContext,
+  type DefinedValue,
+  type ReplicatedService,
+} from '../../../overlay/replica/index.ts'
 import type { Model } from '../../../sim/history/index.ts'
 
 /** A service for tests: texts by key, put or appended to. What is answered to an append shows whether it was applied twice. */
@@ -36,11 +41,11 @@ export class Notes implements ReplicatedService<NoteCommand, string, NoteQuery> 
   }
 
   /** One row a chunk, so that even little state is many chunks. */
-  *snapshot(): Generator<Given> {
-    for (const rows of this.#notes.snapshot()) for (const row of rows as Given[]) yield [row]
+  *snapshot(): Generator<DefinedValue> {
+    for (const rows of this.#notes.snapshot()) for (const row of rows as DefinedValue[]) yield [row]
   }
 
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     return this.#notes.restore()
   }
 

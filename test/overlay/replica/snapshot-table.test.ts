@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { shape } from '../../../overlay/index.ts'
-import { SnapshotTable, type Given } from '../../../overlay/replica/index.ts'
+import { SnapshotTable, type DefinedValue } from '../../../overlay/replica/index.ts'
 
 const KEYS = ['a', 'b', 'c', 'd', 'e']
 const steps = fc.array(
@@ -22,7 +22,12 @@ test('law: a snapshot has the table as it was, in its order, whatever changes wh
   fc.assert(
     fc.property(steps, (taken) => {
       const table = new SnapshotTable(shape.text(100_000))
-      const drawings: { expected: unknown; chunks: Given[]; drawing: IterableIterator<Given>; isOver: boolean }[] = []
+      const drawings: {
+        expected: unknown
+        chunks: DefinedValue[]
+        drawing: IterableIterator<DefinedValue>
+        isOver: boolean
+      }[] = []
       const draw = (one: (typeof drawings)[number]): void => {
         const { value, done } = one.drawing.next()
         if (done) one.isOver = true

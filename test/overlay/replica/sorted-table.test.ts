@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { shape } from '../../../overlay/index.ts'
-import { SortedTable, type Given } from '../../../overlay/replica/index.ts'
+import { SortedTable, type DefinedValue } from '../../../overlay/replica/index.ts'
 
 /** So many that nodes are split and go again. */
 const KEY_COUNT = 2_000
@@ -25,7 +25,7 @@ test('law: it is a table in the order of its keys, and a snapshot has it as it w
     fc.property(steps, fc.nat(KEY_COUNT), (taken, from) => {
       const table = new SortedTable(shape.integer())
       const model = new Map<string, number>()
-      const drawings: { expected: unknown; chunks: Given[]; drawing: Iterator<Given, void> }[] = []
+      const drawings: { expected: unknown; chunks: DefinedValue[]; drawing: Iterator<DefinedValue, void> }[] = []
       for (const [number, step] of taken.entries()) {
         if (step.do === 'begin') drawings.push({ expected: sorted(model), chunks: [], drawing: table.snapshot() })
         else if (step.do === 'draw') {

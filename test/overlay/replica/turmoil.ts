@@ -52,11 +52,11 @@ export async function turmoil(seed: number, plants: Plants = {}): Promise<Turmoi
   let isSettled = false
   void operating.then(() => (isSettled = true))
   await sim.until(() => isSettled, CALM_MS)
-  sim.demand('every operation ends', isSettled, 'a client still waits')
+  sim.require('every operation ends', isSettled, 'a client still waits')
   const broken = findNonlinearizable(withEffect(run.history), noteModel)
-  sim.demand('linearizability', broken === undefined, broken ?? '')
+  sim.require('linearizability', broken === undefined, broken ?? '')
   const agreed = await sim.until(() => areAlike(run), CALM_MS)
-  sim.demand('replicas agree in the end', agreed, `\n${describe(run)}\n`)
+  sim.require('replicas agree in the end', agreed, `\n${describe(run)}\n`)
   return {
     operationsCount: run.history.length,
     answeredCount: run.history.filter(({ output }) => output !== undefined).length,

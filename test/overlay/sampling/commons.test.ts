@@ -26,8 +26,8 @@ async function play(options: { among: boolean; passage?: SimulationOptions['pass
   for (let index = 0; index < NODES_COUNT; index++)
     simulation.addNode({
       mount: (host) => {
-        const sequence = Math.floor(host.surroundings.wallMs)
-        const own = mintDescriptor({ name: '', sequence, addresses: [], attributes: {} }, host.surroundings)
+        const sequence = Math.floor(host.runtime.wallMs)
+        const own = mintDescriptor({ name: '', sequence, addresses: [], attributes: {} }, host.runtime)
         const seeds = index === 0 ? [] : [{ peer: simulation.ids[0]!, addresses: [] }]
         const sampling = new Sampling({ own, checker, ...(commons && { commons }) }, { seeds })
         samplings[index] = sampling
@@ -54,8 +54,8 @@ describe('nodes with a book in common', () => {
       const simulation = new Simulation({ seed })
       let own: Descriptor | undefined
       simulation.addNode({
-        mount: ({ surroundings }) => {
-          own = mintDescriptor({ name: '', sequence: 1, addresses: [], attributes: {} }, surroundings)
+        mount: ({ runtime }) => {
+          own = mintDescriptor({ name: '', sequence: 1, addresses: [], attributes: {} }, runtime)
         },
       })
       return new Sampling({ own: own!, checker: new DescriptorChecker(), commons }, { viewSize: 5 })

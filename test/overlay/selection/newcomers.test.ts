@@ -35,8 +35,8 @@ class Grid {
     this.simulation.addNode({
       id,
       mount: (node) => {
-        const minted = mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, node.surroundings)
-        const checked = this.#checker.check(minted, node.surroundings)
+        const minted = mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, node.runtime)
+        const checked = this.#checker.check(minted, node.runtime)
         if (!checked.ok) throw new Error(checked.fault)
         const own = checked.descriptor
         const selection = new Selection(

@@ -19,8 +19,8 @@ test('however cells split while nodes join, each ends with those who share its p
     for (let count = 0; count < 40; count++)
       simulation.addNode({
         mount: (node) => {
-          const minted = mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, node.surroundings)
-          const checked = checker.check(minted, node.surroundings)
+          const minted = mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, node.runtime)
+          const checked = checker.check(minted, node.runtime)
           if (!checked.ok) throw new Error(checked.fault)
           const own = checked.descriptor
           const selection = new Selection(

@@ -29,7 +29,7 @@ describe('a crash', () => {
     const { simulation, ids } = chatterGrid(STEADY, {
       count: 1,
       also: (node) => {
-        startsMs.push(node.surroundings.nowMs)
+        startsMs.push(node.runtime.nowMs)
         lives.push(node.disk.read('life'))
         node.disk.write('life', { number: lives.length })
       },

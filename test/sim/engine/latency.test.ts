@@ -1,19 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import {
-  chanceFor,
-  constantLatency,
-  coordinateLatency,
-  parseLatency,
-  uniformLatency,
-} from '../../../sim/engine/index.ts'
+import { rngFor, constantLatency, coordinateLatency, parseLatency, uniformLatency } from '../../../sim/engine/index.ts'
 import { LATENCY_MS_MAX } from '../../../sim/engine/index.ts'
 
 const NODES = 400
 
 describe('coordinate latency', () => {
   const base = coordinateLatency({ meanMs: 100, jitterShare: 0 }).bind(7)
-  const rng = chanceFor(1, 'network')
+  const rng = rngFor(1, 'network')
   const pair = (from: number, to: number): number => base(from, to, rng)
 
   test('has the mean over all pairs that it was given', () => {
@@ -60,13 +54,13 @@ describe('coordinate latency', () => {
 
 describe('a latency by its text', () => {
   const times = (text: string): number[] => {
-    const rng = chanceFor(3, 'network')
+    const rng = rngFor(3, 'network')
     const latency = parseLatency(text).bind(3)
     return Array.from({ length: 200 }, (_, index) => latency(index, index + 1, rng))
   }
 
   test('names the three models', () => {
-    const rng = chanceFor(3, 'network')
+    const rng = rngFor(3, 'network')
     const uniform = uniformLatency({ minMs: 20, maxMs: 200 }).bind(3)
     expect(times('uniform:20-200')).toEqual(times('uniform:20-200').map((_, index) => uniform(index, index + 1, rng)))
     expect(new Set(times('constant:50'))).toEqual(new Set([constantLatency(50).bind(3)(0, 1, rng)]))

@@ -4,7 +4,7 @@ import { shape, type Plain } from '../../../overlay/env/index.ts'
 import { encode } from '../../../node/codec/index.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
 import { plainBytes } from '../../../sim/engine/size.ts'
-import { chanceFor } from '../../../sim/engine/index.ts'
+import { rngFor } from '../../../sim/engine/index.ts'
 import { drawPeerId } from '../../../sim/engine/names.ts'
 
 const plain = fc.letrec<{ value: Plain }>((tie) => ({
@@ -42,9 +42,9 @@ describe('plain values in the simulator', () => {
   })
 })
 
-describe('chance', () => {
+describe('rng', () => {
   test('is drawn below its bound, each value as likely', () => {
-    const rng = chanceFor(1, 'node', 1)
+    const rng = rngFor(1, 'node', 1)
     for (const bound of [1, 2, 3, 10, 2 ** 31, 2 ** 32])
       for (let draw = 0; draw < 100; draw++) expect(rng.below(bound)).toBeLessThan(bound)
     const counts = [0, 0, 0, 0, 0, 0, 0]
@@ -53,17 +53,12 @@ describe('chance', () => {
   })
 
   test('differs by seed, purpose and index', () => {
-    const streams = [
-      chanceFor(1, 'node', 0),
-      chanceFor(2, 'node', 0),
-      chanceFor(1, 'network', 0),
-      chanceFor(1, 'node', 1),
-    ]
+    const streams = [rngFor(1, 'node', 0), rngFor(2, 'node', 0), rngFor(1, 'network', 0), rngFor(1, 'node', 1)]
     expect(new Set(streams.map((rng) => rng.next())).size).toBe(4)
   })
 
   test('names nodes in the form of peer ids', () => {
-    const rng = chanceFor(1, 'names')
+    const rng = rngFor(1, 'names')
     const names = Array.from({ length: 1_000 }, () => shape.peerId(drawPeerId(rng), 'id'))
     expect(new Set(names).size).toBe(1_000)
   })

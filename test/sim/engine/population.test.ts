@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { chanceFor } from '../../../sim/engine/index.ts'
+import { rngFor } from '../../../sim/engine/index.ts'
 import { chatterGrid } from './chatter.ts'
 
 test('who is up is told by count, by place and by chance, through crashes, pauses and restarts', () => {
@@ -18,7 +18,7 @@ test('who is up is told by count, by place and by chance, through crashes, pause
       expect(simulation.upCount).toBe(upIds.length)
       expect(ids.filter((_, index) => simulation.isUpAt(index))).toEqual(upIds)
       expect(ids.map((id) => simulation.indexOf(id))).toEqual([...ids.keys()])
-      const rng = chanceFor(1, 'scenario')
+      const rng = rngFor(1, 'scenario')
       const drawn = new Set(Array.from({ length: 300 }, () => simulation.drawUp(rng)))
       expect(drawn).toEqual(new Set(upIds.length === 0 ? [undefined] : upIds))
     }),
@@ -34,6 +34,6 @@ test('a paused node is up', () => {
 test('the last few of many are still drawn', () => {
   const { simulation, ids } = chatterGrid({ seed: 1 }, { count: 100 })
   for (const id of ids.slice(2)) simulation.crash(id)
-  const rng = chanceFor(1, 'scenario')
+  const rng = rngFor(1, 'scenario')
   expect(new Set(Array.from({ length: 50 }, () => simulation.drawUp(rng)))).toEqual(new Set(ids.slice(0, 2)))
 })

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { chanceFor } from '../../../sim/engine/index.ts'
+import { rngFor } from '../../../sim/engine/index.ts'
 import { drawPeerId } from '../../../sim/engine/names.ts'
 import { Roster } from '../../../sim/engine/roster.ts'
 
 test('a roster finds whom it has taken in, and nobody else, whatever they are called', () => {
-  const rng = chanceFor(1, 'names')
+  const rng = rngFor(1, 'names')
   const alike = Array.from({ length: 3_000 }, (_, index) => `the same beginning ${index}`)
   const drawn = Array.from({ length: 3_000 }, () => drawPeerId(rng))
   for (const names of [drawn, alike, [...drawn, ...alike], alike.map((name) => name.slice(-5))]) {

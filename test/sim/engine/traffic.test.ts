@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { CallEnv, CallWire, PeerId } from '../../../overlay/env/index.ts'
 import { decode, encode } from '../../../node/codec/index.ts'
-import { chanceFor, type SimulationOptions } from '../../../sim/engine/index.ts'
+import { rngFor, type SimulationOptions } from '../../../sim/engine/index.ts'
 import { plainBytes } from '../../../sim/engine/size.ts'
 import { Meter } from '../../../sim/engine/traffic.ts'
 import { chatterGrid, chatterWire } from './chatter.ts'
@@ -60,7 +60,7 @@ describe('traffic', () => {
 describe('a meter', () => {
   test('estimates the bytes of many messages from a few of them, also where large and small ones take turns', () => {
     for (const period of [1, 2, 3, 4, 64, 65]) {
-      const rng = chanceFor(period, 'scenario')
+      const rng = rngFor(period, 'scenario')
       const meter = new Meter()
       let bytes = 0
       for (let count = 0; count < 200_000; count++) {

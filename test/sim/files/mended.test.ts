@@ -26,7 +26,7 @@ async function begin(seed: number): Promise<Story> {
   let [count, content] = [0, '']
   const use: Story['use'] = async (type, at = maker!) => {
     if (type === 'write') content = `text${++count}.{4}`
-    const parts = { history: [], rng: simulation.chance, moment: () => 0, onWritten: () => {} }
+    const parts = { history: [], rng: simulation.rng, moment: () => 0, onWritten: () => {} }
     const input = type === 'read' ? { type, name: 'a' } : { type, name: 'a', content }
     return (await simulation.converse(() => new FileUser(parts, at).do('/d', input), BOUND_MS)).output
   }

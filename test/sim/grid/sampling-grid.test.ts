@@ -27,7 +27,7 @@ describe('a grid of samplings', () => {
     const { simulation, views, figures } = await played({ nodesCount: 1_000 })
     expect(figures.inDegreeSd).toBeLessThan(4.5)
     expect(figures.components).toBe(1)
-    const { clustering, clusteringRandom } = measureShape(views, simulation.chance)
+    const { clustering, clusteringRandom } = measureShape(views, simulation.rng)
     expect(clustering).toBeLessThan(1.1 * clusteringRandom)
   })
 

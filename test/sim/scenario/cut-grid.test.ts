@@ -10,23 +10,23 @@ function nodesWith(keys: readonly number[]): { readonly nodes: Descriptor[]; key
   const simulation = new Simulation({ seed: 1 })
   for (const key of keys)
     simulation.addNode({
-      mount: ({ surroundings }) =>
-        void keyOf.set(mintDescriptor({ name: '', sequence: 1, addresses: [], attributes: {} }, surroundings), key),
+      mount: ({ runtime }) =>
+        void keyOf.set(mintDescriptor({ name: '', sequence: 1, addresses: [], attributes: {} }, runtime), key),
     })
   return { nodes: [...keyOf.keys()], keyOf: (node) => keyOf.get(node)! }
 }
 
 test('each node knows all who share the bits of its cell, and contacts for all the others', () => {
-  const { chance } = new Simulation({ seed: 2 })
+  const { rng } = new Simulation({ seed: 2 })
   // Half of them crowd in a sixteenth of all keys, on the side of the negative ones.
   const keys = Array.from({ length: 200 }, (_, index) =>
-    index % 2 === 0 ? chance.next() | 0 : (chance.next() >>> 4) | (1 << 31),
+    index % 2 === 0 ? rng.next() | 0 : (rng.next() >>> 4) | (1 << 31),
   )
   const { nodes, keyOf } = nodesWith(keys)
   const cut = new CutGrid(nodes, keyOf, 20)
   const depths = new Set<number>()
   for (const [at, key] of keys.entries()) {
-    const { depth, contacts, ...cell } = cut.knownTo(at, chance)
+    const { depth, contacts, ...cell } = cut.knownTo(at, rng)
     const members = cell.members.descriptors()
     depths.add(depth)
     expect(members.length).toBeLessThanOrEqual(20)
@@ -38,15 +38,15 @@ test('each node knows all who share the bits of its cell, and contacts for all t
   expect(depths.size).toBeGreaterThan(2)
   // A key that nobody has lies in the cell of its neighbours all the same, or in one where nobody is.
   for (let tries = 0; tries < 200; tries++) {
-    const key = chance.next() | 0
-    const around = keys.findIndex((own, at) => commonPrefix(own, key) >= cut.knownTo(at, chance).depth)
-    expect(cut.cellAround(key)).toBe(around < 0 ? undefined : cut.knownTo(around, chance).members)
+    const key = rng.next() | 0
+    const around = keys.findIndex((own, at) => commonPrefix(own, key) >= cut.knownTo(at, rng).depth)
+    expect(cut.cellAround(key)).toBe(around < 0 ? undefined : cut.knownTo(around, rng).members)
   }
 })
 
 test('nodes that are all alike are one cell, however many', () => {
   const { nodes, keyOf } = nodesWith(Array.from({ length: 5 }, () => -7))
-  const { members, contacts } = new CutGrid(nodes, keyOf, 2).knownTo(0, new Simulation({ seed: 1 }).chance)
+  const { members, contacts } = new CutGrid(nodes, keyOf, 2).knownTo(0, new Simulation({ seed: 1 }).rng)
   expect(members.count).toBe(5)
   expect(contacts).toEqual([])
 })

@@ -57,7 +57,7 @@ describe('a promise that is broken ends the run, with the line that replays it',
         const half = run.grid.up.slice(0, 4).map((index) => run.grid.idAt(index))
         stage.simulation.network.partition([half])
         await run.play()
-        run.demandWhole()
+        run.requireWhole()
       },
       { cycles: '14' },
     )

@@ -10,7 +10,7 @@ const loan = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: ne
 
 function borrowed(kept: KeptCatalog, member = OWNER): BorrowedVolume {
   const volume = { ask: async (_type: string, query: CatalogQuery) => kept.ask(query) }
-  const parts = { host: { surroundings: { wallMs: 0 } }, volumes: { of: () => volume } }
+  const parts = { host: { runtime: { wallMs: 0 } }, volumes: { of: () => volume } }
   return gridFiles(parts as unknown as BorrowingDependencies).borrow(member, loan)
 }
 

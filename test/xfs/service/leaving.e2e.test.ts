@@ -24,7 +24,7 @@ test.each([
   ['is drained and keeps its jobs', { window: { ...FOR_GOOD, movesOut: false } }, STAYS],
 ])('what a node says of its store that %s', (_what, given, offer) => {
   const { window, capacityBytes, objectsCount } = { window: undefined, capacityBytes: 10, objectsCount: 1, ...given }
-  const host = { maintenance: { windows: () => (window ? [window] : []) }, surroundings: { wallMs: NOW_MS } }
+  const host = { maintenance: { windows: () => (window ? [window] : []) }, runtime: { wallMs: NOW_MS } }
   const store = { usage: { freeBytes: 7, objectsCount } }
   expect(offerOf(host as unknown as Host, store as ObjectStore, capacityBytes)).toEqual(offer)
 })

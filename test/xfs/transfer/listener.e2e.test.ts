@@ -5,7 +5,7 @@ import { connect, createServer, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { seededRng } from '../../../overlay/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
-import { createSurroundings, generateKey } from '../../../node/keys/index.ts'
+import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import { OBJECT_BYTES_MAX, OwnObjects, SMALL_OBJECT_BYTES_MAX, type ObjectName } from '../../../xfs/protocol/index.ts'
 import { objectHash, type ObjectStore } from '../../../xfs/store/index.ts'
 import { Connection } from '../../../xfs/transfer/connection.ts'
@@ -15,8 +15,8 @@ import { Listener } from '../../../xfs/transfer/listener.ts'
 import { parseRequest, writeRequest, type Invitation } from '../../../xfs/transfer/message.ts'
 import { PUTS_COUNT_MAX, TLS } from '../../../xfs/transfer/terms.ts'
 
-const surroundings = createSurroundings(generateKey())
-const host = { self: surroundings.self, surroundings, nodes: { get: () => undefined } as unknown as Host['nodes'] }
+const runtime = createRuntime(generateKey())
+const host = { self: runtime.self, runtime, nodes: { get: () => undefined } as unknown as Host['nodes'] }
 const object = randomBytes(OBJECT_BYTES_MAX)
 const name: ObjectName = { volume: 'home', hash: objectHash(object) }
 const request = { head: writeRequest({ method: 'get', name, capability: Buffer.of() }), body: new Uint8Array() }

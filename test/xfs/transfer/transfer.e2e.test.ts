@@ -39,11 +39,11 @@ describe.each([
 ] as const)('objects, %s', (_way, asking, requestsCount) => {
   it('are put at another node, which signs that it has them, and got from there', async () => {
     const { objects } = asking().transfer
-    const { self, surroundings } = far.network
+    const { self, runtime } = far.network
     const before = requestsOverLibp2p()
     const acknowledgement = await objects.put(self, name, bytes, options)
     expect(acknowledgement).toMatchObject({ ...name, store: self, bytesCount: bytes.length })
-    expect(isAcknowledged(acknowledgement, surroundings.crypto)).toBe(true)
+    expect(isAcknowledged(acknowledgement, runtime.crypto)).toBe(true)
     expect(await far.store.has(name)).toBe(true)
     for (let round = 0; round < 3; round++)
       expect(Buffer.compare(await objects.get(self, name, options), bytes)).toBe(0)

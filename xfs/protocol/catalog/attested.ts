@@ -7,7 +7,7 @@ import type { Volume } from './rows.ts'
  * An object counts once so many stores have signed for it as the volume wants: no writer can make up that a file is safe. Signatures beyond
  * these are not looked at; a store that is named and lacks an object says so itself (`Collector`).
  */
-export function demandAttested(
+export function requireAttested(
   { stores, extents, signatures = [] }: Attested,
   { id: volume, quorumCount, keyId, isAttested }: Volume,
   crypto: Pick<Crypto, 'verify'>,

@@ -1,16 +1,16 @@
 import {
   RoostError,
   type ApplyContext,
-  type Given,
+  type DefinedValue,
   type PeerId,
   type Policy,
   type ReplicatedService,
-  type Surroundings,
+  type Runtime,
 } from '../../../overlay/index.ts'
 import { CAPABILITY_MS, signCapability } from '../capability.ts'
 import { isAcknowledged, volumeNameOf, type VolumeId } from '../objects.ts'
 import { ACCESS_COUNT_MAX, changedAccess, GROUP, inherited, type MemberRights } from './access.ts'
-import { demandAttested } from './attested.ts'
+import { requireAttested } from './attested.ts'
 import { ChangedMaps } from './changed-maps.ts'
 import { FileMaps } from './file-maps.ts'
 import { findBelow } from './finding.ts'
@@ -57,10 +57,10 @@ interface Moment {
 
 /** The node that keeps a replica. It answers for the catalog while it leads, and never touches what the catalog becomes. */
 export interface CatalogKeeper {
-  readonly surroundings: Pick<Surroundings, 'self' | 'wallMs' | 'crypto'>
+  readonly runtime: Pick<Runtime, 'self' | 'wallMs' | 'crypto'>
   /** Fingerprint of the grid's authority. */
   readonly vo: string
-  readonly policy: Pick<Policy, 'demand'>
+  readonly policy: Pick<Policy, 'authorize'>
   /** Who keeps this volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
   /** How its objects stood when this node last looked. */
@@ -105,12 +105,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   admit(command: CatalogCommand): void {
     const requests = command.type === 'found' ? [makingRequest(command)] : policyRequestsOf(command, this.#governed())
-    for (const request of requests) this.#keeper.policy.demand(request)
+    for (const request of requests) this.#keeper.policy.authorize(request)
   }
 
   apply(command: CatalogCommand, { index, atMs, peer }: ApplyContext): CatalogReply {
     if (command.type === 'found') return this.#found(command, { peer, atMs })
-    this.#demandFounded()
+    this.#requireFounded()
     this.#atMs = atMs
     if (command.type === 'tidy') return this.#tidy({ atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
@@ -120,28 +120,28 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'rebalanced') return this.#tended('isUneven')
     if (command.type === 'vouch') return this.#vouch(command, { peer, atMs })
     if (command.type === 'borrow') return this.#borrow(command, { peer, atMs })
-    this.#vouching.demand(peer, command.by, atMs)
+    this.#vouching.require(peer, command.by, atMs)
     const by = this.#peers.numberOf(command.by)
     switch (command.type) {
       case 'set-policy':
         return this.#setPolicy(command, by)
       case 'rebalance':
-        this.rows.volume.set('', { ...this.#demandOwned(by), isUneven: true })
+        this.rows.volume.set('', { ...this.#requireOwned(by), isUneven: true })
         return { type: 'done' }
       case 'revoke': {
-        const volume = this.#demandOwned(by)
+        const volume = this.#requireOwned(by)
         this.rows.volume.set('', { ...volume, epoch: (volume.epoch ?? 0) + 1 })
         return { type: 'done' }
       }
       case 'remove-volume':
         return this.#removeVolume(command, by)
       case 'make-snapshot': {
-        const { usedBytes } = this.#demandOwned(by)
+        const { usedBytes } = this.#requireOwned(by)
         this.snapshots.make(command.name, { index, atMs: command.atMs, usedBytes })
         return { type: 'done' }
       }
       case 'remove-snapshot':
-        this.#demandOwned(by)
+        this.#requireOwned(by)
         this.snapshots.remove(command.name)
         return { type: 'done' }
       case 'batch':
@@ -191,7 +191,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   read(query: CatalogQuery, peer: PeerId): CatalogReply {
     if (query.type === 'fate') return { type: 'fate', isRemoved: this.rows.removed.get(query.id) !== undefined }
-    const volume = this.#demandFounded()
+    const volume = this.#requireFounded()
     switch (query.type) {
       case 'volume':
         return { type: 'volume', ...this.#volumeAsTold(volume) }
@@ -205,8 +205,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'permit':
         return this.#permit(volume, query, peer)
       case 'writable':
-        this.#demandAllowed('fs.write', query.by, peer)
-        this.#demandReplaceable(query, this.#peers.find(query.by) ?? -1)
+        this.#requireAllowed('fs.write', query.by, peer)
+        this.#requireReplaceable(query, this.#peers.find(query.by) ?? -1)
         return { type: 'done' }
       case 'held':
         return this.#held(query.from, peer)
@@ -225,7 +225,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       }
       case 'tend':
         this.#keeper.tend()
-        return { type: 'tended', atMs: Math.floor(this.#keeper.surroundings.wallMs) }
+        return { type: 'tended', atMs: Math.floor(this.#keeper.runtime.wallMs) }
       case 'block':
         return this.#block(query)
       default:
@@ -257,24 +257,24 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#peers.peerOf(store)
   }
 
-  snapshot(): Iterable<Given> {
+  snapshot(): Iterable<DefinedValue> {
     return this.rows.snapshot()
   }
 
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     this.#peers.forget()
     return this.rows.restore()
   }
 
   #governed(): Governed {
-    const volume = this.#demandFounded()
+    const volume = this.#requireFounded()
     return { ...volume, owner: this.peerOf(volume.owner) }
   }
 
   /** That a node may act for a member, and the VO lets the member do this. */
-  #demandAllowed(action: 'fs.read' | 'fs.write', by: PeerId, peer: PeerId): void {
-    this.#vouching.demand(peer, by, this.#atMs)
-    this.#keeper.policy.demand(policyRequest(by, action, this.#governed()))
+  #requireAllowed(action: 'fs.read' | 'fs.write', by: PeerId, peer: PeerId): void {
+    this.#vouching.require(peer, by, this.#atMs)
+    this.#keeper.policy.authorize(policyRequest(by, action, this.#governed()))
   }
 
   #found(
@@ -282,7 +282,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     said: Pick<ApplyContext, 'peer' | 'atMs'>,
   ): CatalogReply {
     if (this.volume) throw new RoostError('CONFLICT', 'this volume was made before')
-    demandQuorum(volume)
+    requireQuorum(volume)
     this.#vouching.take(word, by, { name: volumeNameOf(volume.id), ...said }, this.#keeper)
     const owner = this.#peers.numberOf(by)
     this.rows.volume.set('', { ...volume, owner, usedBytes: 0, nextInode: ROOT + 1 })
@@ -306,11 +306,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #setPolicy({ type: _type, by: _by, atMs: _atMs, quotaBytes, ...policy }: Of<'set-policy'>, by: number): CatalogReply {
-    const { quotaBytes: quotaBefore, ...before } = this.#demandOwned(by)
+    const { quotaBytes: quotaBefore, ...before } = this.#requireOwned(by)
     const volume = { ...before, ...policy }
     const hasSurplus = volume.copiesCount < before.copiesCount || (volume.spareCount ?? 0) < (before.spareCount ?? 0)
-    demandQuorum(volume)
-    if (quotaBytes) this.#retention.quota.demandKept(quotaBytes, { atMs: this.#atMs, path: volumeNameOf(volume.id) })
+    requireQuorum(volume)
+    if (quotaBytes) this.#retention.quota.requireKept(quotaBytes, { atMs: this.#atMs, path: volumeNameOf(volume.id) })
     const quota = quotaBytes ?? quotaBefore
     this.rows.volume.set('', {
       ...volume,
@@ -321,15 +321,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #removeVolume({ id, atMs }: Of<'remove-volume'>, by: number): CatalogReply {
-    if (this.#demandOwned(by).id !== id) throw new RoostError('CONFLICT', `this volume is not ${id} any more`)
+    if (this.#requireOwned(by).id !== id) throw new RoostError('CONFLICT', `this volume is not ${id} any more`)
     this.rows.clear()
     this.#peers.forget()
     this.rows.removed.set(id, atMs)
     return { type: 'done' }
   }
 
-  #demandOwned(by: number): Volume {
-    const volume = this.#demandFounded()
+  #requireOwned(by: number): Volume {
+    const volume = this.#requireFounded()
     if (by === volume.owner) return volume
     throw posixError('EPERM', volumeNameOf(volume.id), 'only who made a volume may do that')
   }
@@ -340,7 +340,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     made: Pick<Inode, 'type' | 'mode' | 'target'> & Partial<Inode>,
   ): CatalogReply {
     const spot = this.tree.find(place, by, { isLink: true })
-    const name = this.tree.demandFree(spot, by)
+    const name = this.tree.requireFree(spot, by)
     if (made.target === '') throw posixError('ENOENT', spot.path, 'a symbolic link leads somewhere')
     return this.#told(this.#create(spot.directory, name, { ...made, owner: by }, atMs))
   }
@@ -350,7 +350,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const inode = this.tree.inode(number)
     if (inode.type === 'directory') throw posixError('EPERM', path, 'a directory has one name')
     const spot = this.tree.find(to, by, { isLink: true })
-    const name = this.tree.demandFree(spot, by)
+    const name = this.tree.requireFree(spot, by)
     this.tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1, changedMs: atMs })
     this.tree.attach(spot.directory, name, number, atMs)
     return this.#told(number)
@@ -358,7 +358,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   /** At once: nobody finds neither name, or both. */
   #rename({ from, to, atMs }: Of<'rename'>, by: number, groupMs: number): CatalogReply {
-    for (const place of [from, to]) this.tree.demandOwnName(place, by)
+    for (const place of [from, to]) this.tree.requireOwnName(place, by)
     const source = this.tree.findExisting(from, by, { isLink: true })
     const target = this.tree.find(to, by, { isLink: true })
     if (source.name === undefined) throw posixError('EINVAL', source.path, 'it has no name of its own there')
@@ -368,11 +368,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const isDirectory = this.tree.inode(source.inode).type === 'directory'
     if (isDirectory && this.tree.isWithin(target.directory, source.inode))
       throw posixError('EINVAL', target.path, 'a directory cannot be moved into itself')
-    this.tree.demandRemovable(source, by)
-    this.tree.demand('write', target.directory, by, target.path)
+    this.tree.requireRemovable(source, by)
+    this.tree.require('write', target.directory, by, target.path)
     if (target.inode !== undefined) {
       const replaced = { ...target, inode: target.inode }
-      this.#demandRemoved(replaced, by, isDirectory)
+      this.#requireRemoved(replaced, by, isDirectory)
       this.#unlink(replaced, { atMs, groupMs })
     }
     this.#retention.setEnd(target, this.#retention.endOf(source))
@@ -392,8 +392,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const source = tree.findExisting(place, by)
     const { type, map, sizeBytes, mode } = tree.inode(source.inode)
     if (type === 'directory') throw posixError('EISDIR', source.path)
-    tree.demand('read', source.inode, by, source.path)
-    const target = this.#demandWritable(to, by, sizeBytes)
+    tree.require('read', source.inode, by, source.path)
+    const target = this.#requireWritable(to, by, sizeBytes)
     if (tree === this.tree && target.inode === source.inode)
       throw posixError('EINVAL', source.path, 'it is the same file')
     if (map !== undefined) this.maps.copy(map, index)
@@ -402,10 +402,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #remove({ place, isDirectory, atMs }: Of<'remove'>, by: number, groupMs: number): CatalogReply {
-    this.tree.demandOwnName(place, by)
+    this.tree.requireOwnName(place, by)
     const spot = this.tree.findExisting(place, by, { isLink: true })
     if (spot.name === undefined) throw posixError('EINVAL', spot.path, 'it has no name of its own there')
-    this.#demandRemoved(spot, by, isDirectory)
+    this.#requireRemoved(spot, by, isDirectory)
     this.#unlink(spot, { atMs, groupMs })
     return { type: 'done' }
   }
@@ -416,12 +416,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     { index, atMs: groupMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
     const { inode: number, path } = this.tree.findExisting(place, by)
-    if ((mode ?? owner ?? group) !== undefined) this.tree.demandOwner(number, by, path)
-    if (group && !this.#groups.membersOf(group).includes(by) && by !== this.#demandFounded().owner)
+    if ((mode ?? owner ?? group) !== undefined) this.tree.requireOwner(number, by, path)
+    if (group && !this.#groups.membersOf(group).includes(by) && by !== this.#requireFounded().owner)
       throw posixError('EPERM', path, `only who is in the group ${group} gives files to it`)
     // What a member gives away he cannot have counted as his any more; only who made the volume may.
-    if (owner !== undefined && by !== this.#demandFounded().owner) throw posixError('EPERM', path)
-    if (modifiedMs !== undefined || sizeBytes !== undefined || attributes) this.tree.demand('write', number, by, path)
+    if (owner !== undefined && by !== this.#requireFounded().owner) throw posixError('EPERM', path)
+    if (modifiedMs !== undefined || sizeBytes !== undefined || attributes) this.tree.require('write', number, by, path)
     if (sizeBytes !== undefined) this.#truncate(number, sizeBytes, { path, by, atMs, groupMs, index })
     const { group: groupBefore, ...inode } = this.tree.inode(number)
     const groupAfter = group ?? groupBefore
@@ -439,7 +439,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   #setAttributes({ place, atMs, given, gone }: Of<'set-attributes'>, by: number): CatalogReply {
     const { inode: number, path } = this.tree.findExisting(place, by)
-    this.tree.demand('write', number, by, path)
+    this.tree.require('write', number, by, path)
     const { attributes: before = {}, ...inode } = this.tree.inode(number)
     const kept = Object.entries(before).filter(([name]) => !gone.includes(name))
     const attributes = { ...Object.fromEntries(kept), ...given }
@@ -451,7 +451,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   #setAccess({ place, changes, atMs }: Of<'set-access'>, by: number): CatalogReply {
     const { inode: number, path } = this.tree.findExisting(place, by)
-    this.tree.demandOwner(number, by, path)
+    this.tree.requireOwner(number, by, path)
     const { members: _members, defaults: _defaults, ...inode } = this.tree.inode(number)
     if (inode.type !== 'directory' && changes.some(({ isDefault }) => isDefault))
       throw posixError('ENOTDIR', path, 'only directories have what is new in them begin with something')
@@ -470,7 +470,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #setGroup({ name, given, gone }: Of<'set-group'>, by: number): CatalogReply {
-    this.#demandOwned(by)
+    this.#requireOwned(by)
     this.#groups.change(name, {
       given: given.map((member) => this.#peers.numberOf(member)),
       gone: gone.flatMap((member) => this.#peers.find(member) ?? []),
@@ -485,7 +485,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   ): void {
     const { type, map } = this.tree.inode(number)
     if (type === 'directory') throw posixError('EISDIR', path)
-    this.#demandChangeable({ inode: number, path }, sizeBytes, by)
+    this.#requireChangeable({ inode: number, path }, sizeBytes, by)
     // Another map: who reads the file as it was reads on.
     if (map !== undefined) {
       this.maps.copy(map, index)
@@ -495,23 +495,23 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #vouch({ by, word }: Of<'vouch'>, said: Pick<ApplyContext, 'peer' | 'atMs'>): CatalogReply {
-    this.#vouching.take(word, by, { name: volumeNameOf(this.#demandFounded().id), ...said }, this.#keeper)
+    this.#vouching.take(word, by, { name: volumeNameOf(this.#requireFounded().id), ...said }, this.#keeper)
     return { type: 'done' }
   }
 
   #borrow({ by, loan }: Of<'borrow'>, { peer: to, atMs }: Pick<ApplyContext, 'peer' | 'atMs'>): CatalogReply {
-    const { vo, surroundings } = this.#keeper
-    const { crypto } = surroundings
-    this.#lending.take(loan, { by, to, atMs }, { name: volumeNameOf(this.#demandFounded().id), vo, crypto })
+    const { vo, runtime } = this.#keeper
+    const { crypto } = runtime
+    this.#lending.take(loan, { by, to, atMs }, { name: volumeNameOf(this.#requireFounded().id), vo, crypto })
     return { type: 'done' }
   }
 
   #addCopy({ map, block, at, copy, lost, key }: Of<'add-copy'>): CatalogReply {
-    const { id, isAttested } = this.#demandFounded()
+    const { id, isAttested } = this.#requireFounded()
     // Or whoever may read a file could put himself in the place of all its stores.
     if (isAttested && lost !== undefined && key?.join() !== this.keepersKey.join())
       throw posixError('EPERM', `object ${copy.hash}`, 'only who keeps the catalog says that a copy is lost')
-    if (copy.volume !== id || !isAcknowledged(copy, this.#keeper.surroundings.crypto))
+    if (copy.volume !== id || !isAcknowledged(copy, this.#keeper.runtime.crypto))
       throw new RoostError('SIGNATURE_INVALID', `${copy.store} has not signed that it has this object`)
     const stores = { store: this.#peers.numberOf(copy.store), lost: lost === undefined ? lost : this.#peers.find(lost) }
     if (!this.maps.addCopy({ map, block, at }, { hash: copy.hash, ...stores }))
@@ -520,8 +520,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #dropCopy({ map, block, at, store, kept }: Of<'drop-copy'>): CatalogReply {
-    const { id, copiesCount } = this.#demandFounded()
-    const { crypto } = this.#keeper.surroundings
+    const { id, copiesCount } = this.#requireFounded()
+    const { crypto } = this.#keeper.runtime
     const hash = kept[0]?.hash ?? ''
     if (kept.some((copy) => copy.volume !== id || copy.hash !== hash || !isAcknowledged(copy, crypto)))
       throw new RoostError('SIGNATURE_INVALID', 'these stores have not signed that they have this object')
@@ -534,7 +534,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #tended(need: 'hasSurplus' | 'isUneven'): CatalogReply {
-    const { [need]: _need, ...volume } = this.#demandFounded()
+    const { [need]: _need, ...volume } = this.#requireFounded()
     this.rows.volume.set('', volume)
     return { type: 'done' }
   }
@@ -544,13 +544,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     by: number,
     { index, atMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
-    if (map !== undefined) this.#demandStaged(map, by)
+    if (map !== undefined) this.#requireStaged(map, by)
     const staged = map ?? index
     this.maps.stage(staged, this.#numbered(attested), { by, atMs })
     return { type: 'staged', map: staged }
   }
 
-  #demandStaged(map: number, by: number): void {
+  #requireStaged(map: number, by: number): void {
     if (!this.maps.isStaged(map, by)) throw posixError('ESTALE', `upload ${map}`, 'it was given up')
   }
 
@@ -559,8 +559,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     by: number,
     { index, atMs: groupMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
-    if (map !== undefined) this.#demandStaged(map, by)
-    const target = this.#demandReplaceable({ place, sizeBytes, ifVersion }, by)
+    if (map !== undefined) this.#requireStaged(map, by)
+    const target = this.#requireReplaceable({ place, sizeBytes, ifVersion }, by)
     const written = map ?? index
     if (!this.maps.finish(written, this.#numbered(attested), sizeBytes))
       throw posixError('EINVAL', place.path, `these are not the pieces of ${sizeBytes} bytes`)
@@ -573,7 +573,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     by: number,
     { index, atMs }: Pick<ApplyContext, 'index' | 'atMs'>,
   ): CatalogReply {
-    if (map !== undefined) this.#demandStaged(map, by)
+    if (map !== undefined) this.#requireStaged(map, by)
     this.#changedMaps.draft(map ?? index, { pieces, extents: this.#placed(pieces, located) }, { by, atMs })
     return { type: 'staged', map: map ?? index }
   }
@@ -587,9 +587,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (number === undefined && mode === undefined) throw posixError('ENOENT', path)
     const before = number === undefined ? undefined : this.tree.inode(number)
     if (before?.type !== 'directory' && (before?.version ?? 0) !== ifVersion) throw posixError('ESTALE', path)
-    const target = this.#demandWritable(place, by, sizeBytes)
-    if (handle !== undefined) this.#locks.demand(this.#holder({ inode: number ?? 0, handle }, by, peer), groupMs)
-    if (draft !== undefined) this.#demandStaged(draft, by)
+    const target = this.#requireWritable(place, by, sizeBytes)
+    if (handle !== undefined) this.#locks.require(this.#holder({ inode: number ?? 0, handle }, by, peer), groupMs)
+    if (draft !== undefined) this.#requireStaged(draft, by)
     const last = { pieces, extents: this.#placed(pieces, located) }
     this.#changedMaps.make(index, { from: before?.map, keptBytes, draft, last, sizeBytes }, groupMs)
     return this.#fill(target, { sizeBytes, map: index, version: index }, { mode: mode ?? 0, by, atMs, groupMs })
@@ -608,11 +608,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   ): CatalogReply {
     const { inode, path } = this.tree.findExisting(place, by)
     if (this.tree.inode(inode).type === 'directory') throw posixError('EISDIR', path)
-    this.tree.demand(isExclusive ? 'write' : 'read', inode, by, path)
+    this.tree.require(isExclusive ? 'write' : 'read', inode, by, path)
     const wanted = { ...rangeOf(range), isExclusive }
     if (wanted.from >= wanted.until) throw posixError('EINVAL', path, 'a lock is on one byte at least')
     const holder = this.#holder({ inode, handle }, by, peer)
-    if (isMore) this.#locks.demand(holder, atMs)
+    if (isMore) this.#locks.require(holder, atMs)
     this.#locks.lock(holder, wanted, { atMs, path })
     return this.#told(inode)
   }
@@ -622,7 +622,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   /** Where a member may put a whole file, in the place of one of this version. */
-  #demandReplaceable(
+  #requireReplaceable(
     {
       place,
       sizeBytes,
@@ -630,20 +630,20 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }: { readonly place: Place; readonly sizeBytes: number; readonly ifVersion?: number | undefined },
     by: number,
   ): Spot {
-    const target = this.#demandWritable(place, by, sizeBytes)
+    const target = this.#requireWritable(place, by, sizeBytes)
     const version = target.inode === undefined ? 0 : this.tree.inode(target.inode).version
     if (ifVersion === undefined || ifVersion === version) return target
     throw posixError(ifVersion === 0 ? 'EEXIST' : 'ESTALE', place.path)
   }
 
   /** Where a member may put a file of this size: one that is there, or a free name. */
-  #demandWritable(place: Place, by: number, sizeBytes: number): Spot {
+  #requireWritable(place: Place, by: number, sizeBytes: number): Spot {
     const spot = this.tree.find(place, by)
     const inode = spot.inode === undefined ? undefined : this.tree.inode(spot.inode)
     if (inode?.type === 'directory' || wantsDirectory(spot.path)) throw posixError('EISDIR', spot.path)
-    if (spot.inode === undefined) this.tree.demandFree(spot, by)
-    else this.tree.demand('write', spot.inode, by, spot.path)
-    this.#demandChangeable(spot, sizeBytes, by)
+    if (spot.inode === undefined) this.tree.requireFree(spot, by)
+    else this.tree.require('write', spot.inode, by, spot.path)
+    this.#requireChangeable(spot, sizeBytes, by)
     return spot
   }
 
@@ -664,7 +664,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     made: Pick<Inode, 'type' | 'mode' | 'owner'> & Partial<Inode>,
     atMs: number,
   ): number {
-    const volume = this.#demandFounded()
+    const volume = this.#requireFounded()
     const number = volume.nextInode
     this.rows.volume.set('', { ...volume, nextInode: number + 1 })
     const times = { modifiedMs: atMs, changedMs: atMs }
@@ -683,12 +683,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   /** What must hold for something to be removed as a directory, or as anything else. */
-  #demandRemoved(spot: FoundSpot, by: number, isDirectory: boolean): void {
-    this.tree.demandRemovable(spot, by)
+  #requireRemoved(spot: FoundSpot, by: number, isDirectory: boolean): void {
+    this.tree.requireRemovable(spot, by)
     const isOne = this.tree.inode(spot.inode).type === 'directory'
     if (isOne !== isDirectory) throw posixError(isOne ? 'EISDIR' : 'ENOTDIR', spot.path)
     if (isDirectory && !this.tree.isEmpty(spot.inode)) throw posixError('ENOTEMPTY', spot.path)
-    this.#retention.pins.demandNone(spot.inode, this.#atMs, spot.path)
+    this.#retention.pins.requireNone(spot.inode, this.#atMs, spot.path)
   }
 
   /** With the last name goes the thing. */
@@ -707,15 +707,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   /** What must hold for a file, or one that is not there yet, to get other bytes. */
-  #demandChangeable({ inode, path }: Pick<Spot, 'inode' | 'path'>, sizeBytes: number, by: number): void {
+  #requireChangeable({ inode, path }: Pick<Spot, 'inode' | 'path'>, sizeBytes: number, by: number): void {
     const { pins, quota } = this.#retention
-    if (inode !== undefined) pins.demandNone(inode, this.#atMs, path)
+    if (inode !== undefined) pins.requireNone(inode, this.#atMs, path)
     const hadBytes = inode === undefined ? 0 : this.tree.inode(inode).sizeBytes
-    if (hadBytes > 0 && this.#demandFounded().consistency === 'sealed')
+    if (hadBytes > 0 && this.#requireFounded().consistency === 'sealed')
       throw new RoostError('EROFS', `${path}: files of a sealed volume stay as they were written`, {
         hint: 'write it under another name, or remove it first',
       })
-    quota.demand(sizeBytes - hadBytes, { by, atMs: this.#atMs, path })
+    quota.require(sizeBytes - hadBytes, { by, atMs: this.#atMs, path })
   }
 
   #held(from: string, peer: PeerId): CatalogReply {
@@ -738,13 +738,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     { right, by }: Extract<CatalogQuery, { type: 'permit' }>,
     holder: PeerId,
   ): CatalogReply {
-    const { surroundings, members } = this.#keeper
+    const { runtime, members } = this.#keeper
     // Those who keep the catalog mend its files in nobody's name.
-    if (by !== holder || !members(id).includes(holder)) this.#demandAllowed(`fs.${right}`, by, holder)
-    const untilMs = Math.floor(surroundings.wallMs + CAPABILITY_MS)
+    if (by !== holder || !members(id).includes(holder)) this.#requireAllowed(`fs.${right}`, by, holder)
+    const untilMs = Math.floor(runtime.wallMs + CAPABILITY_MS)
     return {
       type: 'permit',
-      capability: signCapability({ volume: id, right, holder, untilMs, ...(epoch && { epoch }) }, surroundings),
+      capability: signCapability({ volume: id, right, holder, untilMs, ...(epoch && { epoch }) }, runtime),
     }
   }
 
@@ -753,13 +753,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     query: Extract<CatalogQuery, { type: 'look' | 'list' | 'names' | 'find' | 'open' | 'locks' }>,
     peer: PeerId,
   ): CatalogReply {
-    this.#demandAllowed('fs.read', query.by, peer)
+    this.#requireAllowed('fs.read', query.by, peer)
     // Who was never here is nobody's owner.
     const by = this.#peers.find(query.by) ?? -1
     const { tree, place } = this.#seen(query.place)
     const spot = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
     if (query.type === 'look') return tree === this.tree ? this.#toldWithTimes(spot) : this.#told(spot.inode, tree)
-    tree.demand('read', spot.inode, by, spot.path)
+    tree.require('read', spot.inode, by, spot.path)
     if (query.type === 'find') return this.#find(tree, spot, query, by)
     if (query.type === 'locks') return this.#locksOf(tree, spot)
     if (query.type === 'names') return this.#names(tree, spot, query.after)
@@ -792,7 +792,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       tree,
       { directory, above: path.replace(/\/+$/, ''), where, after },
       {
-        wallMs: this.#keeper.surroundings.wallMs,
+        wallMs: this.#keeper.runtime.wallMs,
         ownerOf: (inode) => this.#peers.peerOf(tree.inode(inode).owner),
         isOpen: (inode) => (['read', 'enter'] as const).every((right) => tree.may(right, inode, by)),
       },
@@ -836,7 +836,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   /** That to a map has only who was given its first block. */
   #keyTo(map: number | 'keepers'): Uint8Array {
-    return this.#keeper.surroundings.crypto.hash([this.#demandFounded().secret, map])
+    return this.#keeper.runtime.crypto.hash([this.#requireFounded().secret, map])
   }
 
   #told(number: number, tree = this.tree): CatalogReply {
@@ -913,7 +913,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   /** With the numbers that stores have here. */
   #numbered(attested: Attested): readonly Extent[] {
-    demandAttested(attested, this.#demandFounded(), this.#keeper.surroundings.crypto)
+    requireAttested(attested, this.#requireFounded(), this.#keeper.runtime.crypto)
     const { stores, extents } = attested
     const numbers = stores.map((store) => this.#peers.numberOf(store))
     return extents.map((extent) => ({ ...extent, stores: extent.stores.map((at) => numbers[at]!) }))
@@ -930,7 +930,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { stores, extents: placed }
   }
 
-  #demandFounded(): Volume {
+  #requireFounded(): Volume {
     if (this.volume) return this.volume
     if (this.rows.removed.size > 0) throw new RoostError('VOLUME_NOT_FOUND', 'this volume was removed')
     throw new RoostError('CONFLICT', 'this volume is still being made', { hint: 'try again in a moment' })
@@ -941,7 +941,7 @@ function rangeOf({ from, until = LOCK_END }: { readonly from: number; readonly u
   return { from, until }
 }
 
-function demandQuorum({ copiesCount, quorumCount }: Pick<Volume, 'copiesCount' | 'quorumCount'>): void {
+function requireQuorum({ copiesCount, quorumCount }: Pick<Volume, 'copiesCount' | 'quorumCount'>): void {
   if (quorumCount > copiesCount)
     throw new RoostError('USAGE', `of ${copiesCount} copies ${quorumCount} cannot be there`)
 }

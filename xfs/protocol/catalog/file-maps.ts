@@ -45,7 +45,7 @@ export class FileMaps {
 
   /** Somebody goes on writing a map, or begins to. */
   keepUpload(map: number, upload: Omit<Upload, 'blocksCount'>, blocksCount = 0): void {
-    if (!this.#rows.uploads.get(String(map))) this.#demandRoom(upload.atMs)
+    if (!this.#rows.uploads.get(String(map))) this.#requireRoom(upload.atMs)
     this.#rows.uploads.set(String(map), { ...upload, blocksCount })
   }
 
@@ -203,7 +203,7 @@ export class FileMaps {
     return blocks
   }
 
-  #demandRoom(atMs: number): void {
+  #requireRoom(atMs: number): void {
     for (const [map, upload] of [...this.#rows.uploads.entriesFrom('')]) {
       if (upload.atMs + UPLOAD_MS > atMs) continue
       this.#rows.uploads.delete(map)

@@ -30,7 +30,7 @@ export interface FindQuestion {
   readonly after: string
 }
 
-export interface FindSurroundings {
+export interface FindRuntime {
   readonly wallMs: number
   ownerOf(inode: number): PeerId
   /** Whether whoever asks may look into a directory. */
@@ -52,11 +52,7 @@ const expressions = new ExpressionCache()
  * Goes through what is below a directory, each thing before what is in it, and gives that for which an expression holds. Where one answer ends the next
  * begins behind its last path, by names alone: what comes and goes meanwhile is found or not, and what stays where it is is found once.
  */
-export function findBelow(
-  tree: Tree,
-  { directory, above, where, after }: FindQuestion,
-  around: FindSurroundings,
-): Found {
+export function findBelow(tree: Tree, { directory, above, where, after }: FindQuestion, around: FindRuntime): Found {
   const expression = expressions.parse(where)
   const found: { path: string; inode: number }[] = []
   let [seenCount, closedCount, weight, stepsLeft, last] = [0, 0, 0, STEPS_MAX, after]
@@ -88,7 +84,7 @@ interface Step {
 function* walk(
   tree: Tree,
   { directory, after }: Pick<FindQuestion, 'directory' | 'after'>,
-  { isOpen }: Pick<FindSurroundings, 'isOpen'>,
+  { isOpen }: Pick<FindRuntime, 'isOpen'>,
 ): Generator<Step, void, void> {
   const levels: { readonly above: string; readonly entries: Iterator<[string, number], void> }[] = []
   const enter = (at: number, above: string, behind: string): void =>

@@ -53,7 +53,7 @@ export class Locks {
     }
     const ranges = locked(this.#rows.get(own)?.ranges ?? [], wanted)
     if (ranges.length > RANGES_COUNT_MAX) throw posixError('ENOLCK', path, `it has ${RANGES_COUNT_MAX} locks already`)
-    if (!this.#rows.get(own)) this.#demandRoom(atMs, path)
+    if (!this.#rows.get(own)) this.#requireRoom(atMs, path)
     this.#rows.set(own, { untilMs: atMs + LOCK_MS, ranges })
   }
 
@@ -67,11 +67,11 @@ export class Locks {
   }
 
   renew(holder: LockHolder, atMs: number): void {
-    this.#rows.set(keyOf(holder), { ...this.demand(holder, atMs), untilMs: atMs + LOCK_MS })
+    this.#rows.set(keyOf(holder), { ...this.require(holder, atMs), untilMs: atMs + LOCK_MS })
   }
 
   /** `ENOLCK` where its locks are over, and others may have been there since. */
-  demand(holder: LockHolder, atMs: number): HeldLocks {
+  require(holder: LockHolder, atMs: number): HeldLocks {
     const held = this.#rows.get(keyOf(holder))
     if (held && atMs < held.untilMs) return held
     throw posixError(
@@ -95,7 +95,7 @@ export class Locks {
     }
   }
 
-  #demandRoom(atMs: number, path: string): void {
+  #requireRoom(atMs: number, path: string): void {
     if (this.#rows.size < HANDLES_COUNT_MAX) return
     for (const [key, { untilMs }] of [...this.#rows.entriesFrom('')]) if (untilMs <= atMs) this.#rows.delete(key)
     if (this.#rows.size >= HANDLES_COUNT_MAX)

@@ -1,4 +1,4 @@
-import { shape, type Given, type SortedTable } from '../../../overlay/index.ts'
+import { shape, type DefinedValue, type SortedTable } from '../../../overlay/index.ts'
 import type { Inode } from './rows.ts'
 
 /** What a tree is made of. */
@@ -34,7 +34,7 @@ export class PastTrees {
   }
 
   /** These of them, the newest first, as they follow from the present tree. */
-  snapshot(keys: readonly string[], present: TreeTables): Generator<Given, void, void> {
+  snapshot(keys: readonly string[], present: TreeTables): Generator<DefinedValue, void, void> {
     const trees = keys.map((past) => ({ past, tree: this.#trees.get(past)! }))
     const first = { inodes: present.inodes.clone(), entries: present.entries.clone() }
     return (function* () {
@@ -49,14 +49,14 @@ export class PastTrees {
   }
 
   /** Takes that, once the present tree is whole. */
-  restore(present: TreeTables): (chunk: Given) => void {
+  restore(present: TreeTables): (chunk: DefinedValue) => void {
     this.clear()
     let newest = present
     return (chunk) => {
       const { past } = readPast(chunk, 'chunk')
       const tree = this.#trees.get(past) ?? this.keep(past, newest)
       newest = tree
-      const { inodes, entries } = chunk as { readonly inodes?: Given; readonly entries?: Given }
+      const { inodes, entries } = chunk as { readonly inodes?: DefinedValue; readonly entries?: DefinedValue }
       if (inodes !== undefined) tree.inodes.change()(inodes)
       if (entries !== undefined) tree.entries.change()(entries)
     }

@@ -27,7 +27,7 @@ export function safeName(name: string): string {
 }
 
 /** Of a path of this machine that was listed and is not found: bytes that are no UTF-8 were read as U+FFFD. */
-export function demandUtf8(path: string): void {
+export function requireUtf8(path: string): void {
   if (path.includes('\uFFFD'))
     throw new RoostError('EINVAL', `${path}: names on the grid are UTF-8, and this one is not`, {
       hint: 'rename it; `convmv` does so for whole trees',

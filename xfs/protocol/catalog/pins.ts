@@ -45,7 +45,7 @@ export class Pins {
   }
 
   /** `EBUSY` where it is pinned. */
-  demandNone(inode: number, atMs: number, path: string): void {
+  requireNone(inode: number, atMs: number, path: string): void {
     if (this.of(inode, atMs).length > 0) throw posixError('EBUSY', path)
   }
 

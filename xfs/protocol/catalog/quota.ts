@@ -30,7 +30,7 @@ export class Quota {
   }
 
   /** `EDQUOT` where so much more is not there for this member. */
-  demand(moreBytes: number, { by, atMs, path }: Want): void {
+  require(moreBytes: number, { by, atMs, path }: Want): void {
     const { usedBytes, quotaBytes } = this.#volume
     if (moreBytes <= 0 || quotaBytes === undefined) return
     if (usedBytes + moreBytes > quotaBytes) throw posixError('EDQUOT', path)
@@ -39,7 +39,7 @@ export class Quota {
   }
 
   /** `EDQUOT` where with this quota reservations could not be kept. */
-  demandKept(quotaBytes: number, { atMs, path }: Omit<Want, 'by'>): void {
+  requireKept(quotaBytes: number, { atMs, path }: Omit<Want, 'by'>): void {
     const reservedBytes = this.#reservedBytes(atMs)
     if (reservedBytes > 0 && this.#volume.usedBytes + reservedBytes > quotaBytes)
       throw posixError('EDQUOT', path, `${reservedBytes} bytes are reserved, which that would not leave`)
@@ -59,7 +59,7 @@ export class Quota {
     const { by, atMs, path } = want
     if (this.#volume.quotaBytes === undefined)
       throw posixError('EINVAL', path, 'room is reserved out of a quota, and the volume has none')
-    this.demand(reservation.bytes, want)
+    this.require(reservation.bytes, want)
     if (this.reservations(atMs).filter(({ member }) => member !== by).length >= RESERVATIONS_COUNT_MAX)
       throw posixError('EDQUOT', path, `${RESERVATIONS_COUNT_MAX} members have reserved room already`)
     this.#rows.reservations.set(String(by), reservation)

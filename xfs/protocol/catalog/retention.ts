@@ -42,24 +42,24 @@ export class Retention {
     if (isOfFiles && tree.inode(inode).type === 'directory') throw posixError('EISDIR', path)
     switch (command.type) {
       case 'pin':
-        tree.demand('read', inode, by, path)
+        tree.require('read', inode, by, path)
         this.pins.pin(inode, { member: by, untilMs: atMs + command.forMs }, { atMs, path })
         break
       case 'unpin':
-        if (command.isAll) tree.demandOwner(inode, by, path)
+        if (command.isAll) tree.requireOwner(inode, by, path)
         for (const { member } of this.pins.of(inode, atMs))
           if (command.isAll || member === by) this.pins.unpin(inode, member)
         break
       case 'set-lifetime':
-        tree.demandRemovable(spot, by)
+        tree.requireRemovable(spot, by)
         this.setEnd(spot, command.forMs === undefined ? undefined : atMs + command.forMs)
         break
       case 'reserve':
-        tree.demand('write', inode, by, path)
+        tree.require('write', inode, by, path)
         this.quota.reserve({ bytes: command.bytes, untilMs: atMs + command.forMs }, { by, atMs, path })
         break
       case 'unreserve':
-        if (command.isAll) tree.demandOwner(ROOT, by, path)
+        if (command.isAll) tree.requireOwner(ROOT, by, path)
         for (const { member } of this.quota.reservations(atMs))
           if (command.isAll || member === by) this.quota.release(member)
     }

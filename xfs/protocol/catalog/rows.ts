@@ -1,4 +1,4 @@
-import { shape, SortedTable, type Given, type PeerId } from '../../../overlay/index.ts'
+import { shape, SortedTable, type DefinedValue, type PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
 import { Deadlines } from './deadlines.ts'
@@ -217,7 +217,7 @@ export class Rows {
     this.past.clear()
   }
 
-  snapshot(): Iterable<Given> {
+  snapshot(): Iterable<DefinedValue> {
     const drawings = this.#all.map((table) => table.snapshot())
     const keys = [...this.snapshots.entriesFrom('')].map(([key]) => key)
     const past = this.past.snapshot(keys, this)
@@ -227,14 +227,14 @@ export class Rows {
     })()
   }
 
-  restore(): (chunk: Given) => void {
+  restore(): (chunk: DefinedValue) => void {
     const takers = this.#all.map((table) => table.restore())
     const takePast = this.past.restore(this)
     const readTable = shape.record({ table: shape.optional(shape.integer(0, takers.length - 1)) })
     return (chunk) => {
       const { table } = readTable(chunk, 'chunk')
       if (table === undefined) takePast(chunk)
-      else takers[table]!((chunk as { readonly rows: Given }).rows)
+      else takers[table]!((chunk as { readonly rows: DefinedValue }).rows)
     }
   }
 }

@@ -37,7 +37,7 @@ export class Snapshots {
   }
 
   remove(name: string): void {
-    const key = this.#demand(name)
+    const key = this.#require(name)
     this.#rows.snapshots.delete(key)
     this.#rows.past.drop(key)
     this.#rows.released.set(key, 0)
@@ -58,7 +58,7 @@ export class Snapshots {
     const [first, name, ...rest] = at === ROOT || path.startsWith('/') ? namesOf(path) : []
     if (first !== SNAPSHOTS_NAME) return undefined
     if (name === undefined) return { tree: this.#listed(), place: { path: '/' } }
-    const tables = { ...this.#rows.past.get(this.#demand(name))!, volume: this.#rows.volume }
+    const tables = { ...this.#rows.past.get(this.#require(name))!, volume: this.#rows.volume }
     const below = `/${rest.join('/')}${wantsDirectory(path) ? '/' : ''}`
     return {
       tree: new Tree({ ...tables, groups: this.#rows.groups }, `/${SNAPSHOTS_NAME}/${name}`),
@@ -80,7 +80,7 @@ export class Snapshots {
     return tree
   }
 
-  #demand(name: string): string {
+  #require(name: string): string {
     const key = this.#find(name)
     if (key === undefined) throw posixError('ENOENT', `/${SNAPSHOTS_NAME}/${name}`, 'there is no such snapshot')
     return key

@@ -51,7 +51,7 @@ export class Tree {
       const name = names.pop()!
       const { type, parent } = this.inode(directory)
       if (type !== 'directory') throw posixError('ENOTDIR', path)
-      this.demand('enter', directory, by, path)
+      this.require('enter', directory, by, path)
       if (name === '.') continue
       if (name === '..') {
         directory = parent!
@@ -89,7 +89,7 @@ export class Tree {
   }
 
   /** `ENOTDIR` where a name that is to go is written with a slash and is a link: what goes would be the directory that it leads to. */
-  demandOwnName(place: Place, by: number): void {
+  requireOwnName(place: Place, by: number): void {
     if (!wantsDirectory(place.path)) return
     const { inode } = this.find({ ...place, path: withoutSlash(place.path) }, by, { isLink: true })
     if (inode !== undefined && this.inode(inode).type === 'link') throw posixError('ENOTDIR', place.path)
@@ -104,19 +104,19 @@ export class Tree {
   }
 
   /** `EACCES` where a member may not do that. */
-  demand(right: Right, number: number, by: number, path: string): void {
+  require(right: Right, number: number, by: number, path: string): void {
     if (!this.may(right, number, by)) throw posixError('EACCES', path)
   }
 
   /** `EPERM` for whoever is neither its owner nor the volume's. */
-  demandOwner(number: number, by: number, path: string): void {
+  requireOwner(number: number, by: number, path: string): void {
     if (by !== this.inode(number).owner && by !== this.#volumeOwner) throw posixError('EPERM', path)
   }
 
   /** Where something may be put that is not there yet. */
-  demandFree({ inode, name, path, directory }: Spot, by: number): string {
+  requireFree({ inode, name, path, directory }: Spot, by: number): string {
     if (inode !== undefined || name === undefined) throw posixError('EEXIST', path)
-    this.demand('write', directory, by, path)
+    this.require('write', directory, by, path)
     return name
   }
 
@@ -157,10 +157,10 @@ export class Tree {
   }
 
   /** What must hold for a name to be taken away: the right to change its directory, and in a sticky one to be an owner. */
-  demandRemovable({ directory, inode, path }: FoundSpot, by: number): void {
-    this.demand('write', directory, by, path)
+  requireRemovable({ directory, inode, path }: FoundSpot, by: number): void {
+    this.require('write', directory, by, path)
     const { mode, owner } = this.inode(directory)
-    if ((mode & STICKY) !== 0 && by !== owner) this.demandOwner(inode, by, path)
+    if ((mode & STICKY) !== 0 && by !== owner) this.requireOwner(inode, by, path)
   }
 
   /** Whether a directory is another, or somewhere in it. */

@@ -50,7 +50,7 @@ export class Vouching {
   }
 
   /** `SIGNATURE_REQUIRED` where a node has no member's word. */
-  demand(node: PeerId, member: PeerId, atMs: number): void {
+  require(node: PeerId, member: PeerId, atMs: number): void {
     if (atMs < (this.#rows.get(`${node}/${member}`)?.untilMs ?? 0)) return
     throw new RoostError('SIGNATURE_REQUIRED', `node ${node} has no word of member ${member} for this volume`, {
       hint: 'any `roost fs` command signs, which is good for a day',
@@ -61,10 +61,10 @@ export class Vouching {
     { volume, node, atMs: saidMs, nonce: drawn, signature }: Word,
     member: PeerId,
     { name, peer, atMs }: { readonly name: string; readonly peer: PeerId; readonly atMs: number },
-    { vo, surroundings }: { readonly vo: string; readonly surroundings: { readonly crypto: Pick<Crypto, 'verify'> } },
+    { vo, runtime }: { readonly vo: string; readonly runtime: { readonly crypto: Pick<Crypto, 'verify'> } },
   ): void {
     const signed = statementToSign(vo, { action: USE_ACTION, body: { volume, node }, atMs: saidMs, nonce: drawn })
-    if (volume !== name || node !== peer || !surroundings.crypto.verify(member, STATEMENT_CONTEXT, signed, signature))
+    if (volume !== name || node !== peer || !runtime.crypto.verify(member, STATEMENT_CONTEXT, signed, signature))
       throw new RoostError('SIGNATURE_INVALID', `member ${member} has not signed for node ${peer} and volume ${name}`)
     const key = `${node}/${member}`
     if (saidMs <= (this.#rows.get(key)?.saidMs ?? 0))

@@ -21,19 +21,19 @@ interface Signers {
 
 /** Checks what other nodes show to use objects of this one: a word of the volume's catalog, by one who keeps it. */
 export class Capabilities {
-  readonly #host: Pick<DataHost, 'surroundings'>
+  readonly #host: Pick<DataHost, 'runtime'>
   readonly #volumes: Volumes
   readonly #signers = new Map<VolumeId, { readonly signers: Promise<Signers>; readonly atMs: number }>()
   readonly #verified = new Set<string>()
 
-  constructor(host: Pick<DataHost, 'surroundings'>, volumes: Volumes) {
+  constructor(host: Pick<DataHost, 'runtime'>, volumes: Volumes) {
     this.#host = host
     this.#volumes = volumes
   }
 
   readonly check: CheckCapability = async (shown, caller, name, right) => {
     const capability = read(shown, name.volume)
-    const { wallMs } = this.#host.surroundings
+    const { wallMs } = this.#host.runtime
     checkCapability(capability, { caller, name, right }, { wallMs, crypto: { verify: this.#verify } })
     const { signer, volume, epoch = 0 } = capability
     let known = await this.#signersOf(volume, SIGNERS_MS)
@@ -46,14 +46,14 @@ export class Capabilities {
   readonly #verify: Crypto['verify'] = (signer, context, granted, signature) => {
     const shown = `${JSON.stringify(granted)} ${signature.join()}`
     if (this.#verified.has(shown)) return true
-    if (!this.#host.surroundings.crypto.verify(signer, context, granted, signature)) return false
+    if (!this.#host.runtime.crypto.verify(signer, context, granted, signature)) return false
     this.#verified.add(shown)
     if (this.#verified.size > VERIFIED_COUNT_MAX) this.#verified.delete(this.#verified.values().next().value!)
     return true
   }
 
   #signersOf(volume: VolumeId, ageMsMax: number): Promise<Signers> {
-    const { nowMs } = this.#host.surroundings
+    const { nowMs } = this.#host.runtime
     const before = this.#signers.get(volume)
     if (before && nowMs - before.atMs < ageMsMax) return before.signers
     const signers = this.#ask(volume)

@@ -62,16 +62,16 @@ export class Caretaker {
   }
 
   async #look(): Promise<void> {
-    const { surroundings } = this.#dependencies.host
+    const { runtime } = this.#dependencies.host
     const led = this.#dependencies.volumes.led()
     for (const name of this.#dueMs.keys()) if (!led.some(({ volume }) => volume.name === name)) this.#dueMs.delete(name)
     for (const { volume, catalog } of led) {
-      const startMs = surroundings.nowMs
+      const startMs = runtime.nowMs
       // What changes while it is looked after makes another map.
       const dueMs = this.#dueMs
       if (this.#isStopped || startMs < (dueMs.get(volume.name) ?? 0)) continue
       const restMs = await this.#tend(volume, catalog)
-      dueMs.set(volume.name, surroundings.nowMs + restMs)
+      dueMs.set(volume.name, runtime.nowMs + restMs)
     }
   }
 
@@ -82,9 +82,9 @@ export class Caretaker {
       // Keepers first: health that names no copy on a node is to mean that the node can go.
       if (await tendKeepers({ host, absences: this.#absences, stores }, volume)) return 0
       if (catalog.hasRemains) await this.#tidy(volume)
-      const startMs = host.surroundings.nowMs
+      const startMs = host.runtime.nowMs
       const isWhole = await repair.round(volume, catalog)
-      const tookMs = host.surroundings.nowMs - startMs
+      const tookMs = host.runtime.nowMs - startMs
       if (isWhole && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
       const isWell = isWhole && !catalog.volume?.hasSurplus
       return isWell ? Math.max(TEND_MS, REST_FACTOR * tookMs) : Math.max(AGAIN_MS, tookMs)
@@ -96,9 +96,9 @@ export class Caretaker {
 
   /** Has the catalog end what is over, and forget what is gone. */
   async #tidy(volume: Volume): Promise<void> {
-    const { self, surroundings } = this.#dependencies.host
+    const { self, runtime } = this.#dependencies.host
     for (let isAll = false; !isAll && !this.#isStopped;) {
-      const said = { by: self, atMs: Math.floor(surroundings.wallMs) }
+      const said = { by: self, atMs: Math.floor(runtime.wallMs) }
       isAll = (await volume.tell('tidied', { type: 'tidy', ...said })).isAll
     }
   }

@@ -27,7 +27,7 @@ const COLLECT_MS = 3_600_000
 const MISSING_COUNT_MAX = 10_000
 
 export interface CollectorDependencies {
-  readonly host: Pick<DataHost, 'surroundings' | 'log' | 'sleep'>
+  readonly host: Pick<DataHost, 'runtime' | 'log' | 'sleep'>
   readonly store: ObjectStore
   readonly volumes: Pick<Volumes, 'of' | 'list'>
   readonly losses: Losses
@@ -94,12 +94,12 @@ export class Collector {
 
   async #collectOf(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
     const { store, host } = this.#dependencies
-    const { surroundings } = host
+    const { runtime } = host
     if (!(await this.#isWhole(volume))) return
     let removedCount = 0
     for await (const name of store.names(volume)) {
       const key = `${volume}/${name.hash}`
-      const { nowMs, wallMs } = surroundings
+      const { nowMs, wallMs } = runtime
       const seen = this.#unwanted.get(key)
       // By a clock that was set back, what was put since would look older than that.
       const isSetBack = seen && wallMs - seen.wallMs < nowMs - seen.nowMs - CLOCKS_APART_MS
@@ -132,7 +132,7 @@ export class Collector {
       catalog.ask('volume', { type: 'volume' }),
       catalog.ask('health', { type: 'health' }),
     ])
-    const { wallMs } = this.#dependencies.host.surroundings
+    const { wallMs } = this.#dependencies.host.runtime
     const isKnown = id === volume && health !== undefined && wallMs - health.atMs < HEALTH_MS_MAX
     return isKnown && health.byCopies.slice(0, copiesCount).every((count) => count === 0)
   }
@@ -143,8 +143,8 @@ export class Collector {
   ): Promise<{ readonly wanted: ReadonlySet<number>; readonly missing: readonly string[] }> {
     const { store } = this.#dependencies
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
-    const { surroundings } = this.#dependencies.host
-    const untilMs = surroundings.nowMs + READ_MS_MAX
+    const { runtime } = this.#dependencies.host
+    const untilMs = runtime.nowMs + READ_MS_MAX
     const wanted = new Set<number>()
     const missing: string[] = []
     for (let from: string | undefined = ''; from !== undefined;) {
@@ -153,7 +153,7 @@ export class Collector {
         wanted.add(numberOf(hash))
         if (missing.length < MISSING_COUNT_MAX && !(await store.has({ volume, hash }))) missing.push(hash)
       }
-      if (surroundings.nowMs > untilMs) throw new Error('reading the catalog takes too long')
+      if (runtime.nowMs > untilMs) throw new Error('reading the catalog takes too long')
       from = next
     }
     return { wanted, missing }

@@ -84,7 +84,7 @@ export class Copies {
           const capability = await volume.capability('write', host.self)
           const kept = await this.#confirm(piece, staying, { volume: id, capability })
           for (const store of piece.stores.filter((one) => !staying.includes(one))) {
-            const said = { by: host.self, atMs: Math.floor(host.surroundings.wallMs) }
+            const said = { by: host.self, atMs: Math.floor(host.runtime.wallMs) }
             await volume.tell('done', { type: 'drop-copy', ...said, ...piece.place, store, kept })
             droppedCount++
           }
@@ -97,7 +97,7 @@ export class Copies {
       from = next
     }
     if (droppedCount > 0) host.log.info({ volume: volume.name, droppedCount }, 'copies are given up that are too many')
-    const said = { by: host.self, atMs: Math.floor(host.surroundings.wallMs) }
+    const said = { by: host.self, atMs: Math.floor(host.runtime.wallMs) }
     if (failedCount === 0) await volume.tell('done', { type: 'trimmed', ...said })
   }
 

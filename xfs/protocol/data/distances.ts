@@ -1,4 +1,4 @@
-import type { PeerId, Surroundings } from '../../../overlay/index.ts'
+import type { PeerId, Runtime } from '../../../overlay/index.ts'
 
 /** How long a measure holds; then the store is tried again as if it were near. */
 const MEASURED_MS = 300_000
@@ -11,15 +11,15 @@ const MEASURED_COUNT_MAX = 1_000
 
 /** How far stores are: the least that an answer took lately, which is what the way costs when nobody waits on it (as BBR's RTprop: Cardwell and others, 2016). */
 export class Distances {
-  readonly #surroundings: Pick<Surroundings, 'nowMs'>
+  readonly #runtime: Pick<Runtime, 'nowMs'>
   readonly #measures = new Map<PeerId, { leastMs: number; count: number; readonly sinceMs: number }>()
 
-  constructor(surroundings: Pick<Surroundings, 'nowMs'>) {
-    this.#surroundings = surroundings
+  constructor(runtime: Pick<Runtime, 'nowMs'>) {
+    this.#runtime = runtime
   }
 
   add(store: PeerId, tookMs: number): void {
-    const measure = this.#measureOf(store) ?? { leastMs: tookMs, count: 0, sinceMs: this.#surroundings.nowMs }
+    const measure = this.#measureOf(store) ?? { leastMs: tookMs, count: 0, sinceMs: this.#runtime.nowMs }
     measure.leastMs = Math.min(measure.leastMs, tookMs)
     measure.count++
     this.#measures.set(store, measure)
@@ -40,6 +40,6 @@ export class Distances {
 
   #measureOf(store: PeerId) {
     const measure = this.#measures.get(store)
-    return measure && this.#surroundings.nowMs - measure.sinceMs < MEASURED_MS ? measure : undefined
+    return measure && this.#runtime.nowMs - measure.sinceMs < MEASURED_MS ? measure : undefined
   }
 }

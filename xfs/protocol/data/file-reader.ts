@@ -14,7 +14,7 @@ const AHEAD_COUNT = 8
 const GET_MS = 10_000
 
 export interface FileReaderDependencies {
-  readonly host: Pick<DataHost, 'self' | 'surroundings' | 'log' | 'sleep'>
+  readonly host: Pick<DataHost, 'self' | 'runtime' | 'log' | 'sleep'>
   readonly objects: Objects
   readonly stores: Stores
 }
@@ -117,7 +117,7 @@ export class FileReader {
   /** In the order in which they would be asked now. */
   nearestFirst(places: readonly PeerId[]): PeerId[] {
     const { host, stores } = this.#dependencies
-    const others = shuffle([...places], host.surroundings.rng).filter((store) => store !== host.self)
+    const others = shuffle([...places], host.runtime.rng).filter((store) => store !== host.self)
     const ownFirst = places.includes(host.self) ? [host.self, ...others] : others
     return stores.goodFirst(this.hedging.quickFirst(ownFirst))
   }

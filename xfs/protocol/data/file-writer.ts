@@ -31,7 +31,7 @@ const LATE_COPIES_MS = 2_000
 const FULL_CODES: ReadonlySet<string> = new Set(['STORE_FULL', 'DISK_FULL'])
 
 export interface FileWriterDependencies {
-  readonly host: Pick<DataHost, 'surroundings' | 'log' | 'sleep' | 'hash'>
+  readonly host: Pick<DataHost, 'runtime' | 'log' | 'sleep' | 'hash'>
   readonly objects: Objects
   readonly stores: Stores
 }
@@ -113,7 +113,7 @@ export class FileWriter {
         }
         // For a small file to ask first costs as much as to try.
         if (unnamed.length === 0 && bytes.length === OBJECT_BYTES_MAX) {
-          await demandWritable(volume, {
+          await requireWritable(volume, {
             path,
             sizeBytes: Math.max(expectedBytes, sizeBytes + bytes.length),
             ifVersion,
@@ -169,7 +169,7 @@ export class FileWriter {
   /** Gives an object to its stores, the next ones in turn where some fail. What is nothing but zeros needs none. */
   async #send(volume: UsedVolume, bytes: Uint8Array, { path, offers, resumption, signal }: Way): Promise<Sent> {
     const { objects, stores, host } = this.#dependencies
-    const sinceMs = host.surroundings.nowMs
+    const sinceMs = host.runtime.nowMs
     const [{ id, copiesCount, quorumCount, stripeCount }, sealer] = await Promise.all([
       volume.known(),
       volume.sealer(),
@@ -231,9 +231,9 @@ export class FileWriter {
   /** Resolves once enough stores have each of them. */
   async settle<Some extends Sent>(unnamed: readonly Some[]): Promise<readonly Some[]> {
     await Promise.all(unnamed.map(({ enough }) => enough))
-    const { surroundings, sleep } = this.#dependencies.host
+    const { runtime, sleep } = this.#dependencies.host
     await Promise.race([sleep(LATE_COPIES_MS), Promise.all(unnamed.map(({ all }) => all))])
-    const { nowMs } = surroundings
+    const { nowMs } = runtime
     if (unnamed[0] && nowMs - unnamed[0].sinceMs > UNNAMED_MS_MAX)
       throw new RoostError(
         'TIMEOUT',
@@ -244,7 +244,7 @@ export class FileWriter {
 }
 
 /** Fails as the file would at its end, if it were as long as this. */
-async function demandWritable(
+async function requireWritable(
   volume: UsedVolume,
   {
     path,

@@ -5,7 +5,7 @@ import type { AskObjects, Objects, PutOptions, TransferOptions } from './objects
 import type { OwnObjects } from './own-objects.ts'
 
 export interface GridObjectsDependencies {
-  readonly host: Pick<DataHost, 'self' | 'surroundings' | 'hash'>
+  readonly host: Pick<DataHost, 'self' | 'runtime' | 'hash'>
   readonly own: OwnObjects
   readonly ask: AskObjects
 }
@@ -32,7 +32,7 @@ export class GridObjects implements Objects {
     const signature = await ask(store, { method: 'put', name, capability }, body, options)
     const { volume, hash } = name
     const acknowledgement = { volume, hash, store, bytesCount: bytes.length, signature }
-    if (isAcknowledged(acknowledgement, host.surroundings.crypto)) return acknowledgement
+    if (isAcknowledged(acknowledgement, host.runtime.crypto)) return acknowledgement
     throw new RoostError('SIGNATURE_INVALID', `${store} did not sign for the object ${hash}`)
   }
 

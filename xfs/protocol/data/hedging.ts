@@ -39,7 +39,7 @@ type Outcome<Result> =
  * many may be.)
  */
 export class Hedging {
-  readonly #host: Pick<DataHost, 'surroundings' | 'sleep'>
+  readonly #host: Pick<DataHost, 'runtime' | 'sleep'>
   readonly #isOff: boolean
   readonly #distances: Distances
   readonly #times = new RecentTimes()
@@ -48,10 +48,10 @@ export class Hedging {
   #leftCount = SECONDS_COUNT_MAX
   #secondsCount = 0
 
-  constructor(host: Pick<DataHost, 'surroundings' | 'sleep'>, { isOff = false }: HedgingOptions = {}) {
+  constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, { isOff = false }: HedgingOptions = {}) {
     this.#host = host
     this.#isOff = isOff
-    this.#distances = new Distances(host.surroundings)
+    this.#distances = new Distances(host.runtime)
   }
 
   /** Requests that went to a second store because the first was late. */
@@ -61,7 +61,7 @@ export class Hedging {
 
   /** The same ones, near ones first, and those last that were late lately. */
   quickFirst(stores: readonly PeerId[]): PeerId[] {
-    const sinceMs = this.#host.surroundings.nowMs - PROBATION_MS
+    const sinceMs = this.#host.runtime.nowMs - PROBATION_MS
     const lateAtMs = (store: PeerId): number => Math.max(sinceMs, this.#lateAtMs.get(store) ?? sinceMs)
     return this.#distances.nearFirst(stores).sort((one, other) => lateAtMs(one) - lateAtMs(other))
   }
@@ -75,7 +75,7 @@ export class Hedging {
     ask: (store: PeerId, signal: AbortSignalLike) => Promise<Result>,
     { signal, onFailure }: { readonly signal: AbortSignalLike; onFailure(store: PeerId, thrown: unknown): void },
   ): Promise<Result> {
-    const { surroundings, sleep } = this.#host
+    const { runtime, sleep } = this.#host
     const left = [...stores]
     const failed = new Set<PeerId>()
     const ending = new Ending(signal)
@@ -87,7 +87,7 @@ export class Hedging {
         (result) => ({ store, result }),
         (thrown: unknown) => ({ store, thrown }),
       )
-      asked.set(store, { sinceMs: surroundings.nowMs, outcome })
+      asked.set(store, { sinceMs: runtime.nowMs, outcome })
     }
     this.#leftCount = Math.min(this.#leftCount + SECOND_SHARE, SECONDS_COUNT_MAX)
     // Once: a third store is asked only where others fail. When the node stops so do the requests.
@@ -106,11 +106,11 @@ export class Hedging {
         }
         if ('result' in outcome) {
           // Those that are given up would have taken so long at least: without them only quick answers would be known.
-          for (const { sinceMs } of asked.values()) this.#times.add(surroundings.nowMs - sinceMs)
+          for (const { sinceMs } of asked.values()) this.#times.add(runtime.nowMs - sinceMs)
           const askedMs = asked.get(outcome.store)!.sinceMs
           // Of one that was asked later than who answered nothing is learned.
           for (const [store, { sinceMs }] of asked)
-            if (sinceMs <= askedMs) this.#distances.add(store, surroundings.nowMs - sinceMs)
+            if (sinceMs <= askedMs) this.#distances.add(store, runtime.nowMs - sinceMs)
           return outcome.result
         }
         asked.delete(outcome.store)
@@ -141,7 +141,7 @@ export class Hedging {
 
   #wasLate(store: PeerId): void {
     this.#lateAtMs.delete(store)
-    this.#lateAtMs.set(store, this.#host.surroundings.nowMs)
+    this.#lateAtMs.set(store, this.#host.runtime.nowMs)
     if (this.#lateAtMs.size > PROBATION_COUNT_MAX) this.#lateAtMs.delete(this.#lateAtMs.keys().next().value!)
   }
 }

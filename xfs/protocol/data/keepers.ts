@@ -11,18 +11,18 @@ export const KEEPERS_COUNT = 3
 const REPLACE_MS = 10 * 60_000
 const POLL_MS = 25
 
-type Surroundings = Pick<DataHost, 'self' | 'nodes' | 'groups' | 'surroundings'>
+type Runtime = Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime'>
 
 /** Who is to keep a new catalog with this node: two others, of other zones where there are some; or nobody, since of two either would stop both. */
 export function chooseKeepers(
-  host: Surroundings,
+  host: Runtime,
   except: ReadonlySet<PeerId> = new Set([host.self]),
   among: readonly { readonly id: PeerId }[] = host.nodes.list(),
 ): PeerId[] {
   const spares = among.filter(({ id }) => host.nodes.get(id)?.state === 'alive' && !except.has(id))
   const wantedCount = KEEPERS_COUNT - except.size
   if (except.size === 1 && spares.length < wantedCount) return []
-  const drawn = shuffle(spares, host.surroundings.rng).map(({ id }) => ({ id, zone: zoneOf(host, id) }))
+  const drawn = shuffle(spares, host.runtime.rng).map(({ id }) => ({ id, zone: zoneOf(host, id) }))
   return zoneByZone(
     drawn,
     Array.from(except, (id) => zoneOf(host, id)),
@@ -31,20 +31,20 @@ export function chooseKeepers(
 
 /** Resolves once all count who were named, or after so long. */
 export async function joined(
-  { groups, surroundings, sleep }: Pick<DataHost, 'groups' | 'surroundings' | 'sleep'>,
+  { groups, runtime, sleep }: Pick<DataHost, 'groups' | 'runtime' | 'sleep'>,
   { kind, name }: Pick<GroupState, 'kind' | 'name'>,
   timeoutMs: number,
 ): Promise<void> {
-  const untilMs = surroundings.nowMs + timeoutMs
+  const untilMs = runtime.nowMs + timeoutMs
   const isWhole = (): boolean => {
     const group = groups.list().find((one) => one.kind === kind && one.name === name)
     return group === undefined || group.configuration.learners.length === 0
   }
-  while (!isWhole() && surroundings.nowMs < untilMs) await sleep(POLL_MS)
+  while (!isWhole() && runtime.nowMs < untilMs) await sleep(POLL_MS)
 }
 
 export interface KeepersCare {
-  readonly host: Surroundings & Pick<DataHost, 'log'>
+  readonly host: Runtime & Pick<DataHost, 'log'>
   readonly absences: Absences
   readonly stores: Stores
 }

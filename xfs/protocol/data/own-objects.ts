@@ -5,7 +5,7 @@ import type { GetOptions, MakeRoom, ObjectStore } from './object-store.ts'
 import type { CheckCapability, ObjectRequest } from './objects.ts'
 
 export interface OwnObjectsDependencies {
-  readonly host: Pick<DataHost, 'self' | 'surroundings'>
+  readonly host: Pick<DataHost, 'self' | 'runtime'>
   readonly store: ObjectStore
   readonly check: CheckCapability
 }
@@ -24,7 +24,7 @@ export class OwnObjects {
     await check(capability, caller, name, 'write')
     const bytes = body.length === 0 && (await store.has(name)) ? await store.get(name) : body
     await store.put(name, bytes)
-    return acknowledge(name, bytes.length, { self: host.self, crypto: host.surroundings.crypto })
+    return acknowledge(name, bytes.length, { self: host.self, crypto: host.runtime.crypto })
   }
 
   async get(caller: PeerId, capability: unknown, name: ObjectName, options?: GetOptions): Promise<Uint8Array> {

@@ -19,7 +19,7 @@ const COPY_EFFORT_BYTES = 262_144
 const DAMAGED_COUNT_MAX = 10_000
 
 export interface RepairDependencies {
-  readonly host: Pick<DataHost, 'self' | 'nodes' | 'surroundings' | 'log' | 'sleep'>
+  readonly host: Pick<DataHost, 'self' | 'nodes' | 'runtime' | 'log' | 'sleep'>
   readonly objects: Objects
   readonly stores: Stores
 }
@@ -54,13 +54,13 @@ export class Repair {
 
   constructor(dependencies: RepairDependencies) {
     this.#dependencies = dependencies
-    this.#sinceMs = dependencies.host.surroundings.nowMs
+    this.#sinceMs = dependencies.host.runtime.nowMs
   }
 
   /** A store has lost an object, which the next round will make up for. */
   damaged(volume: VolumeId, { store, hash }: { readonly store: PeerId; readonly hash: string }): void {
     const damaged = this.#damagedIn(volume)
-    if (damaged.size < DAMAGED_COUNT_MAX) damaged.set(`${store} ${hash}`, this.#dependencies.host.surroundings.nowMs)
+    if (damaged.size < DAMAGED_COUNT_MAX) damaged.set(`${store} ${hash}`, this.#dependencies.host.runtime.nowMs)
   }
 
   /** As the last round found it, with how far that is where it still makes copies. */
@@ -71,7 +71,7 @@ export class Repair {
   /** False where copies were missing, be it that they have been made. */
   async round(volume: Volume, catalog: Catalog): Promise<boolean> {
     const { host } = this.#dependencies
-    const startMs = host.surroundings.nowMs
+    const startMs = host.runtime.nowMs
     const round = await this.#begin(volume, catalog)
     if (!round) return true
     const work: Work = { count: 0, bytes: 0, replaced: new Set() }
@@ -129,13 +129,13 @@ export class Repair {
 
   /** Meanwhile the volume's health says what is left, and how long that takes at the pace so far. */
   #mendAll(round: Round, found: Health, work: Work): Promise<Health> {
-    const { surroundings, sleep } = this.#dependencies.host
-    const startMs = surroundings.nowMs
+    const { runtime, sleep } = this.#dependencies.host
+    const startMs = runtime.nowMs
     let [repairedCount, copiedBytes] = [0, 0]
     const publish = (): void => {
       const [leftCount, leftBytes] = [Math.max(0, work.count), Math.max(0, work.bytes)]
       const share = (leftBytes + leftCount * COPY_EFFORT_BYTES) / (copiedBytes + repairedCount * COPY_EFFORT_BYTES)
-      const left = repairedCount > 0 && { leftMs: Math.ceil(share * (surroundings.nowMs - startMs)) }
+      const left = repairedCount > 0 && { leftMs: Math.ceil(share * (runtime.nowMs - startMs)) }
       const repairing = { leftCount, leftBytes, ...left, replaced: [...work.replaced] }
       this.#healths.set(round.id, { ...found, repairedCount, failedCount: 0, repairing })
     }
@@ -147,7 +147,7 @@ export class Repair {
       work.count -= standing.missingCount
       work.bytes -= standing.missingCount * standing.bytes
       publish()
-      const aheadMs = startMs + copiedBytes / BYTES_PER_MS_MAX - surroundings.nowMs
+      const aheadMs = startMs + copiedBytes / BYTES_PER_MS_MAX - runtime.nowMs
       if (aheadMs > 0) await sleep(aheadMs)
       return madeCount
     })
@@ -203,8 +203,8 @@ export class Repair {
   }
 
   get #said(): { readonly by: PeerId; readonly atMs: number } {
-    const { self, surroundings } = this.#dependencies.host
-    return { by: self, atMs: Math.floor(surroundings.wallMs) }
+    const { self, runtime } = this.#dependencies.host
+    return { by: self, atMs: Math.floor(runtime.wallMs) }
   }
 }
 

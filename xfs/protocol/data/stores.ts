@@ -18,19 +18,19 @@ const FAILED_COUNT_MAX = 1_000
 
 /** Who takes objects, and how they have done lately. */
 export class Stores {
-  readonly #host: Pick<DataHost, 'nodes' | 'surroundings'>
+  readonly #host: Pick<DataHost, 'nodes' | 'runtime'>
   readonly #failedMs = new Map<PeerId, number>()
   #offers: readonly StoreOffer[] = []
   #atMs = Number.NEGATIVE_INFINITY
   #finding: Promise<void> | undefined
 
-  constructor(host: Pick<DataHost, 'nodes' | 'surroundings'>) {
+  constructor(host: Pick<DataHost, 'nodes' | 'runtime'>) {
     this.#host = host
   }
 
   /** Nodes with room, none where there are none. Who asks waits only while none are known. */
   async offers(): Promise<readonly StoreOffer[]> {
-    if (this.#host.surroundings.nowMs - this.#atMs > FRESH_MS || this.#offers.length === 0) {
+    if (this.#host.runtime.nowMs - this.#atMs > FRESH_MS || this.#offers.length === 0) {
       const finding = this.renew()
       if (this.#offers.length === 0) await finding
       else finding.catch(() => {})
@@ -52,7 +52,7 @@ export class Stores {
 
   failed(store: PeerId): void {
     this.#failedMs.delete(store)
-    this.#failedMs.set(store, this.#host.surroundings.nowMs)
+    this.#failedMs.set(store, this.#host.runtime.nowMs)
     if (this.#failedMs.size > FAILED_COUNT_MAX) this.#failedMs.delete(this.#failedMs.keys().next().value!)
   }
 
@@ -63,17 +63,17 @@ export class Stores {
 
   /** It failed lately, and has not come back since; or it is away. */
   #isAvoided(store: PeerId): boolean {
-    const { nodes, surroundings } = this.#host
+    const { nodes, runtime } = this.#host
     const { state, sinceMs = 0 } = nodes.get(store) ?? {}
     const failedMs = this.#failedMs.get(store) ?? Number.NEGATIVE_INFINITY
-    const hasFailed = failedMs > sinceMs && surroundings.nowMs - failedMs < AVOIDED_MS
+    const hasFailed = failedMs > sinceMs && runtime.nowMs - failedMs < AVOIDED_MS
     return hasFailed || state === 'dead' || state === 'left'
   }
 
   async #find(): Promise<void> {
     const where = `${ROOM_ATTRIBUTE} >= ${OBJECT_BYTES_MAX}`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
-    this.#atMs = this.#host.surroundings.nowMs
+    this.#atMs = this.#host.runtime.nowMs
     this.#offers = candidates.map(({ id, attributes }) => {
       const { [ROOM_ATTRIBUTE]: freeBytes, Zone: zone } = attributes
       return { id, freeBytes: Number(freeBytes), ...(typeof zone === 'string' && { zone }) }

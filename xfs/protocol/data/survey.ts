@@ -36,11 +36,11 @@ export interface SurveyOptions {
 
 /** How the objects of a volume stand. It looks, and changes nothing. */
 export class Survey {
-  readonly #host: Pick<DataHost, 'self' | 'nodes' | 'surroundings'>
+  readonly #host: Pick<DataHost, 'self' | 'nodes' | 'runtime'>
   readonly #catalog: Catalog
   readonly #options: SurveyOptions
 
-  constructor(host: Pick<DataHost, 'self' | 'nodes' | 'surroundings'>, catalog: Catalog, options: SurveyOptions) {
+  constructor(host: Pick<DataHost, 'self' | 'nodes' | 'runtime'>, catalog: Catalog, options: SurveyOptions) {
     this.#host = host
     this.#catalog = catalog
     this.#options = options
@@ -98,8 +98,8 @@ export class Survey {
 
   #isAway(store: PeerId, forMs: number): boolean {
     if (this.isThere(store)) return false
-    const { nodes, surroundings } = this.#host
+    const { nodes, runtime } = this.#host
     const { state, sinceMs = this.#options.sinceMs } = nodes.get(store) ?? {}
-    return state === 'left' || surroundings.nowMs - sinceMs >= forMs
+    return state === 'left' || runtime.nowMs - sinceMs >= forMs
   }
 }

@@ -21,9 +21,9 @@ export interface Member {
 export class UsedVolume {
   readonly #volume: Volume
   readonly #member: Member
-  readonly #host: Pick<DataHost, 'surroundings'>
+  readonly #host: Pick<DataHost, 'runtime'>
 
-  constructor(volume: Volume, member: Member, host: Pick<DataHost, 'surroundings'>) {
+  constructor(volume: Volume, member: Member, host: Pick<DataHost, 'runtime'>) {
     this.#volume = volume
     this.#member = member
     this.#host = host
@@ -96,6 +96,6 @@ export class UsedVolume {
   }
 
   get #atMs(): number {
-    return Math.floor(this.#host.surroundings.wallMs)
+    return Math.floor(this.#host.runtime.wallMs)
   }
 }

@@ -67,11 +67,11 @@ export class Volumes {
 
   /** Keeps catalogs on this node from now on: those that it has, and those that it is chosen for. */
   async keep(care: Pick<CatalogKeeper, 'health' | 'damaged' | 'tend'>): Promise<void> {
-    const { groups, surroundings, trust, policy } = this.#host
+    const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
       this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
     await groups.register(VOLUMES_KIND, () => {
-      const catalog = new Catalog({ surroundings, vo: trust.vo, policy, members, ...care })
+      const catalog = new Catalog({ runtime, vo: trust.vo, policy, members, ...care })
       this.#catalogs.push(catalog)
       return catalog
     })
@@ -104,23 +104,23 @@ export class Volumes {
 
   /** `EEXIST` where there is one of this name. */
   async make(name: string, { id: by, word }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
-    const { surroundings, log } = this.#host
+    const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `nobody has signed for the volume ${name}`)
     const { quotaBytes, keyId, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
-      atMs: Math.floor(surroundings.wallMs),
-      id: `${name}-${digits(surroundings.rng)}`,
+      atMs: Math.floor(runtime.wallMs),
+      id: `${name}-${digits(runtime.rng)}`,
       word,
       isAttested: true,
-      secret: Uint8Array.from({ length: SECRET_BYTES }, () => surroundings.rng.below(256)),
+      secret: Uint8Array.from({ length: SECRET_BYTES }, () => runtime.rng.below(256)),
       ...rest,
       ...(quotaBytes !== undefined && { quotaBytes }),
       ...(keyId && { keyId }),
     }
     // Its catalog would refuse it too, and stay behind without a volume.
-    this.#host.policy.demand(makingRequest(found))
+    this.#host.policy.authorize(makingRequest(found))
     await this.#create(name)
     const volume = this.of(name)
     await volume.tell('entry', found)
@@ -191,14 +191,14 @@ export class Volume {
     // One that was made anew under this name is another one.
     if (info.id !== this.#info?.id || info.epoch !== this.#info.epoch) this.#capabilities.clear()
     this.#info = info
-    this.#infoMs = this.#host.surroundings.nowMs
+    this.#infoMs = this.#host.runtime.nowMs
     return info
   }
 
   /** As it was a moment ago, or the last time that its catalog answered: what it is called in stores, and its policy. */
   async known(): Promise<VolumeInfo> {
     const before = this.#info
-    if (before && this.#host.surroundings.nowMs - this.#infoMs < KNOWN_MS) return before
+    if (before && this.#host.runtime.nowMs - this.#infoMs < KNOWN_MS) return before
     this.#renewing ??= this.info().finally(() => (this.#renewing = undefined))
     if (!before) return this.#renewing
     const renewed = this.#renewing.catch((thrown: unknown) => {
@@ -229,7 +229,7 @@ export class Volume {
 
   /** With which this node may use the volume's objects. */
   capability(right: Capability['right'], by: PeerId): Promise<Capability> {
-    const { nowMs, wallMs } = this.#host.surroundings
+    const { nowMs, wallMs } = this.#host.runtime
     const key = `${right} ${by}`
     const before = this.#capabilities.get(key)
     // Stores go by their clocks: all machines that slept take it for over when they wake up.
@@ -247,7 +247,7 @@ export class Volume {
   doubtCapability(right: Capability['right'], by: PeerId): void {
     const key = `${right} ${by}`
     const { atMs = 0 } = this.#capabilities.get(key) ?? {}
-    if (this.#host.surroundings.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
+    if (this.#host.runtime.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
   }
 
   /** A name that nobody has heard of is looked for briefly; a catalog that is known is waited for. */

@@ -40,7 +40,7 @@ const CHANGED_COUNT_MAX = 65_536
 const TRIES_COUNT_MAX = 100
 
 export interface HandleDependencies {
-  readonly host: Pick<DataHost, 'surroundings' | 'sleep'>
+  readonly host: Pick<DataHost, 'runtime' | 'sleep'>
   readonly reader: FileReader
   readonly writer: FileWriter
   readonly stores: Stores
@@ -114,7 +114,7 @@ export class FileHandle {
     this.#path = path
     this.#ending = new Ending(options.signal)
     this.#mode = options.mode
-    this.#number = dependencies.host.surroundings.rng.below(2 ** 32)
+    this.#number = dependencies.host.runtime.rng.below(2 ** 32)
     this.#place = { path }
     this.#see(file)
   }
@@ -311,7 +311,7 @@ export class FileHandle {
 
   /** Puts once more what the catalog has not heard of for too long. */
   async #renew(): Promise<void> {
-    if (this.#dependencies.host.surroundings.nowMs - this.#sentMs < UNNAMED_MS_MAX) return
+    if (this.#dependencies.host.runtime.nowMs - this.#sentMs < UNNAMED_MS_MAX) return
     for (const number of this.#buffered) this.#changed.get(number)!.retake()
     const old = [...this.#unnamed]
     this.#unnamed.clear()
@@ -352,7 +352,7 @@ export class FileHandle {
 
   #send(bytes: Uint8Array): Promise<Sent> {
     const { stores, writer, host } = this.#dependencies
-    this.#sentMs = Math.min(this.#sentMs, host.surroundings.nowMs)
+    this.#sentMs = Math.min(this.#sentMs, host.runtime.nowMs)
     // The same for all that are named together: a command may name only so many.
     this.#offers ??= stores.offers()
     const sending = this.#offers.then(async (offers) => {

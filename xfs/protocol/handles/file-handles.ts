@@ -63,7 +63,7 @@ export class FileHandles {
     body: AsyncIterable<Uint8Array>,
     options: PartOptions,
   ): Promise<Entry> {
-    const { surroundings, sleep } = this.#dependencies.host
+    const { runtime, sleep } = this.#dependencies.host
     const open = (): Promise<FileHandle> => this.open(volume, path, { ...options, isOfPath: true, isStrict: true })
     let handle = await open()
     try {
@@ -75,7 +75,7 @@ export class FileHandles {
         } catch (thrown) {
           const isOther = asRoostError(thrown).code === 'ESTALE' && options.ifVersion === undefined
           if (!isOther || triesCount === TRIES_COUNT_MAX) throw thrown
-          await sleep(surroundings.rng.below(AGAIN_MS * triesCount))
+          await sleep(runtime.rng.below(AGAIN_MS * triesCount))
           const before = handle
           handle = await open()
           const end = await handle.sizeBytes()

@@ -24,19 +24,19 @@ export interface LockOptions {
 
 /** Locks a part of a file for a handle, and gives what the file is then. `EAGAIN` where others keep it for too long. */
 export async function lockFile(
-  { host, volume }: { readonly host: Pick<DataHost, 'sleep' | 'surroundings'>; readonly volume: UsedVolume },
+  { host, volume }: { readonly host: Pick<DataHost, 'sleep' | 'runtime'>; readonly volume: UsedVolume },
   wanted: { readonly place: Place; readonly handle: number; readonly isMore: boolean } & LockRange,
   { isExclusive, waitMs = 0, signal }: LockOptions,
 ): Promise<Entry> {
-  const { surroundings, sleep } = host
-  const untilMs = surroundings.nowMs + waitMs
+  const { runtime, sleep } = host
+  const untilMs = runtime.nowMs + waitMs
   for (let againMs = AGAIN_MS; ; againMs = Math.min(2 * againMs, AGAIN_MS_MAX))
     try {
       return (await volume.tell('entry', { type: 'lock', ...wanted, isExclusive })).entry
     } catch (thrown) {
-      const leftMs = untilMs - surroundings.nowMs
+      const leftMs = untilMs - runtime.nowMs
       if (asRoostError(thrown).code !== 'EAGAIN' || leftMs <= 0 || signal?.aborted) throw thrown
       // Who waits for the same is not to come at the same moment each time.
-      await sleep(Math.min(leftMs, againMs / 2 + surroundings.rng.below(againMs / 2)))
+      await sleep(Math.min(leftMs, againMs / 2 + runtime.rng.below(againMs / 2)))
     }
 }

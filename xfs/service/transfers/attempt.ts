@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { below } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
-import { copy, demandOrdinary, type Progress } from './copying.ts'
+import { copy, requireOrdinary, type Progress } from './copying.ts'
 import { isOpenEnded, nameOf, pathOf, toldOf, within, type TransferPlace } from './place.ts'
 import type { TransferRecord } from './schemas.ts'
 import { openSite, type Site } from './sites/index.ts'
@@ -57,7 +57,7 @@ function spot(site: Site, place: TransferPlace) {
 async function placeIn(site: Site, { from, to }: Readonly<TransferRecord>): Promise<TransferPlace> {
   if (!isOpenEnded(to)) {
     const there = await site.look(pathOf(to))
-    demandOrdinary(there, toldOf(to))
+    requireOrdinary(there, toldOf(to))
     if (there?.type !== 'directory') return to
   }
   const name = nameOf(from)

@@ -36,7 +36,7 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
   // Who moves a link does not mean to empty what it leads to.
   const thing = await from.site.look(from.path, { isLink: isMove })
   if (!thing) throw new RoostError('ENOENT', `${from.told} is not there`)
-  demandOrdinary(thing, from.told)
+  requireOrdinary(thing, from.told)
   if (thing.type === 'directory' && !isRecursive && !isMove)
     throw new RoostError('EISDIR', `${from.told} is a directory`)
 
@@ -78,7 +78,7 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
 }
 
 /** `EINVAL` for a special file that is named as an end of a copy. */
-export function demandOrdinary(thing: Thing | undefined, told: string): void {
+export function requireOrdinary(thing: Thing | undefined, told: string): void {
   if (thing?.type === 'special') throw new RoostError('EINVAL', `${told} is neither a file nor a directory`)
 }
 

@@ -78,7 +78,7 @@ function decoded(place: { readonly url: string }, path: string): string {
 }
 
 /** Nothing is moved by a path that is not its own name; nor between two addresses, which may lead to the same file. */
-export function demandMovable(from: TransferPlace, to: TransferPlace): void {
+export function requireMovable(from: TransferPlace, to: TransferPlace): void {
   if ('url' in from && 'url' in to) throw new RoostError('USAGE', 'one end of a move is in a volume')
   if (/(^|\/)(\.\.?|~)?$/.test(pathOf(from)))
     throw new RoostError('EINVAL', `${toldOf(from)} cannot be moved`, {

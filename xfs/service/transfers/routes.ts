@@ -41,7 +41,7 @@ const routes = {
 export function transferRoutes({ transfers, members }: { readonly transfers: Transfers; readonly members: Members }) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.start, async (context) => {
-      demandUser(context.env.caller)
+      requireUser(context.env.caller)
       const transfer = context.req.valid('json')
       const volume = [transfer.to, transfer.from].find((place) => 'volume' in place)?.volume
       if (volume === undefined)
@@ -50,20 +50,20 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
       return context.json(await transfers.start(transfer, id), 200)
     })
     .openapi(routes.list, (context) => {
-      demandUser(context.env.caller)
+      requireUser(context.env.caller)
       return context.json({ transfers: transfers.list() }, 200)
     })
     .openapi(routes.get, (context) => {
-      demandUser(context.env.caller)
+      requireUser(context.env.caller)
       return context.json(transfers.get(context.req.valid('param').transfer), 200)
     })
     .openapi(routes.cancel, async (context) => {
-      demandUser(context.env.caller)
+      requireUser(context.env.caller)
       return context.json(await transfers.cancel(context.req.valid('param').transfer), 200)
     })
 }
 
-function demandUser({ via }: Caller): void {
+function requireUser({ via }: Caller): void {
   if (via !== 'peer' && via !== 'job') return
   throw new RoostError('DENIED', 'a node copies to and from other places for its own user alone', {
     hint: 'run the command on that machine',

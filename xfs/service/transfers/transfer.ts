@@ -15,7 +15,7 @@ const FIRST_WAIT_MS = 1_000
 const SUSPEND_MS = 2_000
 
 export interface TransferDependencies {
-  readonly host: Pick<Host, 'surroundings' | 'log'>
+  readonly host: Pick<Host, 'runtime' | 'log'>
   readonly files: Files
   readonly history: History
 }
@@ -120,7 +120,7 @@ export class Transfer {
   }
 
   get #nowMs(): number {
-    return Math.floor(this.#dependencies.host.surroundings.wallMs)
+    return Math.floor(this.#dependencies.host.runtime.wallMs)
   }
 }
 

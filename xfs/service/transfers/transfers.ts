@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { RoostError } from '../../../overlay/index.ts'
 import { History } from './history.ts'
-import { demandMovable, schemeOf } from './place.ts'
+import { requireMovable, schemeOf } from './place.ts'
 import type { NewTransfer, TransferRecord, TransferReport } from './schemas.ts'
 import { Transfer, type TransferDependencies } from './transfer.ts'
 
@@ -41,7 +41,7 @@ export class Transfers {
       throw new RoostError('USAGE', 'within a volume nothing has to be transferred', {
         hint: `POST /xfs/volumes/${to.volume}/changes copies at once`,
       })
-    if (isMove) demandMovable(from, to)
+    if (isMove) requireMovable(from, to)
     const { history, host } = this.#dependencies
     if (this.#known.size >= KNOWN_COUNT_MAX) await this.#forgetOne()
     const record: TransferRecord = {
@@ -53,7 +53,7 @@ export class Transfers {
       ...(isMove && { isMove }),
       isPlaced: false,
       state: 'waiting',
-      createdMs: Math.floor(host.surroundings.wallMs),
+      createdMs: Math.floor(host.runtime.wallMs),
       bytes: 0,
       filesCount: 0,
       beginningsCount: 0,

@@ -16,7 +16,7 @@ const MINUTE_MS = 60_000
 /** A node of four cores, by clocks that go on while they are read. */
 function fourCores(present: Present[] = []) {
   let ms = 0
-  const surroundings = {
+  const runtime = {
     get nowMs() {
       return ms + 0.01
     },
@@ -26,7 +26,7 @@ function fourCores(present: Present[] = []) {
     },
   }
   const capacity = { cores: 4, memoryBytes: 1_000 }
-  const room = new ReservedRoom(surroundings, { capacity, present: () => present, closures: () => [] })
+  const room = new ReservedRoom(runtime, { capacity, present: () => present, closures: () => [] })
   return { room, present, pass: (byMs: number) => void (ms += byMs), nowMs: () => ms }
 }
 

@@ -6,7 +6,7 @@ import { evaluate, isTrue, parseExpression, scopeOf, seededRng, type Attributes 
 
 const WALL_MS = 1_700_000_000_000
 const GIB = 2 ** 30
-const surroundings = { wallMs: WALL_MS, rng: seededRng(1) }
+const runtime = { wallMs: WALL_MS, rng: seededRng(1) }
 
 let made = 0
 function node(attributes: Attributes, more: Partial<NodeFacts> = {}): NodeFacts {
@@ -23,7 +23,7 @@ function node(attributes: Attributes, more: Partial<NodeFacts> = {}): NodeFacts 
 
 function why(job: Record<string, unknown>, nodes: readonly NodeFacts[], isWhole = true): Explained {
   const coverage = { nodesCount: nodes.length, isWhole }
-  return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, surroundings })
+  return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime })
 }
 
 const roomOf = (free: number, promises: Room['promises'], cores = 8): Room => ({
@@ -358,7 +358,7 @@ describe('the headline', () => {
     const more = (job: object, count: number, nodes: readonly NodeFacts[]): string => {
       const lack = { count, taken: new Set([here!.id]) }
       const coverage = { nodesCount: nodes.length, isWhole: true }
-      return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, surroundings, lack }).headline
+      return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime, lack }).headline
     }
     expect(more({ nodes: 4 }, 2, [here!, busy!])).toBe('2 nodes wanted, 1 node matches')
     expect(more({}, 1, [here!, busy!])).toBe('1 node wanted, 1 node matches, 0 of them free: 1 is busy')
@@ -400,7 +400,7 @@ test('a node fails some condition exactly where the whole expression is not true
     fc.property(where, attributes, (text, machine) => {
       const facts = { ...node({}), attributes: machine as Attributes }
       const scope = scopeOf(facts.attributes)
-      const isMatch = isTrue(evaluate(parseExpression(text), { my: scope, target: scope }, surroundings))
+      const isMatch = isTrue(evaluate(parseExpression(text), { my: scope, target: scope }, runtime))
       expect(why({ where: text }, [facts]).nodes[0]!.failed.length === 0).toBe(isMatch)
     }),
   )

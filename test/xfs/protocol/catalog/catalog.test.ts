@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { COMMAND_WEIGHT_MAX, weigh, type Given } from '../../../../overlay/index.ts'
+import { COMMAND_WEIGHT_MAX, weigh, type DefinedValue } from '../../../../overlay/index.ts'
 import { BLOCK_EXTENTS_COUNT, type CatalogReply, type Word } from '../../../../xfs/protocol/index.ts'
 import { RETIRED_MS, UPLOAD_MS } from '../../../../xfs/protocol/catalog/file-maps.ts'
 import { VOUCHED_MS } from '../../../../xfs/protocol/catalog/vouching.ts'
@@ -228,7 +228,7 @@ test('a replica that begins with a snapshot goes on as the others', () => {
   kept.write('/a/f', 3 * MIB)
   kept.write('/a/f', 2 * MIB)
   const drawing = kept.catalog.snapshot()[Symbol.iterator]()
-  const chunks: Given[] = []
+  const chunks: DefinedValue[] = []
   for (let next = drawing.next(); !next.done; next = drawing.next()) {
     chunks.push(next.value)
     kept.write(`/later-${chunks.length}`, 1)

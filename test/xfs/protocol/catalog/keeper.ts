@@ -36,7 +36,7 @@ export interface KeptOptions {
   readonly quorumCount?: number
   readonly isAttested?: boolean
   /** The VO's policy. */
-  readonly demand?: CatalogKeeper['policy']['demand']
+  readonly authorize?: CatalogKeeper['policy']['authorize']
   readonly health?: () => Health | undefined
 }
 
@@ -46,11 +46,11 @@ export class KeptCatalog {
   #index = 0
   #atMs = 0
 
-  constructor({ quorumCount = 1, health = () => undefined, demand = () => {}, ...policy }: KeptOptions = {}) {
+  constructor({ quorumCount = 1, health = () => undefined, authorize = () => {}, ...policy }: KeptOptions = {}) {
     this.catalog = new Catalog({
-      surroundings: { self: STORE, wallMs: 0, crypto: cryptoOf(STORE) },
+      runtime: { self: STORE, wallMs: 0, crypto: cryptoOf(STORE) },
       vo: VO,
-      policy: { demand },
+      policy: { authorize },
       members: () => [STORE],
       health,
       damaged: () => {},

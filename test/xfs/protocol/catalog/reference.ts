@@ -82,7 +82,7 @@ export class ReferenceTree {
     const { directory, name, found } = this.#find(path)
     if (found === undefined) fail('ENOENT')
     if (name === undefined) fail('EINVAL')
-    demandReplaceable(found!, isDirectory)
+    requireReplaceable(found!, isDirectory)
     directory.delete(name!)
   }
 
@@ -115,7 +115,7 @@ export class ReferenceTree {
     if (source.found === target.found) return
     const isDirectory = source.found instanceof Map
     if (isDirectory && target.above.includes(source.found as Directory)) fail('EINVAL')
-    if (target.found) demandReplaceable(target.found, isDirectory)
+    if (target.found) requireReplaceable(target.found, isDirectory)
     source.directory.delete(source.name!)
     target.directory.set(target.name!, source.found!)
   }
@@ -188,7 +188,7 @@ function cut(file: File, sizeBytes: number): File {
   return file
 }
 
-function demandReplaceable(found: Directory | File, isDirectory: boolean): void {
+function requireReplaceable(found: Directory | File, isDirectory: boolean): void {
   if (found instanceof Map !== isDirectory) fail(isDirectory ? 'ENOTDIR' : 'EISDIR')
   if (found instanceof Map && found.size > 0) fail('ENOTEMPTY')
 }

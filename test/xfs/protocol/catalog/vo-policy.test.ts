@@ -4,7 +4,7 @@ import { KeptCatalog, OTHER, OWNER, STORE } from './keeper.ts'
 
 function watched(): { kept: KeptCatalog; asked: PolicyRequest[] } {
   const asked: PolicyRequest[] = []
-  return { kept: new KeptCatalog({ quotaBytes: 100, demand: (request) => void asked.push(request) }), asked }
+  return { kept: new KeptCatalog({ quotaBytes: 100, authorize: (request) => void asked.push(request) }), asked }
 }
 
 test('a volume that is made or changed is judged as it would be afterwards', () => {
@@ -34,10 +34,10 @@ test('a batch hides nothing, and what keeps a volume in order is not asked about
 })
 
 test('who may not read learns no name, and those who may are not in the way of it', () => {
-  const demand = ({ member }: PolicyRequest): void => {
+  const authorize = ({ member }: PolicyRequest): void => {
     if (member === OTHER) throw new RoostError('DENIED', 'forbidden')
   }
-  const kept = new KeptCatalog({ demand })
+  const kept = new KeptCatalog({ authorize })
   kept.write('/a', 1)
   const place = { path: '/a' }
   for (const query of [

@@ -44,7 +44,7 @@ async function collect(orphanMs: number): Promise<void> {
     list: async () => ['home'],
     of: () => ({ ask: async (_type: string, query: CatalogQuery) => kept.ask(query) }),
   } as unknown as Volumes
-  const host = { surroundings: now as never, log, sleep: async () => {} }
+  const host = { runtime: now as never, log, sleep: async () => {} }
   await new Collector({ host, store, volumes, losses: new Losses(volumes) }).collect(orphanMs)
 }
 

@@ -4,7 +4,7 @@ import { BOUND_MS, Story } from './story.ts'
 
 /** All that a store has, and nobody knows yet. */
 function rot({ grid, simulation }: Story, store: PeerId): void {
-  grid.machines.get(store)!.disk.rot(simulation.chance, 1)
+  grid.machines.get(store)!.disk.rot(simulation.rng, 1)
 }
 
 test('copies that are too many go also where the one that stays was damaged, which is mended first', async () => {

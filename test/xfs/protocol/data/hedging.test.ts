@@ -8,7 +8,7 @@ const [near, far, third] = ['near', 'far', 'third'] as PeerId[] as [PeerId, Peer
 class Bench {
   nowMs = 0
   readonly hedging = new Hedging({
-    surroundings: Object.defineProperty({} as never, 'nowMs', { get: () => this.nowMs }),
+    runtime: Object.defineProperty({} as never, 'nowMs', { get: () => this.nowMs }),
     sleep: async () => new Promise<void>((resolve) => (this.#wake = resolve)),
   })
   readonly asked = new Map<PeerId, PromiseWithResolvers<string> & { readonly signal: AbortSignalLike }>()

@@ -58,7 +58,7 @@ test('an only copy that was damaged, and has been put again since, counts again'
   const { disk, daemon } = grid.machines.get(store!)!
   const name = disk.names[0]!
   const bytes = await daemon!.store.get(name)
-  disk.rot(simulation.chance, 1)
+  disk.rot(simulation.rng, 1)
   await story.do(async () => {
     daemon!.store.scrub()
     await daemon!.store.put(name, bytes)
@@ -77,7 +77,7 @@ test('a damaged copy is mended within minutes though the leader who was told of 
   const leader = grid.daemons.find(isLeader)!.self
   const unlucky = (await story.storesOf('/f')).flat().find((store) => store !== leader)!
   const { disk, daemon } = grid.machines.get(unlucky)!
-  disk.rot(simulation.chance, 1)
+  disk.rot(simulation.rng, 1)
   // So that it cannot be mended before.
   for (const machine of grid.machines.values()) machine.disk.isFull = true
   daemon!.store.scrub()
@@ -97,7 +97,7 @@ test('mending goes on after capabilities were revoked', async () => {
   await story.write('/f', 12)
   const damage = async (): Promise<void> => {
     const { disk, daemon } = grid.machines.get((await story.storesOf('/f')).flat().find((id) => id !== grid.ids[0])!)!
-    disk.rot(simulation.chance, 1)
+    disk.rot(simulation.rng, 1)
     daemon!.store.scrub()
     expect(grid.lacking).toBeDefined()
     await simulation.run(70_000)

@@ -16,7 +16,7 @@ import {
 import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
-import { below, demandUtf8 } from '../../../protocol/index.ts'
+import { below, requireUtf8 } from '../../../protocol/index.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
 
 const READ_BYTES = 131_072
@@ -37,7 +37,7 @@ export class DiskSite implements Site {
       const inner = below(path, name)
       const found = await lstat(inner).catch(unless('ENOENT', inner))
       if (found) yield { name, ...thingOf(found) }
-      else demandUtf8(inner)
+      else requireUtf8(inner)
     }
   }
 

@@ -47,11 +47,11 @@ export class WebSite implements Site {
     const body = Readable.from(bytes)
     // A server may answer before it has all, and then nobody listens to the rest.
     body.on('error', () => {})
-    await demandDone(url, await this.#ask(url, { method: 'PUT', body, headers, signal }).catch(failed(url, signal)))
+    await requireDone(url, await this.#ask(url, { method: 'PUT', body, headers, signal }).catch(failed(url, signal)))
   }
 
   async remove(url: string): Promise<void> {
-    await demandDone(url, await this.#ask(url, { method: 'DELETE' }).catch(failed(url)))
+    await requireDone(url, await this.#ask(url, { method: 'DELETE' }).catch(failed(url)))
   }
 
   async makeDirectory(url: string): Promise<void> {
@@ -85,7 +85,7 @@ export class WebSite implements Site {
       let cause: unknown
       try {
         answer ??= await this.#get(url, { range: `bytes=${from}-`, 'if-range': validator! }, signal)
-        if (from > 0) demandRest(url, answer, from)
+        if (from > 0) requireRest(url, answer, from)
         for await (const bytes of answer.body as AsyncIterable<Uint8Array>) {
           from += bytes.length
           vainCount = 0
@@ -130,12 +130,12 @@ export class WebSite implements Site {
   }
 }
 
-async function demandDone(url: string, answer: Answer): Promise<void> {
+async function requireDone(url: string, answer: Answer): Promise<void> {
   if (answer.statusCode < 200 || answer.statusCode > 299) throw refused(url, answer)
   await answer.body.dump()
 }
 
-function demandRest(url: string, { statusCode, headers }: Answer, from: number): void {
+function requireRest(url: string, { statusCode, headers }: Answer, from: number): void {
   const [, start] = /^bytes (\d+)-/.exec(String(headers['content-range'])) ?? []
   if (statusCode >= 500) throw new Error(`the server answered ${statusCode}`)
   if (statusCode !== 206 || Number(start) !== from)

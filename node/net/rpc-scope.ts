@@ -1,31 +1,31 @@
 import { RoostError } from '../../overlay/index.ts'
-import type { CallEnv, CallOptions, PeerId, Surroundings } from '../../overlay/index.ts'
+import type { CallEnv, CallOptions, PeerId, Runtime } from '../../overlay/index.ts'
 import { after } from './clock.ts'
 import { cancelled } from './link.ts'
 
 /** The asking side of one wire: ends its sleeps and calls with it. */
-export class Conversations {
-  readonly #surroundings: Surroundings
+export class RpcScope {
+  readonly #runtime: Runtime
   readonly #open = new Set<() => void>()
   #isLeft = false
 
-  constructor(surroundings: Surroundings) {
-    this.#surroundings = surroundings
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime
   }
 
   env<Request, Reply>(
     call: (to: PeerId, request: Request, options: CallOptions) => Promise<Reply>,
   ): CallEnv<Request, Reply> {
-    const surroundings = this.#surroundings
+    const runtime = this.#runtime
     return {
-      self: surroundings.self,
-      rng: surroundings.rng,
-      crypto: surroundings.crypto,
+      self: runtime.self,
+      rng: runtime.rng,
+      crypto: runtime.crypto,
       get nowMs() {
-        return surroundings.nowMs
+        return runtime.nowMs
       },
       get wallMs() {
-        return surroundings.wallMs
+        return runtime.wallMs
       },
       call: (to, request, options) =>
         this.#isLeft ? Promise.reject(cancelled(to)) : this.#untilLeft(call(to, request, options), () => cancelled(to)),

@@ -15,7 +15,7 @@ const UNREACHABLE_AFTER_MS = 200
 /** A reply, or a failure, cannot be longer than this whatever the wire's bound. */
 const ERROR_BYTES_MAX = 65_536
 
-/** The world of conversations on one wire of one node, for one of its lives; and the service that answers there. */
+/** The world of RPCs on one wire of one node, for one of its lives; and the service that answers there. */
 export class ServiceEnv implements CallEnv<unknown, unknown> {
   readonly node: NodeState
   readonly wire: CallWire<unknown, unknown>
@@ -187,7 +187,7 @@ const END_MESSAGES = {
 } as const
 
 /** Carries requests, replies and their ends between nodes. */
-export class Conversations {
+export class RpcDispatcher {
   readonly #kernel: Kernel
 
   constructor(kernel: Kernel) {

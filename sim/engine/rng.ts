@@ -4,8 +4,8 @@ import type { Rng } from '../../overlay/env/index.ts'
 export type Purpose = 'network' | 'faults' | 'scenario' | 'node' | 'names' | 'clocks' | 'protocol'
 
 /** The stream of chance of one purpose, and of one node where the purpose is a node's own. */
-export function chanceFor(seed: number, purpose: Purpose, index = 0): Chance {
-  return new Chance(seed, purpose, index)
+export function rngFor(seed: number, purpose: Purpose, index = 0): RngStream {
+  return new RngStream(seed, purpose, index)
 }
 
 const PURPOSES: readonly Purpose[] = ['network', 'faults', 'scenario', 'node', 'names', 'clocks', 'protocol']
@@ -14,7 +14,7 @@ const PURPOSES: readonly Purpose[] = ['network', 'faults', 'scenario', 'node', '
  * sfc32 (Chris Doty-Humphrey's Small Fast Counter, PractRand), as overlay's `seededRng` is, but with its state in four fields and
  * whole-number bounds: a million nodes each hold one, and a protocol draws for nearly every message.
  */
-export class Chance implements Rng {
+export class RngStream implements Rng {
   // Numbers from the start: of a field that was `undefined` once, V8 asks at each use what it is.
   #a = 0
   #b = 0

@@ -1,6 +1,6 @@
 import { randomFillSync } from 'node:crypto'
 import { rngOf } from '../../overlay/index.ts'
-import type { Rng, Surroundings } from '../../overlay/index.ts'
+import type { Rng, Runtime } from '../../overlay/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { createCrypto } from './crypto.ts'
 import type { Key } from './key.ts'
@@ -25,7 +25,7 @@ export function systemRng(): Rng {
 }
 
 /** The real world, for the holder of this key. */
-export function createSurroundings(key: Key): Surroundings {
+export function createRuntime(key: Key): Runtime {
   return {
     self: key.id,
     get nowMs() {
