@@ -4,7 +4,9 @@
 // what is reserved. Beside it one estimate for all that wait (`why`), and one unit added to a full queue. Baselines: the same
 // with a tenth of the units (what is n log n takes about 13 times as long with all), and sorting as many numbers.
 
-import { FairShare, UnitQueue, type Occupied } from '../aem/protocol/scheduling/index.ts'
+import { FairShare } from '../aem/protocol/scheduling/fair-share.ts'
+import type { Occupied } from '../aem/protocol/scheduling/request.ts'
+import { UnitQueue } from '../aem/protocol/scheduling/unit-queue.ts'
 import { seededRng } from '../overlay/index.ts'
 import { header, quick, row, summary } from './support/report.ts'
 

@@ -2,9 +2,9 @@
 // It has the fields, their kinds and what they mean. What is right is decided by `readDescription`, which a test holds it to.
 import { writeFileSync } from 'node:fs'
 import { z } from 'zod'
-import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/protocol/description.ts'
-import { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/retry.ts'
-import { NODES_MAX } from '../aem/protocol/shapes.ts'
+import { NODES_MAX } from '../aem/protocol/base/shapes.ts'
+import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/protocol/spec/description.ts'
+import { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/spec/retry.ts'
 
 const text = z.string()
 const texts = z.array(text)

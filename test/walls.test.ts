@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -94,4 +94,33 @@ test('a pure folder knows no types of Node or of a browser', () => {
   const { stdout } = spawnSync(compiler, ['-p', folder, '--noEmit'], { encoding: 'utf8' })
   expect(stdout).toContain("'process'")
   expect(stdout).toContain("'document'")
+})
+
+describe('the layers of aem/protocol', () => {
+  const useType = (from: string): string => `import type { T } from '${from}'\nexport type U = T\n`
+
+  test('no folder may import even a type from a folder above it', () => {
+    const layers = [
+      ...['base', 'scheduling', 'spec', 'model', 'actions', 'ports', 'accounting', 'log', 'reservations', 'watch'],
+      ...['why', 'worker', 'placement', 'controller', 'agent'],
+    ]
+    const folders = readdirSync(join(root, 'aem/protocol')).filter((name) => !name.includes('.'))
+    expect(folders.toSorted()).toEqual(layers.toSorted())
+    const files: Record<string, string> = {}
+    for (const [index, lower] of layers.entries()) {
+      files[`aem/protocol/${lower}/root.ts`] = useType('../index.ts')
+      files[`aem/protocol/${lower}/package.ts`] = useType('zod')
+      files[`aem/protocol/${lower}/builtin.ts`] = useType('node:fs')
+      files[`aem/protocol/${lower}/driver.ts`] = useType('../../execution/index.ts')
+      for (const upper of layers.slice(index + 1))
+        files[`aem/protocol/${lower}/${upper}.ts`] = useType(`../${upper}/index.ts`)
+    }
+    const output = lint(files)
+    expect(Object.keys(files).filter((path) => !output.includes(path))).toEqual([])
+  })
+
+  test('type imports may not form a cycle within a folder', () => {
+    const output = lint({ 'aem/protocol/model/a.ts': useType('./b.ts'), 'aem/protocol/model/b.ts': useType('./a.ts') })
+    expect(output).toContain('no-cycle')
+  })
 })

@@ -5,7 +5,7 @@ import {
   malformedJob,
   sandboxFileOf,
   splitElement,
-  type Condition,
+  type Dependency,
   type FieldPath,
   type SandboxFile,
 } from '../protocol/index.ts'
@@ -21,7 +21,7 @@ export interface Link {
 /** A job of a file, with those that it comes after, and those from whose sandboxes it takes files. */
 export interface OrderedJob {
   readonly text: JobText
-  readonly after: readonly (Link & { readonly on: Condition['on'] })[]
+  readonly after: readonly (Link & { readonly on: Dependency['on'] })[]
   readonly files: readonly (Link & {
     /** Under `stage.from`, as it is written. */
     readonly name: string

@@ -1,40 +1,59 @@
 export {
-  ELEMENTS_COUNT_MAX,
-  groupsOf,
-  indexesOf,
-  indexesText,
-  progressText,
-  type ArrayDescription,
-  type ArrayProgress,
-  type ElementGroup,
-} from './array/index.ts'
-export type { Condition } from './after.ts'
-export { attemptsOf, type Attempt, type AttemptUnit } from './attempts.ts'
+  CHECKPOINT_ACTION,
+  EXEC_ACTION,
+  MIGRATE_ACTION,
+  MODIFY_ACTION,
+  READ_ACTION,
+  readExec,
+  readReading,
+  readTerminalSize,
+  RESIZE_ACTION,
+  RESTART_ACTION,
+  type Exec,
+  type TerminalSize,
+} from './actions/index.ts'
+export { JobService } from './agent/index.ts'
 export {
-  CHECKPOINTERS_ATTRIBUTE,
-  CONTAINERS_ATTRIBUTE,
-  IMAGES_ATTRIBUTE,
-  ISOLATION_ATTRIBUTE,
-  isImageName,
-  isLabelName,
-  LABEL_NAME_WORDS,
-  promisedBytes,
-  readDescription,
-  requirementOf,
-  USER_IDS_ATTRIBUTE,
-  VOLUMES_ATTRIBUTE,
-  type JobDescription,
-} from './description.ts'
-export type { AttachedProcess } from './attached.ts'
-export { Backoff } from './backoff.ts'
+  Backoff,
+  BOARD_STATEMENT_BYTES_MAX,
+  bytesText,
+  cpuMsOf,
+  elementIdOf,
+  EVENT_DATA_CHARS_MAX,
+  EVENTS_COUNT_MAX,
+  isEventName,
+  isJobId,
+  JOB_ID_CHARS,
+  jobIdOf,
+  mostOf,
+  NODES_MAX,
+  OUTPUT_STREAMS,
+  parseElementId,
+  parseUnitId,
+  plainBytes,
+  SIGNAL_NUMBERS,
+  splitElement,
+  STATEMENT_BYTES_MAX,
+  submittedIdOf,
+  unitIdOf,
+  type JobId,
+  type OutputStream,
+  type UnitExit,
+  type UnitId,
+  type UnitUsage,
+} from './base/index.ts'
+export { JOBS_COUNT_MAX, type JobOptions } from './controller/index.ts'
 export {
   BoardKeeper,
   boardNameOf,
   boardReply,
-  BOARDS_KIND,
   Boards,
+  BOARDS_KIND,
+  elementEvents,
+  elementReader,
   JobBoard,
   LoneJobs,
+  pastKeyOf,
   type BoardAsker,
   type BoardCommand,
   type BoardHead,
@@ -42,113 +61,164 @@ export {
   type BoardMark,
   type BoardReplica,
   type BoardReply,
-} from './boards/index.ts'
-export { HOLDERS_COUNT_MAX, signMandate, type Mandate } from './mandate.ts'
-export { CHECKPOINT_ACTION, MIGRATE_ACTION, RESTART_ACTION } from './checkpoint-wishes.ts'
+} from './log/index.ts'
 export {
-  CHECKPOINTED_CODE,
-  type CheckpointPlan,
-  type Checkpoints,
-  type PastCheckpoint,
-  type SavedState,
-} from './checkpoints/index.ts'
-export { JOBS_COUNT_MAX, type JobOptions } from './controller.ts'
-export {
+  applyEvent,
+  applyUnitEvent,
+  attemptsOf,
+  CANCEL_ACTION,
+  describeExit,
+  ENDED_BUT_KEPT,
+  EVENT_ACTION,
+  EXIT_CODES,
+  exitCodeOf,
   FINAL_STATES,
+  groupsOf,
+  HOLD_ACTION,
+  HOLDERS_COUNT_MAX,
   isFinal,
+  isGrowing,
+  isTrueRecord,
+  isUnitOver,
   JOB_STATES,
-  RETRY_CAUSES,
+  jobWire,
+  lackOf,
+  lineupOf,
+  orderOf,
+  outcomeOf,
+  ownUnits,
   parseJobEvent,
+  parseUnitEvent,
+  progressText,
   publicEvent,
+  readSubmission,
+  RELEASE_ACTION,
+  RESUME_ACTION,
+  RETRY_CAUSES,
+  savedUnits,
+  SIGNAL_ACTION,
+  signMandate,
+  STATE_NAMES,
+  SUBMIT_ACTION,
+  SUSPEND_ACTION,
+  usageRecord,
+  viewOf,
+  type ArrayProgress,
+  type Attempt,
+  type AttemptUnit,
+  type CheckedStatement,
+  type Checkpoints,
+  type CheckStatement,
+  type ElementGroup,
   type FinalState,
+  type InputFile,
   type JobEvent,
   type JobHappening,
+  type JobReply,
+  type JobRequest,
   type JobState,
-} from './events.ts'
-export { FEED_BUFFER_COUNT_MAX, FEED_READ_MS, JobFeed, type FeedSource } from './feed.ts'
-export { EXEC_ACTION, readExec, readTerminalSize, type Exec, type TerminalSize } from './exec.ts'
-export { describeExit } from './exit-words.ts'
-export { malformedJob, type FieldPath } from './field-reader.ts'
-export {
-  elementIdOf,
-  isJobId,
-  JOB_ID_CHARS,
-  jobIdOf,
-  parseElementId,
-  parseUnitId,
-  splitElement,
-  submittedIdOf,
-  unitIdOf,
-  type JobId,
-  type UnitId,
-} from './ids.ts'
-export { CONTROLLERS_ASKED_MAX } from './controller-search.ts'
-export { JobService } from './job-service.ts'
-export type { Governor } from './governors.ts'
-export { isGrowing, lackOf, type Lack } from './lack.ts'
-export { applyEvent, isUnitOver, viewOf, type JobView, type UnitState, type UnitView } from './job-view.ts'
+  type JobView,
+  type Lack,
+  type Lineup,
+  type Mandate,
+  type Outcome,
+  type ReservationView,
+  type SavedState,
+  type Size,
+  type StateNames,
+  type Submission,
+  type UnitEvent,
+  type UnitHappening,
+  type UnitOrder,
+  type UnitState,
+  type UnitStatus,
+  type UnitView,
+  type UsageRecord,
+} from './model/index.ts'
 export type {
-  InputFile,
-  Isolation,
+  Capacity,
+  Governor,
+  GovernorStore,
+  InputBytes,
+  JobArchive,
+  JobInputs,
+  JobPorts,
+  JobStore,
   Launcher,
-  Lineup,
-  OutputStream,
+  LedgerStore,
+  MaintenanceWindow,
+  NodesPort,
   Publisher,
   RecoveredUnit,
   Saver,
   Saving,
   Suspender,
-  UnitExit,
-  UnitLimits,
-  UnitOrder,
-} from './launcher.ts'
-export { OUTPUT_STREAMS } from './launcher.ts'
-export type { MaintenanceWindow } from './maintenance.ts'
-export { cpuMsOf, mostOf, type UnitUsage } from './unit-usage.ts'
-export { isTrueRecord, usageRecord, type UsageRecord } from './accounting/index.ts'
-export { MODIFY_ACTION } from './modification.ts'
-export { jobWire, type JobReply, type JobRequest } from './messages.ts'
-export { noticesIn, UNTOLD, type Notice, type Notify, type Told } from './notices/index.ts'
-export { elementEvents, elementReader } from './orchestration/index.ts'
-export type { Capacity, JobPorts, NodesPort } from './ports.ts'
-export { EXIT_CODES, exitCodeOf, outcomeOf, type Outcome } from './outcome.ts'
-export type { ReservationView } from './reserved-nodes.ts'
-export { timesText, type Reserve, type Span } from './reserving/index.ts'
-export { READ_ACTION, readReading } from './reading.ts'
-export { sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
-export { RESIZE_ACTION, type Size } from './resize.ts'
-export { NODE_LOSS_CHOICES, RETRIES_DEFAULT } from './retry.ts'
+  UnitStore,
+} from './ports/index.ts'
 export {
-  BOARD_STATEMENT_BYTES_MAX,
-  EVENT_DATA_CHARS_MAX,
-  EVENTS_COUNT_MAX,
-  isEventName,
-  NODES_MAX,
-  plainBytes,
-  STATEMENT_BYTES_MAX,
-} from './shapes.ts'
-export { SIGNAL_NUMBERS } from './signals.ts'
-export { lineupOf, ownUnits, savedUnits } from './size.ts'
-export { pastKeyOf } from './past-jobs.ts'
-export type { GovernorStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
+  CHECKPOINTED_CODE,
+  CHECKPOINTERS_ATTRIBUTE,
+  CONTAINERS_ATTRIBUTE,
+  ELEMENTS_COUNT_MAX,
+  IMAGES_ATTRIBUTE,
+  indexesOf,
+  indexesText,
+  isImageName,
+  isLabelName,
+  ISOLATION_ATTRIBUTE,
+  LABEL_NAME_WORDS,
+  malformedJob,
+  NODE_LOSS_CHOICES,
+  promisedBytes,
+  readDescription,
+  requirementOf,
+  RETRIES_DEFAULT,
+  sandboxFileOf,
+  sandboxUrl,
+  timesText,
+  USER_IDS_ATTRIBUTE,
+  volumeInputsOf,
+  volumePathOf,
+  VOLUMES_ATTRIBUTE,
+  volumesOf,
+  type ArrayDescription,
+  type AttachedProcess,
+  type CheckpointPlan,
+  type Dependency,
+  type FieldPath,
+  type Isolation,
+  type JobDescription,
+  type Notify,
+  type PastCheckpoint,
+  type RemoteFile,
+  type Reserve,
+  type SandboxFile,
+  type Span,
+  type UnitLimits,
+  type VolumePath,
+} from './spec/index.ts'
 export {
-  CANCEL_ACTION,
-  EVENT_ACTION,
-  HOLD_ACTION,
-  orderOf,
-  readSubmission,
-  RELEASE_ACTION,
-  RESUME_ACTION,
-  SIGNAL_ACTION,
-  SUBMIT_ACTION,
-  SUSPEND_ACTION,
-  type CheckedStatement,
-  type CheckStatement,
-  type Submission,
-} from './submission.ts'
-export { applyUnitEvent, parseUnitEvent, type UnitEvent, type UnitHappening, type UnitStatus } from './unit-log.ts'
-export { ENDED_BUT_KEPT, STATE_NAMES, type StateNames } from './state-names.ts'
-export type { JobInputs, InputBytes } from './input-places.ts'
-export { isPassing } from './hosting/index.ts'
-export { volumeInputsOf, volumePathOf, volumesOf, type VolumePath } from './volume-files.ts'
-export * from './why/index.ts'
+  CONTROLLERS_ASKED_MAX,
+  FEED_BUFFER_COUNT_MAX,
+  FEED_READ_MS,
+  JobFeed,
+  noticesIn,
+  UNTOLD,
+  type FeedSource,
+  type Notice,
+  type Told,
+} from './watch/index.ts'
+export {
+  explain,
+  longestOf,
+  parseRoom,
+  ROOM_PROMISES_MAX,
+  standingOf,
+  VERDICT_KINDS,
+  waitText,
+  type CapacityReport,
+  type Explained,
+  type NodeFacts,
+  type UnitWait,
+} from './why/index.ts'
+export { isPassing } from './worker/index.ts'

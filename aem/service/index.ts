@@ -1,5 +1,4 @@
-export type { Wish } from './jobs.ts'
-export type { JobApp } from './routes.ts'
+export type { Wish } from './api/index.ts'
 export type {
   Attachable,
   AvoidedNodes,
@@ -11,5 +10,6 @@ export type {
   Top,
   UsageSums,
   Why,
-} from './schemas.ts'
+} from './http/index.ts'
+export type { JobApp } from './routes/index.ts'
 export { startJobs } from './start.ts'

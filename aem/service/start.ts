@@ -2,13 +2,14 @@ import { join } from 'node:path'
 import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
 import { parseBytes, parseDurationMs, RoostError, type Attributes, type CallEnv } from '../../overlay/index.ts'
 import { hostIn, type BackEnd, type FetchInput } from '../execution/index.ts'
+import { Notifier } from '../notices/index.ts'
 import {
   BOARD_STATEMENT_BYTES_MAX,
   Boards,
   HOLDERS_COUNT_MAX,
   isFinal,
-  jobWire,
   JobService,
+  jobWire,
   LoneJobs,
   publicEvent,
   submittedIdOf,
@@ -33,29 +34,14 @@ import {
   withArchive,
   withInputs,
 } from '../store/index.ts'
+import { ExecSessions, Jobs, UsageAccounts, Watch, WhyNot } from './api/index.ts'
 import { openBackEnd } from './back-end.ts'
-import { Checkpoints } from './checkpoints.ts'
-import { Controllers } from './controllers.ts'
-import { ExecSessions } from './exec-sessions.ts'
-import { JobsElsewhere } from './elsewhere.ts'
-import { jobInputs } from './job-inputs.ts'
-import { Growth } from './event-stream.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
-import { JobRecords } from './job-records.ts'
-import { Notifier } from '../notices/index.ts'
-import { Jobs } from './jobs.ts'
-import { PastUsage } from './past-usage.ts'
-import { PublishedOutputs } from './published-outputs.ts'
-import { Readers } from './readers.ts'
-import { asRoutes, jobRoutes } from './routes.ts'
-import { spreadInputs } from './spread-inputs.ts'
-import { checkWith, homeOf } from './statement.ts'
-import { keptForm } from './submitted-form.ts'
-import { SandboxCopies } from './sandbox-copies.ts'
-import { SandboxFiles } from './sandbox-files.ts'
-import { Watch } from './watch.ts'
-import { UsageAccounts } from './usage.ts'
-import { WhyNot } from './why.ts'
+import { checkWith, Growth, homeOf, keptForm, Readers } from './http/index.ts'
+import { Controllers, JobRecords, JobsElsewhere } from './peers/index.ts'
+import { asRoutes, jobRoutes } from './routes/index.ts'
+import { Checkpoints, jobInputs, PublishedOutputs, SandboxCopies, SandboxFiles, spreadInputs } from './staging/index.ts'
+import { PastUsage } from './usage-sync.ts'
 
 /** Puts the deciding side of jobs (`aem/protocol`) on this machine's disks and processes, and on the daemon's network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {

@@ -1,4 +1,5 @@
 import { RoostError, type CallEnv, type PeerId, type Rng } from '../../overlay/index.ts'
+import { LEASE_DRIFT_SHARE, LEASE_STOP_MS } from '../../aem/protocol/base/timing.ts'
 import {
   CHECKPOINTED_CODE,
   type Governor,
@@ -19,7 +20,6 @@ import {
   type UnitStore,
   type UsageRecord,
 } from '../../aem/protocol/index.ts'
-import { LEASE_DRIFT_SHARE, LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
 import type { Simulation } from '../engine/index.ts'
 import { fetchWork, saverOf, SavedWork, type Reach } from './saved-work.ts'
 

@@ -1,5 +1,5 @@
+import { CONFIRMED_MS_MAX, LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/base/timing.ts'
 import { viewOf, type JobId } from '../../aem/protocol/index.ts'
-import { CONFIRMED_MS_MAX, LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
 import type { NodeHost, Simulation } from '../engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes, type MachineBugs } from '../jobs/index.ts'

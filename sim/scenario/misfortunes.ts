@@ -1,4 +1,4 @@
-import { LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/timing.ts'
+import { LEASE_MS, LEASE_STOP_MS } from '../../aem/protocol/base/timing.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import type { JobNodes } from '../jobs/index.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { pick, seededRng, type CallEnv, type PeerId, type Rng } from '../../overlay/index.ts'
+import { OFFER_BACKOFF, OFFER_MS_MAX } from '../../aem/protocol/base/timing.ts'
 import { jobWire, parseUnitId, unitIdOf, type JobId, type JobReply, type JobRequest } from '../../aem/protocol/index.ts'
-import { OFFER_BACKOFF, OFFER_MS_MAX } from '../../aem/protocol/timing.ts'
 import { JobGrid } from '../aem/protocol/job-grid.ts'
 import { ALWAYS, FINALLY } from '../../sim/jobs/index.ts'
 import { goldenProtocols } from '../golden/examples.ts'

@@ -1,15 +1,7 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { inBackground } from '../background.ts'
-import { submittedIdOf, parseUnitId, type JobId } from '../ids.ts'
-import { allows, type Mandate } from '../mandate.ts'
-import type { JobWorld } from '../ports.ts'
-import type { LedgerStore } from '../stores.ts'
-import type { Tenure } from '../tenure.ts'
-import { USAGE_GAP_MS } from '../timing.ts'
-import { isTrueRecord, type UsageRecord } from './usage-record.ts'
-
-/** Records in one message: each has some 400 bytes, and three kilobytes where names and reasons are as long as may be. */
-export const KEPT_COUNT_MAX = 64
+import { parseUnitId, submittedIdOf, USAGE_GAP_MS, type JobId } from '../base/index.ts'
+import { allows, isTrueRecord, KEPT_COUNT_MAX, type Mandate, type UsageRecord } from '../model/index.ts'
+import { inBackground, type JobWorld, type LedgerStore, type Tenure } from '../ports/index.ts'
 
 /** Records that wait to be written; beyond it their nodes are told to come again. */
 const WAITING_COUNT_MAX = 10_000

@@ -18,9 +18,8 @@ import {
   type Expression,
   type Runtime,
 } from '../../../overlay/index.ts'
-import type { Arrangement, Placed } from '../arrangement.ts'
-import type { Need } from '../description.ts'
-import { comparisonText, expressionText, numberText } from './words.ts'
+import type { Arrangement, Need, Placed } from '../spec/index.ts'
+import { comparisonText, expressionText, numberText, type Comparison } from './text.ts'
 
 /** One thing that a job asks of a node: a part of `where` that must hold beside the others, or what its units take of the machine. */
 export interface Condition {
@@ -32,12 +31,6 @@ export interface Condition {
   /** Where it compares one attribute with a constant. */
   readonly comparison?: Comparison
   holds(attributes: Attributes, runtime: Pick<Runtime, 'wallMs' | 'rng'>): boolean
-}
-
-export interface Comparison {
-  readonly name: string
-  readonly operator: BinaryOperator
-  readonly constant: number | string | boolean
 }
 
 /** What a job asks for. */

@@ -1,8 +1,8 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
-import { needsOf, promisedBytes, type JobDescription } from '../description.ts'
-import type { Lack } from '../lack.ts'
+import type { Lack } from '../model/index.ts'
+import { needsOf, promisedBytes, type JobDescription } from '../spec/index.ts'
 import { conditionsOf, type Wanted } from './condition.ts'
-import { groupsOf, type Group } from './group.ts'
+import { groupVerdicts, type Group } from './group.ts'
 import {
   headlineOf,
   isMatching,
@@ -73,7 +73,7 @@ export function explain(
         : headlineOf(verdicts, conditions, { wanted, coverage, relaxation, wallMs: runtime.wallMs }),
     wantedCount: wanted.nodes,
     matchingCount: verdicts.filter(isMatching).length,
-    groups: groupsOf(verdicts, conditions),
+    groups: groupVerdicts(verdicts, conditions),
     conditions: tallies,
     ...(relaxation !== undefined && { relaxation }),
     nodes: verdicts.map(({ node, kind, text, failed, roomAtMs }) => ({

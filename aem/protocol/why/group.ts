@@ -1,7 +1,8 @@
 import { attributeOf, type PeerId } from '../../../overlay/index.ts'
+import { countText } from '../base/index.ts'
 import { NAMES_SHOWN_MAX, type Condition } from './condition.ts'
+import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
-import { countText, numberText, valueText } from './words.ts'
 
 /** Nodes with one reason. */
 export interface Group {
@@ -14,7 +15,7 @@ export interface Group {
 }
 
 /** By reason, the most frequent first; what a node lacks of several things is told by the first of them. */
-export function groupsOf(verdicts: readonly Verdict[], conditions: readonly Condition[]): Group[] {
+export function groupVerdicts(verdicts: readonly Verdict[], conditions: readonly Condition[]): Group[] {
   const groups = new Map<string, Verdict[]>()
   for (const verdict of verdicts) {
     const key = keyOf(verdict)

@@ -1,9 +1,10 @@
 import { attributeOf, KNOWN_ATTRIBUTES, knownAttribute, nearest, resolvedName } from '../../../overlay/index.ts'
-import { arranged, unarrangedText } from '../arrangement.ts'
+import { countText, listText, spanText } from '../base/index.ts'
+import { arranged, unarrangedText } from '../spec/index.ts'
 import type { Condition, Wanted } from './condition.ts'
 import { extremes } from './group.ts'
+import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
-import { countText, listText, numberText, spanText, valueText } from './words.ts'
 
 /** How far the nodes looked at stand for the grid. */
 export interface Coverage {

@@ -1,6 +1,6 @@
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
-import { parseUnitId, submittedIdOf, type JobId } from '../ids.ts'
-import type { JobReply, JobRequest } from '../messages.ts'
+import { parseUnitId, submittedIdOf, type JobId } from '../base/index.ts'
+import type { JobReply, JobRequest } from '../model/index.ts'
 
 /** Jobs whose refusals are remembered; beyond it those of the job that was refused longest ago are forgotten. */
 export const REFUSED_JOBS_MAX = 1_000

@@ -1,9 +1,10 @@
 import { attributeOf, type Attributes, type PeerId, type Runtime } from '../../../overlay/index.ts'
-import { inTheWayText } from '../reserving/index.ts'
+import { bytesText, countText, spanText } from '../base/index.ts'
+import { inTheWayText } from '../reservations/index.ts'
 import { fits, UNLIMITED_MS } from '../scheduling/index.ts'
+import { isLargeEnough, roomAtMs, type CapacityReport } from './capacity-report.ts'
 import { valuesFor, type Condition, type Wanted } from './condition.ts'
-import { isLargeEnough, roomAtMs, type Room } from './room.ts'
-import { bytesText, closingText, countText, spanText, valueText } from './words.ts'
+import { closingText, valueText } from './text.ts'
 
 /** What is known of a node when it is asked why it does not run a job. */
 export interface NodeFacts {
@@ -14,7 +15,7 @@ export interface NodeFacts {
   readonly attributes: Attributes
   readonly hasAnswered: boolean
   /** What it has promised to others, where it was asked. */
-  readonly room?: Room
+  readonly room?: CapacityReport
   /** Where this very job waits in its queue: how many come before it, and when it would start if all went as is known now. */
   readonly queued?: { readonly aheadCount: number; readonly startInMs?: number | undefined }
   /** What it last said to this very job, where it would not take a unit. */
@@ -137,7 +138,11 @@ function lackOf(attributes: Attributes, { cores, memoryBytes }: Wanted): string 
 }
 
 /** What is reserved, where a unit would have no room beside it even if nothing else ran there. */
-function reservedInTheWay({ capacity, reserved = [] }: Room, wanted: Wanted, wallMs: number): string | undefined {
+function reservedInTheWay(
+  { capacity, reserved = [] }: CapacityReport,
+  wanted: Wanted,
+  wallMs: number,
+): string | undefined {
   const { limitMs = Infinity } = wanted
   const one = reserved.find(
     (each) =>
@@ -148,7 +153,7 @@ function reservedInTheWay({ capacity, reserved = [] }: Room, wanted: Wanted, wal
 }
 
 /** Where a unit would be in the way of the next in the node's queue. */
-function keptForNext({ next }: Room, wanted: Wanted): string | undefined {
+function keptForNext({ next }: CapacityReport, wanted: Wanted): string | undefined {
   if (!next || fits(wanted, next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs) return undefined
   const start = `what is free is kept for the next in its queue, which starts in about ${spanText(next.startInMs)}`
   return `${start}: only a job that ends by then, or comes before that one, starts now`
@@ -182,6 +187,6 @@ function needText({ cores, memoryBytes }: Wanted): string {
   return `${countText(cores, 'core')}${memory}`
 }
 
-function roomText({ capacity }: Room): string {
+function roomText({ capacity }: CapacityReport): string {
   return `${countText(capacity.cores, 'core')} and ${bytesText(capacity.memoryBytes)}`
 }

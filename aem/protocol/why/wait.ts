@@ -1,5 +1,4 @@
-import { utcText } from '../utc.ts'
-import { bytesText } from './words.ts'
+import { bytesText, utcText } from '../base/index.ts'
 
 /** Why a unit has not begun at its node. */
 export type UnitWait = BatchWait | InputWait

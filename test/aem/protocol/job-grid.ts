@@ -8,9 +8,10 @@ import {
   type PeerId,
   type Plain,
 } from '../../../overlay/index.ts'
+import { LEASE_MS } from '../../../aem/protocol/base/timing.ts'
 import {
-  jobIdOf,
   JobFeed,
+  jobIdOf,
   JobService,
   jobWire,
   publicEvent,
@@ -30,8 +31,7 @@ import {
   type UnitExit,
   type UnitId,
 } from '../../../aem/protocol/index.ts'
-import { LEASE_MS } from '../../../aem/protocol/timing.ts'
-import type { Wish } from '../../../aem/service/jobs.ts'
+import type { Wish } from '../../../aem/service/api/jobs.ts'
 import { Simulation, uniformLatency, type NodeHost } from '../../../sim/engine/index.ts'
 import { GridBoards, type BoardBugs } from './grid-boards.ts'
 import { Machine, type MachineBugs } from '../../../sim/jobs/index.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { EXIT_CODES } from '../../../aem/protocol/outcome.ts'
+import { EXIT_CODES } from '../../../aem/protocol/model/outcome.ts'
 import { CALM_MS, refuseBroken, stormyGrid, weather } from './faults.ts'
 import { JobGrid, type Bugs } from './job-grid.ts'
 import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'

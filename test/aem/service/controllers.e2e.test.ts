@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { readDescription, type JobView } from '../../../aem/protocol/index.ts'
-import { Controllers } from '../../../aem/service/controllers.ts'
-import { Jobs } from '../../../aem/service/jobs.ts'
-import { jobListQuerySchema } from '../../../aem/service/schemas.ts'
+import { Jobs } from '../../../aem/service/api/jobs.ts'
+import { jobListQuerySchema } from '../../../aem/service/http/schemas.ts'
+import { Controllers } from '../../../aem/service/peers/controller-client.ts'
 import { peerIds } from '../../overlay/descriptor/hand-env.ts'
 import { USER } from './grid.ts'
 

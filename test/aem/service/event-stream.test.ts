@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { eventStream, Growth } from '../../../aem/service/event-stream.ts'
 import type { JobEvent } from '../../../aem/protocol/index.ts'
+import { eventStream, Growth } from '../../../aem/service/http/event-stream.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
 beforeEach(() => void vi.useFakeTimers())

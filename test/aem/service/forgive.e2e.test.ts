@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { forgive } from '../../../aem/commands/forgive.ts'
 import { run } from '../../../aem/commands/run.ts'
-import { BadNodes, FAILED_JOBS_MAX } from '../../../aem/protocol/bad-nodes.ts'
-import type { Asking } from '../../../aem/service/jobs.ts'
-import { WhyNot } from '../../../aem/service/why.ts'
+import { BadNodes, FAILED_JOBS_MAX } from '../../../aem/protocol/placement/node-blocklist.ts'
+import type { Asking } from '../../../aem/service/api/jobs.ts'
+import { WhyNot } from '../../../aem/service/api/why.ts'
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { Grid, peerIdOf, statusOf, terminalAt } from './grid.ts'
 

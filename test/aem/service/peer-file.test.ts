@@ -2,7 +2,7 @@ import { open, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { downloadFrom } from '../../../aem/execution/index.ts'
-import { fileAnswer, peerFile } from '../../../aem/service/peer-file.ts'
+import { fileAnswer, peerFile } from '../../../aem/service/peers/peer-file.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 

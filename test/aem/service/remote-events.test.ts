@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { JobEvent } from '../../../aem/protocol/index.ts'
-import { remoteEvents } from '../../../aem/service/remote-events.ts'
+import { remoteEvents } from '../../../aem/service/peers/remote-events.ts'
 import { seededRng } from '../../../overlay/index.ts'
 
 test('a log of thousands of events is given whole to a reader who takes his time, and fetched once', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { Jobs } from '../../../aem/service/jobs.ts'
-import { formOf } from '../../../aem/service/submitted-form.ts'
+import { Jobs } from '../../../aem/service/api/jobs.ts'
+import { formOf } from '../../../aem/service/http/submitted-form.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { peerIds } from '../../overlay/descriptor/hand-env.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { WhyNot, WHY_NODES_MAX, type WhyDependencies } from '../../../aem/service/why.ts'
-import type { Asking } from '../../../aem/service/jobs.ts'
+import type { Asking } from '../../../aem/service/api/jobs.ts'
+import { WHY_NODES_MAX, WhyNot, type WhyDependencies } from '../../../aem/service/api/why.ts'
 import type { Candidate, NodeInfo, NodeState, Query } from '../../../overlay/contract/index.ts'
 import { seededRng } from '../../../overlay/index.ts'
 

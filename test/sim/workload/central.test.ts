@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { UnitQueue, type Occupied } from '../../../aem/protocol/scheduling/index.ts'
+import type { Occupied } from '../../../aem/protocol/scheduling/request.ts'
+import { UnitQueue } from '../../../aem/protocol/scheduling/unit-queue.ts'
 import {
   boundedSlowdown,
   jain,

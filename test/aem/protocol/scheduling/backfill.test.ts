@@ -1,13 +1,8 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import {
-  listed,
-  planStarts,
-  type NodeState,
-  type Occupied,
-  type Plan,
-  type UnitRequest,
-} from '../../../../aem/protocol/scheduling/index.ts'
+import { planStarts, type NodeState, type Plan } from '../../../../aem/protocol/scheduling/backfill.ts'
+import { listed } from '../../../../aem/protocol/scheduling/queue-order.ts'
+import type { Occupied, UnitRequest } from '../../../../aem/protocol/scheduling/request.ts'
 import { arrivals, play, stateOf } from './one-node.ts'
 
 const planOf = (order: readonly UnitRequest[], node: NodeState): Plan => planStarts(listed(order), node)

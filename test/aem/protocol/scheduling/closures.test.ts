@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { openFrom, piecesBeside, UNLIMITED_MS, type Closure } from '../../../../aem/protocol/scheduling/index.ts'
+import { openFrom, UNLIMITED_MS, type Closure } from '../../../../aem/protocol/scheduling/closures.ts'
+import { piecesBeside } from '../../../../aem/protocol/scheduling/timeline.ts'
 import { closures } from './one-node.ts'
 
 test('a unit starts so that it ends before the node closes, or when it opens again', () => {

@@ -1,7 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { FairShare } from '../../../../aem/protocol/scheduling/index.ts'
-import { QUIET_CORE_SECONDS } from '../../../../aem/protocol/scheduling/fair-share.ts'
+import { FairShare, QUIET_CORE_SECONDS } from '../../../../aem/protocol/scheduling/fair-share.ts'
 
 const HALF_LIFE_MS = 1_000
 const options = { halfLifeMs: HALF_LIFE_MS }

@@ -1,13 +1,8 @@
 import * as fc from 'fast-check'
-import {
-  type Closure,
-  type NodeState,
-  type Occupied,
-  type Reservation,
-  type Room,
-  type UnitRequest,
-} from '../../../../aem/protocol/scheduling/index.ts'
-import { UnitQueue } from '../../../../aem/protocol/scheduling/index.ts'
+import type { NodeState, Reservation } from '../../../../aem/protocol/scheduling/backfill.ts'
+import type { Closure } from '../../../../aem/protocol/scheduling/closures.ts'
+import type { Occupied, Room, UnitRequest } from '../../../../aem/protocol/scheduling/request.ts'
+import { UnitQueue } from '../../../../aem/protocol/scheduling/unit-queue.ts'
 
 /** A node in virtual time: what arrives waits, what a plan names starts, what ran for its time is gone. */
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { AGE_MS, type UnitRequest } from '../../../../aem/protocol/scheduling/index.ts'
-import { inOrder } from '../../../../aem/protocol/scheduling/queue-order.ts'
+import { AGE_MS, inOrder } from '../../../../aem/protocol/scheduling/queue-order.ts'
+import type { UnitRequest } from '../../../../aem/protocol/scheduling/request.ts'
 
 const owners = ['a', 'b', 'c']
 const factors = fc.record({ a: fc.double(share()), b: fc.double(share()), c: fc.double(share()) })

@@ -1,6 +1,9 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { listed, planStarts, UnitQueue, type UnitRequest } from '../../../../aem/protocol/scheduling/index.ts'
+import { planStarts } from '../../../../aem/protocol/scheduling/backfill.ts'
+import { listed } from '../../../../aem/protocol/scheduling/queue-order.ts'
+import type { UnitRequest } from '../../../../aem/protocol/scheduling/request.ts'
+import { UnitQueue } from '../../../../aem/protocol/scheduling/unit-queue.ts'
 import { arrivals, CAPACITY, closures, stateOf } from './one-node.ts'
 
 const node = { capacity: CAPACITY, factorOf: () => 1 }

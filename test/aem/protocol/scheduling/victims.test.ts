@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { fits, listed, minus, plus, type Room } from '../../../../aem/protocol/scheduling/index.ts'
+import { listed } from '../../../../aem/protocol/scheduling/queue-order.ts'
+import { fits, minus, plus, type Room } from '../../../../aem/protocol/scheduling/request.ts'
 import { planPreemptions } from '../../../../aem/protocol/scheduling/victims.ts'
 
 const room = { cores: fc.integer({ min: 1, max: 6 }), memoryBytes: fc.nat(6) }

@@ -1,7 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { readDescription } from '../../../../aem/protocol/index.ts'
-import { explain, type Explained, type NodeFacts, type Room } from '../../../../aem/protocol/why/index.ts'
+import type { CapacityReport } from '../../../../aem/protocol/why/capacity-report.ts'
+import { explain, type Explained } from '../../../../aem/protocol/why/explain.ts'
+import type { NodeFacts } from '../../../../aem/protocol/why/verdict.ts'
 import { evaluate, isTrue, parseExpression, scopeOf, seededRng, type Attributes } from '../../../../overlay/index.ts'
 
 const WALL_MS = 1_700_000_000_000
@@ -26,7 +28,7 @@ function why(job: Record<string, unknown>, nodes: readonly NodeFacts[], isWhole 
   return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime })
 }
 
-const roomOf = (free: number, promises: Room['promises'], cores = 8): Room => ({
+const roomOf = (free: number, promises: CapacityReport['promises'], cores = 8): CapacityReport => ({
   capacity: { cores, memoryBytes: 16 * GIB },
   free: { cores: free, memoryBytes: 16 * GIB },
   promises,

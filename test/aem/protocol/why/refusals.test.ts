@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
 import { unitIdOf, type JobReply, type JobRequest } from '../../../../aem/protocol/index.ts'
-import { parseRoom, Refusals } from '../../../../aem/protocol/why/index.ts'
-import { REFUSAL_KEPT_MS, REFUSED_JOBS_MAX, REFUSED_NODES_MAX } from '../../../../aem/protocol/why/refusals.ts'
+import { parseRoom } from '../../../../aem/protocol/why/capacity-report.ts'
+import {
+  REFUSAL_KEPT_MS,
+  Refusals,
+  REFUSED_JOBS_MAX,
+  REFUSED_NODES_MAX,
+} from '../../../../aem/protocol/why/refusals.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 
 const jobOf = (number: number): string => String(number).padStart(26, '0')

@@ -1,1 +1,0 @@
-export { AlertWatch, alertsShape, factsOf, readAlerts, type Alerts } from './alerts.ts'

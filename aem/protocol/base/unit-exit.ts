@@ -1,0 +1,67 @@
+import { shape, type Shape } from '../../../overlay/index.ts'
+import { publishedTo, REASON_CHARS_MAX, signalName } from './shapes.ts'
+import { unitUsage, type UnitUsage } from './unit-usage.ts'
+
+/**
+ * How a unit ended. `timeout`: stopped at its time limit. `oom`: the kernel killed what it ran for want of memory. `unstartable`: no process of it ever ran. `vanished`: its process is gone and
+ * left no exit record (power loss).
+ * `over-quota`: killed, since its sandbox took more of the disk than that. `unleased`: stopped because its lease was over. `unpublished`: it has exited with 0, and its outputs could not be put where they were to be.
+ */
+export type UnitExit =
+  /** `publishedTo` is where its outputs are, too. */
+  | { readonly kind: 'exited'; readonly code: number; readonly publishedTo?: string }
+  | { readonly kind: 'signalled'; readonly signal: string }
+  | { readonly kind: 'timeout' }
+  | { readonly kind: 'oom' }
+  | { readonly kind: 'over-quota'; readonly quotaBytes: number }
+  | { readonly kind: 'unstartable'; readonly reason: string }
+  | { readonly kind: 'vanished'; readonly reason: string }
+  | { readonly kind: 'unleased' }
+  | { readonly kind: 'unpublished'; readonly reason: string }
+
+export const OUTPUT_STREAMS = ['stdout', 'stderr'] as const
+
+export type OutputStream = (typeof OUTPUT_STREAMS)[number]
+
+const reason = shape.text(REASON_CHARS_MAX)
+
+const exitShape = (kind: string): Shape<object> => {
+  if (kind === 'exited') return shape.record({ code: shape.integer(0, 255), publishedTo: shape.optional(publishedTo) })
+  if (kind === 'signalled') return shape.record({ signal: signalName })
+  if (kind === 'over-quota') return shape.record({ quotaBytes: shape.integer() })
+  if (kind === 'unstartable' || kind === 'vanished' || kind === 'unpublished') return shape.record({ reason })
+  return shape.record({})
+}
+
+const exitKind = shape.record({
+  kind: shape.oneOf(
+    'exited',
+    'signalled',
+    'timeout',
+    'oom',
+    'over-quota',
+    'unstartable',
+    'vanished',
+    'unleased',
+    'unpublished',
+  ),
+})
+
+export const unitExit: Shape<UnitExit> = (value, path) => {
+  const { kind } = exitKind(value, path)
+  return { kind, ...exitShape(kind)(value, path) } as UnitExit
+}
+
+/** What the node of a unit says of its end. */
+export type UnitEnd = {
+  readonly exit: UnitExit
+  readonly usage?: UnitUsage
+  /** Streams to which it wrote nothing: nobody need ask for them. */
+  readonly empty?: readonly OutputStream[]
+}
+
+export const unitEndFields = {
+  exit: unitExit,
+  usage: shape.optional(unitUsage),
+  empty: shape.optional(shape.list(shape.oneOf(...OUTPUT_STREAMS), OUTPUT_STREAMS.length)),
+} as const

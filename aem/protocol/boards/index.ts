@@ -1,6 +1,0 @@
-export { boardNameOf, BOARDS_KIND } from './board-group.ts'
-export { BoardKeeper, type BoardReplica } from './board-keeper.ts'
-export type { BoardAsker } from './board-store.ts'
-export { boardReply, JobBoard, type BoardCommand, type BoardHead, type BoardReply } from './board.ts'
-export { Boards, type BoardInputs } from './boards.ts'
-export { LoneJobs, type BoardMark } from './lone-jobs.ts'

@@ -1,0 +1,171 @@
+import { elementIdOf, FOLLOW_MS, parseElementId, type JobId } from '../base/index.ts'
+import { ElementLog, JobRecord, submissionOf } from '../log/index.ts'
+import {
+  countOf,
+  isFinal,
+  outcomeOf,
+  positionOf,
+  stateAt,
+  type ArrayProgress,
+  type JobEvent,
+  type JobHappening,
+  type JobView,
+} from '../model/index.ts'
+import { inBackground, surely, type JobWorld } from '../ports/index.ts'
+
+/** Elements of one array that look for nodes at the same time: the others wait their turn, and cost nothing. */
+export const ELEMENTS_PLACING_MAX = 16
+
+export interface ArrayRunPorts {
+  readonly world: JobWorld
+  /** Brings an element to its end, as a single job. */
+  readonly drive: (element: JobRecord) => Promise<void>
+}
+
+/**
+ * Brings an array to its end. Elements begin in the order of their indexes, and each is then placed and followed as a single job is;
+ * what they write stands in the log of the array (`ElementLog`), from which whoever takes over goes on. Only elements that have begun and
+ * not ended are more than a byte here.
+ */
+export class ArrayRun {
+  readonly #array: JobRecord
+  readonly #ports: ArrayRunPorts
+  readonly #log: ElementLog
+  readonly #active = new Map<JobId, JobRecord>()
+  readonly #driven = new WeakSet<JobRecord>()
+  readonly #first: JobEvent
+  /** Every element at a lower position has begun. */
+  #nextPosition = 0
+
+  /** `log` is that of the array so far. */
+  constructor(array: JobRecord, log: readonly JobEvent[], ports: ArrayRunPorts) {
+    this.#array = array
+    this.#ports = ports
+    this.#log = new ElementLog(array)
+    this.#first = log[0]!
+    for (const [element, events] of unfinished(log)) this.#keep(element, events)
+  }
+
+  /** Elements that have begun and not ended. */
+  get active(): Iterable<JobRecord> {
+    return this.#active.values()
+  }
+
+  element(id: JobId): JobRecord | undefined {
+    return this.#active.get(id)
+  }
+
+  /** Cancels an element, which may be waiting for its turn; undefined where there is none, or it is over. */
+  async cancel(id: JobId, cancelling: Cancelling): Promise<JobView | undefined> {
+    const active = this.#active.get(id)
+    const { element } = parseElementId(id)!
+    const position = positionOf(this.#progress, element)
+    if (!active && (position === undefined || stateAt(this.#progress, position) !== 'queued')) return undefined
+    const record = active ?? this.#keep(element, [])
+    try {
+      await record.append((view) => cancelled(view, cancelling))
+    } catch (thrown) {
+      if (!active) this.#putBack(id, position!)
+      throw thrown
+    }
+    record.wakeAll()
+    this.#drive(record)
+    return record.view
+  }
+
+  /** Until the array has ended. */
+  async run(): Promise<void> {
+    for (const element of this.#active.values()) this.#drive(element)
+    while (!isFinal(this.#array.view.state)) {
+      if (this.#array.view.cancelling) await this.#cancelActive()
+      else if (!this.#array.view.held) this.#beginSome()
+      const hasEnded =
+        this.#active.size === 0 && (await surely(this.#ports.world, this.#array.id, () => this.#array.append(ending)))
+      if (!hasEnded) await this.#array.placing.wait(FOLLOW_MS)
+    }
+  }
+
+  get #progress(): ArrayProgress {
+    return this.#array.view.array!
+  }
+
+  /** As many as may look for nodes now. */
+  #beginSome(): void {
+    const { atOnce = Infinity } = this.#array.view.description.array!
+    let placingCount = 0
+    for (const { view } of this.#active.values()) if (view.placement !== 'placed') placingCount++
+    for (; this.#nextPosition < this.#progress.indexes.length; this.#nextPosition++) {
+      if (placingCount >= ELEMENTS_PLACING_MAX || this.#active.size >= atOnce) return
+      const element = this.#progress.indexes[this.#nextPosition]!
+      const isWaiting = stateAt(this.#progress, this.#nextPosition) === 'queued'
+      if (!isWaiting || this.#active.has(elementIdOf(this.#array.id, element))) continue
+      this.#drive(this.#keep(element, []))
+      placingCount++
+    }
+  }
+
+  async #cancelActive(): Promise<void> {
+    const { cancelling } = this.#array.view
+    const cancel = async (element: JobRecord): Promise<void> => {
+      const isNew = await surely(this.#ports.world, element.id, () =>
+        element.append((view) => cancelled(view, cancelling!)),
+      )
+      if (isNew) element.wakeAll()
+    }
+    await Promise.all([...this.#active.values()].map(cancel))
+  }
+
+  /** It has its turn later, as if nothing had been. */
+  #putBack(id: JobId, position: number): void {
+    this.#active.delete(id)
+    this.#nextPosition = Math.min(this.#nextPosition, position)
+    this.#array.placing.poke()
+  }
+
+  #drive(element: JobRecord): void {
+    if (this.#driven.has(element)) return
+    this.#driven.add(element)
+    inBackground(this.#ports.world, element.id, this.#ports.drive(element))
+  }
+
+  #keep(element: number, events: readonly JobEvent[]): JobRecord {
+    const { runtime, sleep } = this.#ports.world
+    const id = elementIdOf(this.#array.id, element)
+    const onEvent = ({ type }: JobEvent): void => {
+      if (type === 'ended') this.#active.delete(id)
+      if (type === 'ended' || type === 'placed') this.#array.placing.poke()
+    }
+    const store = { append: (_id: JobId, said: readonly JobEvent[]) => this.#log.append(element, said) }
+    const atMs = events[0]?.atMs ?? Math.floor(runtime.wallMs)
+    const submitted = submissionOf(this.#first, { element, atMs })
+    const record = new JobRecord([submitted, ...events], { store, runtime, sleep, onEvent })
+    this.#active.set(id, record)
+    return record
+  }
+}
+
+type Cancelling = NonNullable<JobView['cancelling']>
+
+function cancelled(view: JobView, { by, reason }: Cancelling): JobHappening | undefined {
+  return isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason }
+}
+
+/** What was written of elements that have begun and not ended. */
+function unfinished(log: readonly JobEvent[]): ReadonlyMap<number, readonly JobEvent[]> {
+  const found = new Map<number, JobEvent[]>()
+  for (const entry of log) {
+    if (entry.type !== 'elements') continue
+    for (const { element, event } of entry.events) {
+      if (event.type === 'ended') found.delete(element)
+      else if (found.has(element)) found.get(element)!.push(event)
+      else found.set(element, [event])
+    }
+  }
+  return found
+}
+
+/** The end of an array none of whose elements is under way; nothing while its owner holds the others. */
+function ending(view: JobView): JobHappening | undefined {
+  const isOver = view.cancelling !== undefined || countOf(view.array!, 'queued') === 0
+  return isFinal(view.state) || !isOver ? undefined : { type: 'ended', ...outcomeOf(view) }
+}

@@ -1,0 +1,187 @@
+import { asRoostError, type PeerId } from '../../../overlay/index.ts'
+import { Backoff, FOLLOW_MS, REPEAT_BACKOFF, shorten, utcText } from '../base/index.ts'
+import type { JobRecord } from '../log/index.ts'
+import {
+  isFinal,
+  isUnitOver,
+  lineupOf,
+  type JobHappening,
+  type JobReply,
+  type JobView,
+  type UnitNews,
+  type UnitView,
+} from '../model/index.ts'
+import { isStopping, surely, type JobWorld, type NodesPort } from '../ports/index.ts'
+
+/**
+ * Follows the units of placed jobs to their ends. Nodes report what happens; the follower repeats what must get through (start, stop), reads
+ * a unit's log after a silence or a restart, and says when a unit is lost.
+ *
+ * A unit under a lease is lost when its node does not answer and the lease is surely over: then it can run anew elsewhere. One without is lost
+ * when its node has been away for longer than the grace, or answers that it has no such unit; where the job waits for its nodes, only by
+ * such an answer. What follows is for `attempt-end.ts` to say. A node that comes back while the attempt still counts brings its unit back
+ * with it, as whatever it has become; one that comes back later is told to end it.
+ */
+export class Follower {
+  readonly #world: JobWorld
+  readonly #nodes: NodesPort
+  readonly #graceMs: number
+  readonly #onNews: (job: JobRecord, unit: UnitView, news: readonly UnitNews[]) => Promise<unknown>
+  readonly #onLost: (job: JobRecord) => void
+
+  constructor({ world, nodes, onNews, onLost }: FollowerPorts, { graceMs }: { graceMs: number }) {
+    this.#world = world
+    this.#nodes = nodes
+    this.#graceMs = graceMs
+    this.#onNews = onNews
+    this.#onLost = onLost
+  }
+
+  /** Until the unit has exited or its attempt is over. */
+  async follow(job: JobRecord, index: number): Promise<void> {
+    const waker = job.following[index]!
+    const backoff = new Backoff(this.#world.runtime.rng, REPEAT_BACKOFF)
+    const told: Told = { start: false, stop: false, isSuspended: undefined, asOf: undefined }
+    const { unitId } = job.view.units[index]!
+    let awaySinceMs: number | undefined
+    for (;;) {
+      const unit = job.view.units[index]
+      if (isFinal(job.view.state) || !unit || unit.unitId !== unitId || unit.state === 'exited') return
+      if (unit.state === 'lost') {
+        await waker.wait(FOLLOW_MS)
+        continue
+      }
+      const failure = await this.#ask(job, unit, told)
+      if (failure === undefined) {
+        awaySinceMs = undefined
+        backoff.reset()
+        if (isAllTold(job.view, index, told)) await waker.wait(FOLLOW_MS)
+        continue
+      }
+      const { nowMs } = this.#world.runtime
+      awaySinceMs = this.#isAway(unit, job.view) ? (awaySinceMs ?? nowMs) : undefined
+      const givenUpMs = this.#givenUpMs(job, index, awaySinceMs)
+      if (nowMs >= givenUpMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, awaySinceMs))
+      else if (failure.lost !== undefined && !isLeased(job.view, index)) await this.#lose(job, unit, failure.lost)
+      else await waker.wait(Math.min(backoff.next(), Math.max(1, givenUpMs - nowMs)))
+    }
+  }
+
+  /** Until when a unit whose node does not answer is waited for. */
+  #givenUpMs(job: JobRecord, index: number, awaySinceMs = Infinity): number {
+    if (isLeased(job.view, index)) return job.leaseEndsMs(index)
+    // Nothing of it runs that could come to an end meanwhile: its owner is told at once.
+    if (job.view.reserved) return awaySinceMs
+    const isAwaited = job.view.description.onNodeLoss === 'wait' && !isUnwanted(job.view, job.view.units[index])
+    return isAwaited ? Infinity : awaySinceMs + this.#graceMs
+  }
+
+  /** Says to the unit's node what it must hear, or reads its log; a failure with `lost` is one that no repetition mends. */
+  async #ask(job: JobRecord, unit: UnitView, told: Told): Promise<{ lost?: string } | undefined> {
+    const unitId = unit.unitId!
+    const node = unit.node!
+    try {
+      const ending = endingOf(job.view, unit)
+      if (ending && !told.stop) {
+        await this.#world.ask(node, { type: 'stop', unitId, reason: ending.reason })
+        told.stop = true
+      } else if (unit.state === 'starting' && !told.start) {
+        const reply = await this.#world.ask(node, { type: 'start', unitId })
+        if (reply.type === 'refused') return { lost: `${node} did not start it: ${reply.reason}` }
+        told.start = true
+        return undefined
+      } else if (!ending && unit.state === 'running' && told.isSuspended !== job.view.suspension?.isOn) {
+        const { isOn } = job.view.suspension!
+        const reply = await this.#world.ask(node, { type: 'suspend', unitId, isOn })
+        if (reply.type === 'refused') return {}
+        told.isSuspended = isOn
+        return undefined
+      } else if (!ending && unit.state === 'running' && told.asOf !== job.view.lineupNumber) {
+        const lineup = lineupOf(job.view)!
+        const reply = await this.#world.ask(node, { type: 'regroup', unitId, ...lineup })
+        if (reply.type === 'refused') return {}
+        told.asOf = lineup.asOf
+        return undefined
+      }
+      const reply: JobReply = await this.#world.ask(node, { type: 'unit-events', unitId, from: 1 })
+      if (reply.type === 'events') await this.#onNews(job, unit, reply.events)
+      return undefined
+    } catch (thrown) {
+      if (isStopping(thrown)) throw thrown
+      if (asRoostError(thrown).code === 'UNIT_NOT_FOUND') return { lost: `${node} has no record of it` }
+      return {}
+    }
+  }
+
+  async #lose(job: JobRecord, { index, unitId, node, attempt }: UnitView, reason: string): Promise<void> {
+    const lost: JobHappening = {
+      type: 'unit-lost',
+      unit: index,
+      node: node!,
+      attempt: attempt!,
+      reason: shorten(reason),
+    }
+    const isStill = (view: JobView): boolean => {
+      const unit = view.units[index]
+      if (isFinal(view.state) || !unit || unit.unitId !== unitId || isUnitOver(unit)) return false
+      // It may have been renewed a moment ago.
+      return !isLeased(view, index) || this.#world.runtime.nowMs >= job.leaseEndsMs(index)
+    }
+    await surely(this.#world, job.id, () => job.append((view) => (isStill(view) ? lost : undefined)))
+    this.#onLost(job)
+  }
+
+  /** A cluster goes on without the machine that speaks for it: as long as that one is remembered, only who wants the unit no more gives it up. */
+  #isAway(unit: UnitView, view: JobView): boolean {
+    if (unit.node === this.#world.runtime.self) return false
+    const { state, attributes } = this.#nodes.get(unit.node!) ?? {}
+    if (attributes?.['BatchSystem'] !== undefined && !isUnwanted(view, unit)) return false
+    return state !== 'alive' && state !== 'suspect'
+  }
+
+  #silenceOf(node: PeerId, awaySinceMs: number | undefined): string {
+    const { nowMs, wallMs } = this.#world.runtime
+    if (awaySinceMs === undefined) return `${node} does not answer`
+    return `${node} has been away since ${utcText(wallMs - (nowMs - awaySinceMs))}`
+  }
+}
+
+export interface FollowerPorts {
+  readonly world: JobWorld
+  readonly nodes: NodesPort
+  /** Takes what a unit's log says, wherever it was heard. */
+  readonly onNews: (job: JobRecord, unit: UnitView, news: readonly UnitNews[]) => Promise<unknown>
+  /** A unit was lost: perhaps the last one that the job waited for. */
+  readonly onLost: (job: JobRecord) => void
+}
+
+/** What the node has acknowledged in this life of the controller; the rest is said again, which does no harm. */
+interface Told {
+  start: boolean
+  stop: boolean
+  isSuspended: boolean | undefined
+  asOf: number | undefined
+}
+
+function isAllTold(view: JobView, index: number, told: Told): boolean {
+  const unit = view.units[index]
+  if (!unit) return false
+  if (endingOf(view, unit)) return told.stop
+  if (unit.state !== 'running') return true
+  return told.isSuspended === view.suspension?.isOn && told.asOf === view.lineupNumber
+}
+
+/** Whether its owner has taken back that it runs: nothing is lost then with its node. */
+function isUnwanted({ cancelling }: JobView, unit: UnitView | undefined): boolean {
+  return cancelling !== undefined || unit?.isGivenBack === true
+}
+
+/** Why a unit is to end, where it is. */
+function endingOf({ cancelling, retrying }: JobView, { isGivenBack }: UnitView): { reason: string } | undefined {
+  return cancelling ?? retrying ?? (isGivenBack ? { reason: 'the job has given it back' } : undefined)
+}
+
+/** Whether the end of its lease decides about a unit. A cancelled job never runs anew: nobody has to be sure. */
+function isLeased(view: JobView, index: number): boolean {
+  return view.units[index]?.leaseMs !== undefined && !view.cancelling
+}

@@ -1,0 +1,66 @@
+import type { Crypto, PeerId } from '../../../overlay/index.ts'
+import { EVENTS_COUNT_MAX, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
+import {
+  jobNotFound,
+  positionOf,
+  readSubmission,
+  viewOf,
+  type CheckedStatement,
+  type JobEvent,
+  type JobView,
+} from '../model/index.ts'
+import type { JobArchive } from '../ports/index.ts'
+import { elementEvents } from './element-log.ts'
+import { keyOf, Keys } from './idempotency-keys.ts'
+
+/** A key holds at one home, and an archive has the jobs of several. */
+export function pastKeyOf(home: PeerId, job: CheckedStatement): string | undefined {
+  const key = keyOf(job)
+  return key && `${home} ${key}`
+}
+
+/** Jobs that have ended and that no controller holds any more. Nothing happens to them, so whoever has the log of one answers for it. */
+export class PastJobs {
+  readonly #archive: JobArchive | undefined
+
+  constructor(archive: JobArchive | undefined) {
+    this.#archive = archive
+  }
+
+  async has(jobId: JobId): Promise<boolean> {
+    return ((await this.#archive?.read(jobId)) ?? []).length > 0
+  }
+
+  /** The job with this id, or else the one under the key of this statement; fails as `Keys.find` does. */
+  async submitted(jobId: JobId, signed: CheckedStatement, crypto: Crypto): Promise<JobView | undefined> {
+    if (await this.has(jobId)) return this.find(jobId)
+    const key = keyOf(signed) && pastKeyOf(readSubmission(signed.body).controller, signed)
+    const keyedId = key && (await this.#archive?.keyed(key))
+    if (!keyedId) return undefined
+    const [first] = await this.#log(keyedId)
+    const keys = new Keys(crypto)
+    keys.keep(keyedId, first as JobEvent & { readonly type: 'submitted' })
+    return this.find(keys.find(signed)!)
+  }
+
+  /** As `Controller.find`. Its checkpoints have gone with its input files. */
+  async find(jobId: JobId): Promise<JobView> {
+    const log = await this.#log(submittedIdOf(jobId))
+    const { checkpoints: _checkpoints, ...view } = viewOf(log)!
+    const element = parseElementId(jobId)?.element
+    if (element === undefined) return view
+    if (!view.array || positionOf(view.array, element) === undefined) throw jobNotFound(jobId)
+    return viewOf(elementEvents(log, element))!
+  }
+
+  /** As `Controller.events`. */
+  async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
+    return (await this.#log(jobId)).filter(({ number }) => number >= fromNumber).slice(0, EVENTS_COUNT_MAX)
+  }
+
+  async #log(jobId: JobId): Promise<readonly JobEvent[]> {
+    const log = (await this.#archive?.read(jobId)) ?? []
+    if (log.length === 0) throw jobNotFound(jobId)
+    return log
+  }
+}

@@ -1,0 +1,84 @@
+import { asRoostError, RoostError, type AskOptions } from '../../../overlay/index.ts'
+import { CALL_MS, type JobId } from '../base/index.ts'
+import type { JobEvent } from '../model/index.ts'
+import type { JobStore } from '../ports/index.ts'
+import { REMOVED_COUNT_MAX, type BoardCommand, type BoardReply, type JobBoard } from './replicated-log.ts'
+
+/** How long one word to the group may take: a takeover among its members fits in. */
+export const BOARD_ASK_MS = 15_000
+
+export interface BoardAsker {
+  execute(command: BoardCommand, options: AskOptions): Promise<BoardReply>
+  /** From a state with all that was acknowledged before. */
+  read(query: Record<string, never>, options: AskOptions): Promise<BoardReply>
+}
+
+/**
+ * The logs of a home's jobs as who holds its board writes them: an append has resolved when most members have it on their disks. Read from
+ * the replica at hand, which has whatever its own holder was told is there.
+ */
+export class BoardStore implements JobStore {
+  readonly #board: JobBoard
+  readonly #asker: BoardAsker
+  readonly #epoch: number
+  readonly #onSuperseded: () => void
+  #serial = 0
+  /** The removal that was asked for last, and its jobs as long as more can join it. */
+  #removal: Promise<void> = Promise.resolve()
+  #gathered: JobId[] | undefined
+  readonly #removing = new Set<JobId>()
+
+  constructor(board: JobBoard, asker: BoardAsker, holding: { epoch: number; onSuperseded: () => void }) {
+    this.#board = board
+    this.#asker = asker
+    this.#epoch = holding.epoch
+    this.#onSuperseded = holding.onSuperseded
+  }
+
+  async append(jobId: JobId, events: readonly JobEvent[]): Promise<void> {
+    if (this.#removing.has(jobId)) await this.#removal
+    await this.#execute({ type: 'append', epoch: this.#epoch, serial: ++this.#serial, jobId, events })
+  }
+
+  async read(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
+    return this.#board.log(jobId, fromNumber)
+  }
+
+  held(jobId: JobId, number: number): JobEvent | undefined {
+    return this.#board.log(jobId, number)[0]
+  }
+
+  async list(): Promise<readonly JobId[]> {
+    return this.#board.jobs()
+  }
+
+  /** A full controller forgets a job with each submission: those that come while one removal is under way go together with the next. */
+  async remove(jobId: JobId): Promise<void> {
+    if (this.#gathered && this.#gathered.length < REMOVED_COUNT_MAX) this.#gathered.push(jobId)
+    else this.#removal = this.#removeAfter(this.#removal, (this.#gathered = [jobId]))
+    this.#removing.add(jobId)
+    await this.#removal.finally(() => this.#removing.delete(jobId))
+  }
+
+  async #removeAfter(before: Promise<void>, jobIds: readonly JobId[]): Promise<void> {
+    await before.catch(() => {})
+    if (this.#gathered === jobIds) this.#gathered = undefined
+    await this.#execute({ type: 'remove', epoch: this.#epoch, jobId: jobIds[0]!, others: jobIds.slice(1) })
+  }
+
+  async requireHeld(): Promise<void> {
+    const { epoch, holder } = await this.#asker.read({}, { timeoutMs: CALL_MS })
+    if (epoch === this.#epoch) return
+    this.#onSuperseded()
+    throw new RoostError('CONTROLLER_SUPERSEDED', `${holder} holds this board`)
+  }
+
+  async #execute(command: BoardCommand): Promise<void> {
+    try {
+      await this.#asker.execute(command, { timeoutMs: BOARD_ASK_MS })
+    } catch (thrown) {
+      if (asRoostError(thrown).code === 'CONTROLLER_SUPERSEDED') this.#onSuperseded()
+      throw thrown
+    }
+  }
+}

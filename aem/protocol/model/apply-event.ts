@@ -1,0 +1,270 @@
+import type { PeerId } from '../../../overlay/index.ts'
+import { parseElementId, shorten, unitIdOf, type JobId } from '../base/index.ts'
+import { spanOf, timesText, type RetryCounts } from '../spec/index.ts'
+import {
+  firstProgress,
+  progressAfter,
+  progressAtEnd,
+  progressText,
+  stateOfArray,
+  type ArrayProgress,
+} from './array-progress.ts'
+import { arrived, checkpointed, unmade } from './checkpoint-events.ts'
+import type { JobEvent, JobState, RetryCause } from './events.ts'
+import { describeExit } from './exit-text.ts'
+import type { JobView, UnitState, UnitView } from './job-view.ts'
+import { ownUnits, sizeAfter, sizeAnew } from './size.ts'
+import { readSubmission } from './submission.ts'
+
+/** The view of a log from its first event on; undefined of an empty one. */
+export function viewOf(events: readonly JobEvent[]): JobView | undefined {
+  let view: JobView | undefined
+  for (const event of events) view = applyEvent(view, event)
+  return view
+}
+
+/** The view after one more event. Events come in order, `submitted` first: only a log's keeper and a feed apply them. */
+export function applyEvent(view: JobView | undefined, event: JobEvent): JobView {
+  if (event.type === 'submitted') return firstView(event)
+  if (view === undefined) throw new TypeError('a job begins with its submission')
+  const next = { ...view, lastNumber: event.number }
+  switch (event.type) {
+    case 'queued': {
+      const queued = queuedAnew(next, event.atMs)
+      return view.held ? { ...queued, state: 'held' } : { ...queued, reason: event.reason }
+    }
+    case 'awaited':
+      return { ...next, awaited: { ...view.awaited, [event.job]: event.state }, waitingSinceMs: event.atMs }
+    case 'held':
+      return {
+        ...next,
+        held: { by: event.by, reason: event.reason },
+        state: view.array ? stateOfArray(view.array, { isHeld: true }) : 'held',
+        reason: view.array ? reasonOfArray(view.array, event) : event.reason,
+      }
+    case 'released': {
+      const { held: _held, ...released } = next
+      return {
+        ...released,
+        state: view.array ? stateOfArray(view.array, { isHeld: false }) : 'queued',
+        reason: view.array ? reasonOfArray(view.array) : 'released',
+        waitingSinceMs: event.atMs,
+      }
+    }
+    case 'matched':
+      return {
+        ...next,
+        state: 'matched',
+        reason: `asking ${nodeCount(event.nodes.length)} to confirm`,
+        attempt: event.attempt,
+        placement: 'matched',
+        units: view.units.map((unit, index) => matchedUnit(view.id, unit, event.attempt, event.nodes[index]!)),
+      }
+    case 'placed': {
+      const units = view.units.map((unit) => placedUnit(unit, event))
+      return {
+        ...next,
+        state: view.inputs.length > 0 ? 'staging-in' : 'matched',
+        reason: view.reserved ? progressOf(view, units) : `starting on ${nodeCount(view.units.length)}`,
+        placement: 'placed',
+        units,
+        ...(view.checkpoints && { checkpoints: arrived(view.checkpoints) }),
+      }
+    }
+    case 'unit-started':
+      return withUnit(
+        { ...next, startedAtMs: view.startedAtMs ?? event.atMs },
+        {
+          ...view.units[event.unit]!,
+          state: 'running',
+          reason: view.reserved ? 'keeps its room' : 'its process runs',
+          startedAtMs: event.atMs,
+        },
+      )
+    case 'unit-exited':
+      return withUnit(next, {
+        ...view.units[event.unit]!,
+        state: 'exited',
+        reason: describeExit(event.exit),
+        exit: event.exit,
+        ...(event.usage && { usage: event.usage }),
+        endedAtMs: event.atMs,
+      })
+    case 'sampled': {
+      const unit = { ...view.units[event.unit]!, usage: event.usage }
+      return { ...next, sampledCount: (view.sampledCount ?? 0) + 1, units: view.units.with(event.unit, unit) }
+    }
+    case 'unit-lost':
+      return withUnit(next, {
+        ...view.units[event.unit]!,
+        state: 'lost',
+        reason: event.reason,
+        endedAtMs: event.atMs,
+      })
+    case 'unit-found': {
+      const { endedAtMs: _endedAtMs, ...unit } = view.units[event.unit]!
+      return withUnit(next, {
+        ...unit,
+        state: unit.startedAtMs === undefined ? 'starting' : 'running',
+        reason: event.reason,
+      })
+    }
+    case 'resized':
+    case 'joining':
+    case 'joined':
+    case 'delayed':
+      return progressed(sizeAfter(next, event))
+    case 'moved': {
+      const { reserved, statement } = event
+      return progressed(sizeAfter({ ...next, reserved, modification: { ...(statement && { statement }) } }, event))
+    }
+    case 'retrying':
+      return {
+        ...next,
+        reason: `begins anew: ${event.reason}`,
+        retrying: { cause: event.cause, reason: event.reason },
+        ...(event.checkpoint !== undefined && {
+          checkpoints: { ...view.checkpoints!, chosen: event.checkpoint },
+        }),
+      }
+    case 'checkpointing':
+    case 'checkpointed':
+    case 'checkpoint-failed':
+      return checkpointed(next, event)
+    case 'suspended':
+      return {
+        ...next,
+        state: 'suspended',
+        reason: event.reason,
+        suspension: { isOn: true, by: event.by },
+      }
+    case 'resumed':
+      return { ...next, state: 'running', reason: 'resumed', suspension: { isOn: false, by: event.by } }
+    case 'signalled':
+    case 'taken-over':
+      return next
+    case 'sent':
+      return { ...next, sentCount: (view.sentCount ?? 0) + 1 }
+    case 'cancelling':
+      return {
+        ...next,
+        reason: `being cancelled: ${event.reason}`,
+        cancelling: { by: event.by, reason: event.reason },
+      }
+    case 'ended':
+      return {
+        ...next,
+        state: event.state,
+        reason: event.reason,
+        exitCode: event.exitCode,
+        endedAtMs: event.atMs,
+        ...(view.array && { array: progressAtEnd(view.array) }),
+        ...(view.checkpoints && { checkpoints: unmade(view.checkpoints) }),
+      }
+    case 'elements': {
+      const array = progressAfter(view.array!, event, { hasInputs: view.inputs.length > 0 })
+      const state = stateOfArray(array, { isHeld: view.held !== undefined })
+      return {
+        ...next,
+        array,
+        state,
+        reason: view.cancelling ? view.reason : reasonOfArray(array, view.held),
+        ...(state === 'running' && { startedAtMs: view.startedAtMs ?? event.atMs }),
+      }
+    }
+  }
+}
+
+function firstView(event: JobEvent & { type: 'submitted' }): JobView {
+  const { description, inputs } = readSubmission(event.body)
+  const array = parseElementId(event.jobId) ? undefined : description.array
+  return {
+    id: event.jobId,
+    owner: event.owner,
+    controller: event.controller,
+    description,
+    inputs,
+    state: 'submitted',
+    reason: 'accepted; looking for nodes',
+    units: Array.from({ length: array ? 0 : description.nodes }, (_, index) => unplaced(index)),
+    ...(array && { array: firstProgress(array) }),
+    ...(description.reserve && { reserved: spanOf(description.reserve) }),
+    attempt: 0,
+    placement: 'none',
+    retried: { nodeLoss: 0, exit: 0 },
+    submittedAtMs: event.atMs,
+    waitingSinceMs: event.atMs,
+    lastNumber: event.number,
+  }
+}
+
+function reasonOfArray(array: ArrayProgress, held?: JobView['held']): string {
+  return held ? shorten(`${progressText(array)}; held: ${held.reason}`) : progressText(array)
+}
+
+/** Without what the attempt before has left; what stood still of it is gone, and the next one runs. */
+function queuedAnew(view: JobView, atMs: number): JobView {
+  const { retrying, startedAtMs: _startedAtMs, suspension: _suspension, ...resized } = view
+  const { growth: _growth, lineupNumber: _lineupNumber, ...kept } = resized
+  const { count, growth } = sizeAnew(view, atMs)
+  return {
+    ...kept,
+    state: 'queued',
+    placement: 'none',
+    units: Array.from({ length: count }, (_, index) => unplaced(index)),
+    ...(growth && { growth }),
+    ...(retrying && { retried: retriedOnce(view.retried, retrying.cause), waitingSinceMs: atMs }),
+    ...(view.checkpoints && { checkpoints: unmade(view.checkpoints) }),
+  }
+}
+
+function retriedOnce({ nodeLoss, exit }: RetryCounts, cause: RetryCause): RetryCounts {
+  return { nodeLoss: nodeLoss + Number(cause === 'node-loss'), exit: exit + Number(cause === 'exit') }
+}
+
+function unplaced(index: number): UnitView {
+  return { index, state: 'waiting', reason: 'has no node yet' }
+}
+
+function matchedUnit(jobId: JobId, unit: UnitView, attempt: number, node: PeerId): UnitView {
+  const unitId = unitIdOf(jobId, attempt, unit.index)
+  return { index: unit.index, state: 'waiting', reason: 'its node is asked to confirm', node, attempt, unitId }
+}
+
+function placedUnit(unit: UnitView, { leaseMs, unleased = [] }: JobEvent & { type: 'placed' }): UnitView {
+  const isLeased = leaseMs !== undefined && !unleased.includes(unit.index)
+  return { ...unit, state: 'starting', reason: 'its node has confirmed', ...(isLeased && { leaseMs }) }
+}
+
+function withUnit(view: JobView, unit: UnitView): JobView {
+  return progressed({ ...view, units: view.units.with(unit.index, unit) })
+}
+
+/** How a placed job stands, as its units do. */
+function progressed(view: JobView): JobView {
+  const units = ownUnits(view)
+  const isSuspended = view.suspension?.isOn === true
+  const begun: JobState = isSuspended ? 'suspended' : 'running'
+  const state = units.every((unit) => unit.state === 'starting' || unit.state === 'waiting') ? view.state : begun
+  const reason = view.cancelling || view.retrying || isSuspended ? view.reason : progressOf(view, units)
+  return { ...view, state, reason }
+}
+
+function progressOf({ reserved, growth }: JobView, units: readonly UnitView[]): string {
+  const count = (state: UnitState): number => units.filter((unit) => unit.state === state).length
+  if (reserved) {
+    const keptCount = count('starting') + count('running')
+    const wantedCount = units.length + (growth?.count ?? 0)
+    const kept = keptCount === wantedCount ? nodeCount(keptCount) : `${keptCount} of ${nodeCount(wantedCount)}`
+    return `${kept} reserved ${timesText(reserved)}`
+  }
+  const counts = (['waiting', 'starting', 'running', 'exited', 'lost'] as const)
+    .map((state) => ({ state, count: count(state) }))
+    .filter((entry) => entry.count > 0)
+    .map((entry) => `${entry.count} ${entry.state}`)
+  return `of ${units.length} ${units.length === 1 ? 'unit' : 'units'}: ${counts.join(', ')}`
+}
+
+function nodeCount(count: number): string {
+  return count === 1 ? 'one node' : `${count} nodes`
+}

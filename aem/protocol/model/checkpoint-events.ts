@@ -1,0 +1,63 @@
+import { CHECKPOINTED_CODE } from '../spec/index.ts'
+import { CHECKPOINTS_KEPT_MAX, type Checkpoints, type SavedState } from './checkpoints.ts'
+import type { JobEvent } from './events.ts'
+import type { JobView, UnitView } from './job-view.ts'
+import { ownUnits } from './size.ts'
+
+export type CheckpointEvent = Extract<
+  JobEvent,
+  { readonly type: 'checkpointing' | 'checkpointed' | 'checkpoint-failed' }
+>
+
+/** A job after one more event about its checkpoints. */
+export function checkpointed(view: JobView, event: CheckpointEvent): JobView {
+  const { making, ...before } = view.checkpoints ?? { lastNumber: 0, lastAtMs: 0, kept: [] }
+  if (event.type === 'checkpointing') {
+    const { checkpoint: lastNumber, atMs: lastAtMs, reason, sequel, to } = event
+    const begun = { reason, ...(sequel && { sequel }), ...(to !== undefined && { to }) }
+    return { ...view, checkpoints: { ...before, lastNumber, lastAtMs, making: begun } }
+  }
+  if (event.type === 'checkpoint-failed' || making === undefined) return { ...view, checkpoints: before }
+  const { chosen: _chosen, ...settled } = before
+  const { checkpoint: number, atMs, unitsCount, bytes, keepers: kept } = event
+  const checkpoint = { number, atMs, attempt: view.attempt, unitsCount, bytes, keepers: kept }
+  // Where all have ended to be started again there is nothing else to follow.
+  const {
+    reason,
+    to,
+    sequel = ownUnits(view).every((unit) => hasSavedItself(view, unit)) ? 'anew' : undefined,
+  } = making
+  const from = view.units.map(({ node }) => node!)
+  return {
+    ...view,
+    ...(sequel && { reason: `begins anew: ${reason}`, retrying: { cause: 'checkpoint', reason } }),
+    checkpoints: {
+      ...settled,
+      kept: [...settled.kept, checkpoint].slice(-CHECKPOINTS_KEPT_MAX),
+      ...(sequel === 'elsewhere' && { move: { from, ...(to !== undefined && { to }) } }),
+    },
+  }
+}
+
+/** Whether a unit has ended to be started again. */
+export function hasSavedItself({ description }: JobView, { exit }: UnitView): boolean {
+  return description.checkpoint !== undefined && exit?.kind === 'exited' && exit.code === CHECKPOINTED_CODE
+}
+
+/** What a unit of the next attempt begins with; nothing where that is not saved, as of one that has joined since. */
+export function savedStateOf({ checkpoints }: JobView, index: number): SavedState | undefined {
+  const { kept = [], chosen } = checkpoints ?? {}
+  const checkpoint = kept.find(({ number }) => number === chosen) ?? kept.at(-1)
+  if (checkpoint === undefined || index >= checkpoint.unitsCount) return undefined
+  return { checkpoint: checkpoint.number, keepers: checkpoint.keepers }
+}
+
+/** The same of a job that has nodes again. */
+export function arrived({ move: _move, ...checkpoints }: Checkpoints): Checkpoints {
+  return checkpoints
+}
+
+/** The same where the one that was being made comes to nothing, since what it was to save is over. */
+export function unmade({ making: _making, ...checkpoints }: Checkpoints): Checkpoints {
+  return checkpoints
+}

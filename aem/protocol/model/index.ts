@@ -1,0 +1,88 @@
+export { applyEvent, viewOf } from './apply-event.ts'
+export {
+  countOf,
+  groupsOf,
+  positionOf,
+  progressText,
+  runningCountOf,
+  stateAt,
+  type ArrayProgress,
+  type ElementGroup,
+} from './array-progress.ts'
+export { attemptsOf, type Attempt, type AttemptUnit } from './attempts.ts'
+export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
+export { checkpointNumber, type Checkpoints, type CheckpointSequel, type SavedState } from './checkpoints.ts'
+export { allows, HOLDERS_COUNT_MAX, mandateShape, signMandate, type Mandate } from './delegation.ts'
+export {
+  ELEMENT_EVENTS_COUNT_MAX,
+  FINAL_STATES,
+  isFinal,
+  JOB_STATES,
+  parseJobEvent,
+  publicEvent,
+  RETRY_CAUSES,
+  type ElementEvent,
+  type FinalState,
+  type JobEvent,
+  type JobHappening,
+  type JobState,
+} from './events.ts'
+export { describeExit } from './exit-text.ts'
+export {
+  isGoingOn,
+  isRunning,
+  isUnitOver,
+  isUnitWanted,
+  jobNotFound,
+  openConditions,
+  type JobView,
+  type ReservationView,
+  type UnitState,
+  type UnitView,
+} from './job-view.ts'
+export {
+  HOLD_MS_MAX,
+  jobWire,
+  newsOf,
+  RENEWED_COUNT_MAX,
+  WAIT_MS_MAX,
+  type Claim,
+  type JobReply,
+  type JobRequest,
+  type QueuePlace,
+  type UnitNews,
+} from './messages.ts'
+export { EXIT_CODES, exitCodeOf, isLost, outcomeOf, type Outcome } from './outcome.ts'
+export { isGrowing, lackOf, type Lack } from './shortfall.ts'
+export { absentUnits, lineupOf, ownUnits, readSize, runningUnits, savedUnits, type Size } from './size.ts'
+export { ENDED_BUT_KEPT, STATE_NAMES, type StateNames } from './state-names.ts'
+export {
+  CANCEL_ACTION,
+  EVENT_ACTION,
+  HOLD_ACTION,
+  orderOf,
+  readEvent,
+  readSignal,
+  readSubmission,
+  readWish,
+  RELEASE_ACTION,
+  RESUME_ACTION,
+  SIGNAL_ACTION,
+  SUBMIT_ACTION,
+  SUSPEND_ACTION,
+  type CheckedStatement,
+  type CheckStatement,
+  type Submission,
+} from './submission.ts'
+export {
+  applyUnitEvent,
+  hasEnded,
+  parseUnitEvent,
+  WAITED_IN_VAIN,
+  type Assignment,
+  type UnitEvent,
+  type UnitHappening,
+  type UnitStatus,
+} from './unit-log.ts'
+export type { InputFile, Lineup, UnitOrder } from './unit-order.ts'
+export { isTrueRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'

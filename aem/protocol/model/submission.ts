@@ -1,0 +1,202 @@
+import {
+  LEND_ACTION,
+  lentVolumeShape,
+  RoostError,
+  shape,
+  type LentVolume,
+  type PeerId,
+  type Plain,
+} from '../../../overlay/index.ts'
+import {
+  eventData,
+  eventName,
+  isJobId,
+  NODES_MAX,
+  parseElementId,
+  placedJobId,
+  REASON_CHARS_MAX,
+  SIGNAL_NUMBERS,
+  signalName,
+  unitIdOf,
+  unitIndex,
+  type JobId,
+} from '../base/index.ts'
+import {
+  destinationOf,
+  elementCountOf,
+  hasElement,
+  malformedJob,
+  promisedBytes,
+  readDescription,
+  sandboxFileOf,
+  spanOf,
+  VOLUMES_COUNT_MAX,
+  volumesOf,
+  type JobDescription,
+} from '../spec/index.ts'
+import type { Assignment } from './unit-log.ts'
+import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
+
+/** The action under which a submission is signed; its body is `{ controller, description, inputs, key?, loans? }`, the description as the user wrote it. */
+export const SUBMIT_ACTION = 'job.submit'
+/** The action under which a cancellation is signed; its body is `{ jobId }` and may give a `reason`. */
+export const CANCEL_ACTION = 'job.cancel'
+
+/** Those under which a job is held and released, with the same body. */
+export const HOLD_ACTION = 'job.hold'
+export const RELEASE_ACTION = 'job.release'
+/** Those under which its units are stopped for a while and go on, likewise. */
+export const SUSPEND_ACTION = 'job.suspend'
+export const RESUME_ACTION = 'job.resume'
+/** The action under which a signal is sent; its body is `{ jobId, signal, units? }`: indexes, all where there are none. */
+export const SIGNAL_ACTION = 'job.signal'
+/** The action under which an event is sent to a job; its body is `{ jobId, name, data? }`. */
+export const EVENT_ACTION = 'job.event'
+
+/** What a signed statement says, and who says it: the user's key id. */
+export interface CheckedStatement {
+  readonly owner: string
+  readonly body: Plain
+}
+
+/**
+ * Checks a user's signed statement, given as a plain value: signature, certificate and action; `fresh` also asks that it is new. Throws a
+ * `RoostError` as `Trust.check` does.
+ */
+export type CheckStatement = (
+  statement: Plain,
+  action: string,
+  options: { readonly fresh: boolean },
+) => CheckedStatement
+
+export interface Submission {
+  /** The one node that may control the job: who else is handed the statement cannot run it a second time. */
+  readonly controller: PeerId
+  readonly description: JobDescription
+  readonly inputs: readonly InputFile[]
+  /** By which its owner's program knows it: what is submitted again under it is this job. */
+  readonly key?: string
+  /** One for each volume that the job uses. */
+  readonly loans?: readonly LentVolume[]
+}
+
+export const KEY_CHARS_MAX = 200
+
+const submissionBody = shape.record({
+  controller: shape.peerId,
+  description: (value: unknown) => value,
+  inputs: inputFiles,
+  key: shape.optional(shape.text(KEY_CHARS_MAX)),
+  loans: shape.optional(shape.list(lentVolumeShape, VOLUMES_COUNT_MAX)),
+})
+
+/**
+ * The body of a signed submission. `JOB_MALFORMED` also where `inputs` are not just the files that `stage.in` names: what is not signed
+ * is not staged.
+ */
+export function readSubmission(value: unknown): Submission {
+  const { controller, description: raw, inputs, key, loans } = submissionBody(value, 'submission')
+  const description = readDescription(raw)
+  const unresolved = description.after?.findIndex(({ job }) => !isJobId(job)) ?? -1
+  if (unresolved !== -1) throw malformedJob(['after', unresolved], 'the whole id of a job is expected here')
+  if (description.reservation !== undefined && !isJobId(description.reservation))
+    throw malformedJob(['reservation'], 'the whole id of a reservation is expected here')
+  for (const { name, url } of description.stage.from ?? []) {
+    const { job = '' } = sandboxFileOf(url) ?? {}
+    if (job !== '' && !isJobId(job) && !parseElementId(job))
+      throw malformedJob(['stage', 'from', name], 'the whole id of a job is expected here')
+  }
+  const named = new Set(description.stage.in)
+  const given = new Set(inputs.map((input) => input.name))
+  if (given.size !== inputs.length || named.size !== given.size || !inputs.every((input) => named.has(input.name)))
+    throw malformedJob(['stage', 'in'], 'the files that come with the job are not the ones that it names')
+  const unlent = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
+  if (unlent !== undefined)
+    throw malformedJob(['stage'], `its owner has not lent volume ${unlent} (\`${LEND_ACTION}\`) to the job`)
+  return { controller, description, inputs, ...(key !== undefined && { key }), ...(loans && { loans }) }
+}
+
+const wishBody = shape.record({ jobId: placedJobId, reason: shape.optional(shape.text(REASON_CHARS_MAX)) })
+
+/** What an owner signs about a job that is there, or `MESSAGE_MALFORMED`. */
+export function readWish(value: unknown): { readonly jobId: JobId; readonly reason?: string } {
+  return wishBody(value, 'wish')
+}
+
+const eventBody = shape.record({ name: eventName, data: shape.optional(eventData) })
+
+/** What is signed beside the job where an event is sent. */
+export function readEvent(value: unknown): { readonly name: string; readonly data: string } {
+  const { name, data = '' } = eventBody(value, 'wish')
+  return { name, data }
+}
+
+const signalBody = shape.record({ signal: signalName, units: shape.optional(shape.list(unitIndex, NODES_MAX)) })
+
+/** What is signed beside the job where a signal is sent; `MESSAGE_MALFORMED` where there is no such signal. */
+export function readSignal(value: unknown): { readonly signal: string; readonly units?: readonly number[] } {
+  const { signal, units } = signalBody(value, 'wish')
+  if (!(signal in SIGNAL_NUMBERS)) throw shape.malformed('wish.signal', 'a signal that there is')
+  return { signal, ...(units && { units }) }
+}
+
+/** What one unit is to run: a function of what the user signed and of where the controller put the units. */
+export function orderOf(submission: Submission, owner: string, assignment: Assignment): UnitOrder {
+  const { description, inputs, loans } = submission
+  const { jobId, attempt, index, peers, absent, controller, holders, leaseMs, saved } = assignment
+  const memoryBytes = promisedBytes(description)
+  const array = elementOf(description, jobId)
+  const unitId = unitIdOf(jobId, attempt, index)
+  const { to } = description.stage
+  return {
+    unitId,
+    jobId,
+    name: description.name,
+    index,
+    count: peers.length - (absent?.length ?? 0),
+    ...(array && { array }),
+    attempt,
+    run: description.run,
+    ...(description.attached && { attached: description.attached }),
+    env: description.env,
+    cores: description.cores,
+    ...(memoryBytes > 0 && { memoryBytes }),
+    ...(description.priority !== undefined && { priority: description.priority }),
+    limits: description.limits,
+    ...(description.isolate !== undefined && { isolate: description.isolate }),
+    ...(description.container !== undefined && { container: description.container }),
+    inputs,
+    ...(description.stage.from && { remoteInputs: description.stage.from }),
+    ...(isTakingFromOthers(description) && { statement: assignment.statement }),
+    outputs: description.stage.out,
+    ...(to !== undefined && { publishTo: destinationOf(to, unitId) }),
+    ...(loans && { loans }),
+    ...(description.workdir !== undefined && { workdir: description.workdir }),
+    controller,
+    ...(holders && { holders }),
+    owner,
+    peers,
+    ...(absent && { absent }),
+    ...(description.reserve && { reserved: spanOf(description.reserve) }),
+    ...(description.reservation !== undefined && { reservation: description.reservation }),
+    ...(leaseMs !== undefined && { leaseMs }),
+    ...(description.checkpoint !== undefined && { checkpoint: description.checkpoint }),
+    ...(saved !== undefined && { saved }),
+    ...(description.sampleMs !== undefined && { sampleMs: description.sampleMs }),
+    ...(description.alerts && { alerts: description.alerts }),
+  }
+}
+
+/** Whether its units begin with something from sandboxes of other jobs. */
+function isTakingFromOthers({ stage, checkpoint }: JobDescription): boolean {
+  return checkpoint?.from !== undefined || stage.from?.some(({ url }) => sandboxFileOf(url)) === true
+}
+
+/** Which element of its array a job is; `DENIED` where the user signed no such one, or signed an array and this is none of it. */
+function elementOf({ array }: JobDescription, jobId: JobId): UnitOrder['array'] {
+  const element = parseElementId(jobId)?.element
+  if (element === undefined && array === undefined) return undefined
+  if (element === undefined || array === undefined || !hasElement(array, element))
+    throw new RoostError('DENIED', `the user signed no job ${jobId}`)
+  return { index: element, count: elementCountOf(array) }
+}

@@ -1,6 +1,0 @@
-export { ArrayRun } from './array-run.ts'
-export { elementEvents, elementReader } from './element-log.ts'
-export { Ends } from './ends.ts'
-export { Gate } from './gate.ts'
-export { Keys, keyOf } from './keys.ts'
-export { PastElements } from './past-elements.ts'

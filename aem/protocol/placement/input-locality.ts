@@ -1,0 +1,78 @@
+import { parseExpression, rankOf, referencedNames, type PeerId, type Runtime } from '../../../overlay/index.ts'
+import { INPUT_PLACES_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts'
+import type { JobRecord } from '../log/index.ts'
+import type { FindAnswer, InputBytes, JobInputs, JobWorld } from '../ports/index.ts'
+import { volumeInputsOf } from '../spec/index.ts'
+
+/** What `rank` calls it. */
+const INPUT_ATTRIBUTE = 'InputBytes'
+/** Jobs of which it is remembered; beyond it the first one is asked for again. */
+const KNOWN_COUNT_MAX = 1_000
+/** Jobs whose input is being copied; others fetch theirs when they start, as all can. */
+const BRINGING_COUNT_MAX = 2
+
+const NOTHING: InputBytes = new Map()
+
+/**
+ * Has jobs go where their input is, and input where its jobs wait. That is a hint: it is asked for once for a job, while nodes are looked for, and a job whose volume does not answer at
+ * once is placed as any other.
+ */
+export class InputPlaces {
+  readonly #world: JobWorld
+  readonly #inputs: JobInputs | undefined
+  readonly #known = new Map<JobId, Promise<InputBytes>>()
+  readonly #bringing = new Set<JobId>()
+  readonly #brought = new WeakSet<JobRecord>()
+
+  constructor(world: JobWorld, inputs: JobInputs | undefined) {
+    this.#world = world
+    this.#inputs = inputs
+  }
+
+  async of({ id, view, statement }: JobRecord): Promise<InputBytes> {
+    if (!this.#inputs || volumeInputsOf(view.description).length === 0) return NOTHING
+    const submitted = submittedIdOf(id)
+    const known = this.#known.get(submitted) ?? this.#inputs.find(statement).catch(() => NOTHING)
+    this.#known.set(submitted, known)
+    if (this.#known.size > KNOWN_COUNT_MAX) this.#known.delete(this.#known.keys().next().value!)
+    const late = this.#world.sleep(INPUT_PLACES_MS_MAX).then(
+      () => NOTHING,
+      () => NOTHING,
+    )
+    return Promise.race([known, late])
+  }
+
+  /** Once for a job; it never fails, and nobody waits for it. */
+  async bring(job: JobRecord, nodes: readonly PeerId[]): Promise<void> {
+    const submitted = submittedIdOf(job.id)
+    if (!this.#inputs || volumeInputsOf(job.view.description).length === 0 || this.#brought.has(job)) return
+    if (this.#bringing.has(submitted) || this.#bringing.size === BRINGING_COUNT_MAX) return
+    this.#brought.add(job)
+    this.#bringing.add(submitted)
+    for (const node of nodes) await this.#inputs.bring(job.statement, node).catch(() => {})
+    this.#bringing.delete(submitted)
+    this.#known.delete(submitted)
+  }
+}
+
+/** Whether a job says itself what its input counts. */
+export function ranksByInput(rank: string | undefined): boolean {
+  return rank !== undefined && referencedNames(parseExpression(rank)).has(INPUT_ATTRIBUTE.toLowerCase())
+}
+
+/** Of nodes that rank alike those first that have more of the input. */
+export function nearestFirst(
+  candidates: FindAnswer['candidates'],
+  input: InputBytes,
+  { rank, runtime }: { readonly rank: string | undefined; readonly runtime: Runtime },
+): FindAnswer['candidates'] {
+  if (input.size === 0) return candidates
+  const expression = ranksByInput(rank) ? parseExpression(rank!) : undefined
+  const ranked = candidates.map((candidate) => {
+    const attributes = { ...candidate.attributes, [INPUT_ATTRIBUTE]: input.get(candidate.id) ?? 0 }
+    return { attributes, candidate, rank: expression ? rankOf(expression, attributes, runtime) : candidate.rank }
+  })
+  const bytesOf = ({ attributes }: (typeof ranked)[number]): number => attributes[INPUT_ATTRIBUTE]
+  ranked.sort((one, other) => other.rank - one.rank || bytesOf(other) - bytesOf(one))
+  return ranked.map(({ candidate }) => candidate)
+}

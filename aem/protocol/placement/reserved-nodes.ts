@@ -1,0 +1,235 @@
+import { Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
+import { FIND_MS, REPLACE_MS, shorten, utcText, type JobId } from '../base/index.ts'
+import type { JobRecord } from '../log/index.ts'
+import { isFinal, lackOf, runningUnits, type ReservationView } from '../model/index.ts'
+import { isStopping, reasonOf, type JobWorld, type NodesPort } from '../ports/index.ts'
+import {
+  arranged,
+  promisedBytes,
+  requirementOf,
+  spanFault,
+  spanOf,
+  timesText,
+  unarrangedText,
+  type Placed,
+  type Span,
+} from '../spec/index.ts'
+import { conditionsOf, wantedOf } from '../why/index.ts'
+
+export interface ReservedNodesPorts {
+  readonly nodes: NodesPort
+  /** Rejects where nobody can say at the moment. */
+  readonly reservationOf: (jobId: JobId) => Promise<ReservationView>
+}
+
+/** Nodes that one reservation asks for their calendars. In a larger grid these are those that were found first. */
+const ASKED_COUNT_MAX = 500
+const ASKED_AT_ONCE = 32
+
+/** Times that are tried until one is found at which enough nodes are free together. */
+const TIMES_COUNT_MAX = 16
+
+/** Nodes of which a refusal says why they are not free. */
+const REASONS_COUNT_MAX = 3
+
+/** How long a job rests at the most that waits for its reservation to begin: it may be moved, or cancelled. */
+const REST_MS_MAX = 300_000
+
+/** Nodes; or why there are none yet; or a refusal, where there is no use in waiting. */
+export type Found<Node = PeerId> = readonly Node[] | string | Refused
+
+export interface Refused {
+  readonly refusal: string
+}
+
+/**
+ * Which nodes a reservation may have, by what their calendars say, and which of those a job may have that runs in it. Neither waits in a queue: what cannot be had is
+ * refused.
+ */
+export class ReservedNodes {
+  readonly #world: JobWorld
+  readonly #ports: ReservedNodesPorts
+  /** When the reservations begin that jobs wait for: monotonic time. */
+  readonly #beginMs = new WeakMap<JobRecord, number>()
+
+  constructor(world: JobWorld, ports: ReservedNodesPorts) {
+    this.#world = world
+    this.#ports = ports
+  }
+
+  /** Enough nodes that are free during its time, the best first; or why that is not known yet. A refusal names the earliest time at which there would be enough. */
+  async free(job: JobRecord): Promise<Found> {
+    const { description } = job.view
+    const { rank } = description
+    const span = job.view.reserved!
+    const { count, countMin } = lackOf(job.view)
+    const query = { where: requirementOf(description), count: ASKED_COUNT_MAX, ...(rank !== undefined && { rank }) }
+    const except = new Set(runningUnits(job.view).map(({ node }) => node!))
+    const { candidates, rejections } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
+    const silentCount = rejections.filter(({ reason }) => reason === 'silent').length
+    if (candidates.length < countMin) {
+      const reason = `${nodesText(countMin)} wanted, ${candidates.length} match \`where\` and answer`
+      return candidates.length + silentCount < countMin ? refused(reason) : reason
+    }
+    const free = await this.#freeOf(job, candidates, { span, countMin })
+    if (!isFound(free)) return free
+    const inOrder = rank === undefined ? shuffle([...free], this.#world.runtime.rng) : free
+    const how = description.reserve!
+    const chosen = arranged(inOrder, count, how, placedAmong(this.#ports.nodes, except))
+    if (chosen.length >= countMin) return chosen.map(({ id }) => id)
+    const reason = `${nodesText(countMin)} wanted, ${free.length} free then; ${unarrangedText(free, countMin, how)}`
+    return job.view.placement === 'placed' ? reason : refused(reason)
+  }
+
+  /** The nodes of a reservation, if all are free at another time. */
+  async stay(job: JobRecord, span: Span): Promise<Found> {
+    const nodes = runningUnits(job.view).map(({ node }) => ({ id: node! }))
+    const free = await this.#freeOf(job, nodes, { span, countMin: nodes.length })
+    return isFound(free) ? free.map(({ id }) => id) : free
+  }
+
+  /** The nodes of the reservation that a job runs in; or why it has to wait. */
+  async within(job: JobRecord): Promise<Found> {
+    const { description, owner } = job.view
+    let reservation: ReservationView
+    try {
+      reservation = await this.#ports.reservationOf(description.reservation!)
+    } catch (thrown) {
+      if (isStopping(thrown)) throw thrown
+      return `nobody says how its reservation stands: ${reasonOf(thrown)}`
+    }
+    const { wallMs, nowMs, rng } = this.#world.runtime
+    const { reserved, state } = reservation
+    if (!reserved) return refused(`${description.reservation} is a job, and no reservation`)
+    if (reservation.owner !== owner) return refused('its reservation belongs to another member')
+    if (isFinal(state) || wallMs >= reserved.untilMs) return refused('its reservation is over')
+    this.#beginMs.set(job, nowMs + reserved.fromMs - wallMs)
+    if (wallMs < reserved.fromMs) return `its reservation begins at ${utcText(reserved.fromMs)}`
+    const { count, countMin, taken } = lackOf(job.view)
+    const conditions = conditionsOf(wantedOf(description)).filter(({ isLive }) => !isLive)
+    const isFit = (node: PeerId): boolean => {
+      const { attributes } = this.#ports.nodes.get(node) ?? {}
+      return !attributes || conditions.every((condition) => condition.holds(attributes, this.#world.runtime))
+    }
+    const kept = reservation.units.filter(({ state, isGivenBack }) => state === 'running' && !isGivenBack)
+    const fitting = kept.map(({ node }) => node!).filter((node) => !taken.has(node) && isFit(node))
+    const reason = `${nodesText(countMin)} wanted, ${fitting.length} of its reservation match`
+    if (fitting.length < countMin) return reason
+    const { arrangement = {} } = description
+    const inOrder = shuffle(fitting, rng).map((id) => ({ id, attributes: this.#ports.nodes.get(id)?.attributes ?? {} }))
+    const chosen = arranged(inOrder, count, arrangement, placedAmong(this.#ports.nodes, taken))
+    if (chosen.length >= countMin) return chosen.map(({ id }) => id)
+    return `${reason}; ${unarrangedText(inOrder, countMin, arrangement)}`
+  }
+
+  /** How long a job rests that waits for its reservation to begin, or is one that lacks a node; undefined of every other. */
+  restMs(job: JobRecord): number | undefined {
+    if (job.view.reserved && job.view.placement === 'placed') return REPLACE_MS
+    const leftMs = (this.#beginMs.get(job) ?? 0) - this.#world.runtime.nowMs
+    return leftMs > 0 ? Math.min(leftMs, REST_MS_MAX) : undefined
+  }
+
+  async #freeOf<Node extends { readonly id: PeerId }>(
+    job: JobRecord,
+    nodes: readonly Node[],
+    wanted: Wanted,
+  ): Promise<Found<Node>> {
+    const { span, countMin } = wanted
+    const fault = spanFault(span, this.#world.runtime.wallMs)
+    if (fault !== undefined) return refused(fault)
+    const answers = await this.#ask(job, nodes, span)
+    const free = nodes.filter((_, index) => answers[index]!.atMs === span.fromMs)
+    if (free.length >= countMin) return free
+    const silentCount = answers.filter(({ isSilent }) => isSilent).length
+    if (free.length + silentCount >= countMin)
+      return `${nodesText(countMin)} wanted, ${free.length} free then, ${silentCount} did not answer`
+    const reasons = answers.flatMap(({ reason }, index) =>
+      reason === undefined ? [] : `${nodes[index]!.id}: ${reason}`,
+    )
+    const earliestMs = await this.#earliest(job, nodes, { ...wanted, answers })
+    const earliest =
+      earliestMs === undefined
+        ? 'there is no time in sight that works'
+        : `the earliest time that works is ${utcText(earliestMs)}`
+    const what = `${nodesText(countMin)} wanted ${timesText(span)}, ${free.length} free then`
+    // The time comes before the reasons: these may be cut.
+    return refused(`${what}; ${earliest} (${reasons.slice(0, REASONS_COUNT_MAX).join('; ')})`)
+  }
+
+  /** The first time at which enough of them are free together, for as long. One is free, and not any more when the next one is: so they are asked again. */
+  async #earliest(
+    job: JobRecord,
+    nodes: readonly { readonly id: PeerId }[],
+    { span: { fromMs, untilMs }, countMin, answers: first }: Wanted & { readonly answers: readonly Answer[] },
+  ): Promise<number | undefined> {
+    let answers = first
+    for (let tries = 0; tries < TIMES_COUNT_MAX; tries++) {
+      const times = answers.flatMap(({ atMs }) => atMs ?? []).toSorted((one, other) => one - other)
+      const atMs = times[countMin - 1]
+      if (atMs === undefined) return undefined
+      // A whole second, as people write it.
+      const roundMs = Math.ceil(atMs / 1_000) * 1_000
+      answers = await this.#ask(job, nodes, { fromMs: roundMs, untilMs: roundMs + untilMs - fromMs })
+      if (answers.filter((answer) => answer.atMs === roundMs).length >= countMin) return roundMs
+    }
+    return undefined
+  }
+
+  async #ask(job: JobRecord, nodes: readonly { readonly id: PeerId }[], reserved: Span): Promise<readonly Answer[]> {
+    const { description, owner } = job.view
+    const request = {
+      type: 'when-free',
+      jobId: job.id,
+      cores: description.cores,
+      memoryBytes: promisedBytes(description),
+      owner,
+      reserved: spanOf(reserved),
+    } as const
+    const semaphore = new Semaphore(ASKED_AT_ONCE)
+    return Promise.all(
+      nodes.map(({ id }) =>
+        semaphore.run(async (): Promise<Answer> => {
+          try {
+            const reply = await this.#world.ask(id, request)
+            return reply.type === 'free-from' ? reply : { isSilent: true }
+          } catch (thrown) {
+            if (isStopping(thrown)) throw thrown
+            return { isSilent: true }
+          }
+        }),
+      ),
+    )
+  }
+}
+
+/** These nodes as far as it is known what they are: beside them others are to lie. */
+export function placedAmong(nodes: Pick<NodesPort, 'get'>, ids: ReadonlySet<PeerId>): readonly Placed[] {
+  return [...ids].flatMap((id) => {
+    const { attributes } = nodes.get(id) ?? {}
+    return attributes ? [{ attributes }] : []
+  })
+}
+
+interface Wanted {
+  readonly span: Span
+  readonly countMin: number
+}
+
+interface Answer {
+  readonly atMs?: number
+  readonly reason?: string
+  /** It may be free all the same. */
+  readonly isSilent?: true
+}
+
+export function isFound<Node>(found: Found<Node>): found is readonly Node[] {
+  return Array.isArray(found)
+}
+
+function refused(reason: string): Refused {
+  return { refusal: shorten(reason) }
+}
+
+function nodesText(count: number): string {
+  return `${count} ${count === 1 ? 'node' : 'nodes'}`
+}

@@ -1,0 +1,23 @@
+import { utcText } from '../base/index.ts'
+import type { Room } from '../scheduling/index.ts'
+import type { Span } from '../spec/index.ts'
+
+/** `4 cores reserved until 2026-11-22 10:00:00 UTC for 12D3KooWAbc123`; where that has not begun, also from when on. */
+export function reservedText({ cores, span, owner }: Room & { span: Span; owner: string }, wallMs: number): string {
+  const from = span.fromMs > wallMs ? `from ${utcText(span.fromMs)} ` : ''
+  return `${cores} ${cores === 1 ? 'core' : 'cores'} reserved ${from}until ${utcText(span.untilMs)} for ${owner.slice(0, OWNER_CHARS_SHOWN)}`
+}
+
+/** Why a unit does not start that would be in the way of this. */
+export function inTheWayText(
+  reserved: Parameters<typeof reservedText>[0],
+  limitMs: number | undefined,
+  wallMs: number,
+): string {
+  const words = reservedText(reserved, wallMs)
+  if (reserved.span.fromMs <= wallMs) return words
+  return `${words}, and the unit ${limitMs === undefined ? 'has no time limit' : 'may still run then'}`
+}
+
+/** As many as the command line shows of a key id. */
+const OWNER_CHARS_SHOWN = 14

@@ -1,0 +1,88 @@
+import {
+  evaluate,
+  formatValue,
+  isError,
+  parseExpression,
+  scopeOf,
+  shape,
+  type Attributes,
+  type Expression,
+  type Runtime,
+} from '../../../overlay/index.ts'
+import { cpuMsOf, eventName, isEventName, type UnitUsage } from '../base/index.ts'
+import { malformedJob, type FieldReader } from './field-reader.ts'
+
+/** What a job wants to be told of, by the names of the events that tell it: expressions over what a unit measures and uses. */
+export type Alerts = Readonly<Record<string, string>>
+
+export const ALERTS_COUNT_MAX = 16
+/** They are looked at again and again on the node of each unit. */
+const ALERT_CHARS_MAX = 1_024
+
+const alertTexts = shape.table(shape.text(ALERT_CHARS_MAX), { countMax: ALERTS_COUNT_MAX, keyCharsMax: 63 })
+
+export const alertsShape: shape.Shape<Alerts> = (value, path) => {
+  const alerts = alertTexts(value, path)
+  for (const name of Object.keys(alerts)) eventName(name, path)
+  return alerts
+}
+
+export function readAlerts(job: FieldReader): Alerts | undefined {
+  const table = job.table('alerts')
+  if (table === undefined) return undefined
+  const names = table.names()
+  if (names.length > ALERTS_COUNT_MAX) throw malformedJob(['alerts'], `more than ${ALERTS_COUNT_MAX} alerts`)
+  const wrong = names.find((name) => !isEventName(name))
+  if (wrong !== undefined) throw malformedJob(['alerts', wrong], `\`${wrong}\` is no name for an event`)
+  return Object.fromEntries(names.map((name) => [name, table.expression(name, ALERT_CHARS_MAX) ?? 'false']))
+}
+
+/** An alert whose expression has come to another value. */
+export interface Alarm {
+  readonly name: string
+  readonly value: string
+}
+
+/**
+ * The alerts of one unit. One goes off when its expression becomes true; one that gives no truth value, whenever it gives another value. So `loss > 10` is a threshold,
+ * and `phase` tells each change. What is false or undefined tells nothing.
+ */
+export class AlertWatch {
+  readonly #expressions: ReadonlyMap<string, Expression>
+  readonly #told = new Map<string, string>()
+
+  constructor(alerts: Alerts) {
+    this.#expressions = new Map(Object.entries(alerts).map(([name, text]) => [name, parseExpression(text)]))
+  }
+
+  /** Those that go off now; each again the next time, until it was `told`. */
+  look(facts: Attributes, { wallMs, rng }: Pick<Runtime, 'wallMs' | 'rng'>): readonly Alarm[] {
+    const scope = scopeOf(facts)
+    const alarms: Alarm[] = []
+    for (const [name, expression] of this.#expressions) {
+      const value = evaluate(expression, { my: scope, target: scope }, { wallMs, rng })
+      const text = typeof value === 'string' ? value : formatValue(value)
+      if (value === false || value === undefined || isError(value)) this.#told.delete(name)
+      else if (this.#told.get(name) !== text) alarms.push({ name, value: text })
+    }
+    return alarms
+  }
+
+  told(alarm: Alarm): void {
+    this.#told.set(alarm.name, alarm.value)
+  }
+}
+
+/** What alerts can speak of: what the program says of itself, and what it uses, in seconds and bytes. */
+export function factsOf(metrics: Attributes, usage: UnitUsage = {}): Attributes {
+  const { memoryBytes, readBytes, writtenBytes, processesCount } = usage
+  const cpuMs = cpuMsOf(usage)
+  return {
+    ...metrics,
+    ...(cpuMs !== undefined && { CpuTime: cpuMs / 1_000 }),
+    ...(memoryBytes !== undefined && { MemoryUsed: memoryBytes }),
+    ...(readBytes !== undefined && { BytesRead: readBytes }),
+    ...(writtenBytes !== undefined && { BytesWritten: writtenBytes }),
+    ...(processesCount !== undefined && { Processes: processesCount }),
+  }
+}

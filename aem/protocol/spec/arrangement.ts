@@ -1,0 +1,120 @@
+import { attributeOf, type Attributes, type AttributeValue } from '../../../overlay/index.ts'
+import { NODES_MAX } from '../base/index.ts'
+import type { FieldReader } from './field-reader.ts'
+
+/** How the nodes of one job lie to each other: by their *places*, which are the values that an attribute such as `Site` has on them. */
+export interface Arrangement {
+  /** The attribute by which they are to have as many places as there are; or as few. */
+  readonly spread?: string
+  readonly pack?: string
+  /** Fewer places, or more, are no use: then the job waits. */
+  readonly placesMin?: number
+  readonly placesMax?: number
+}
+
+const ATTRIBUTE_CHARS_MAX = 100
+
+/** The fields `spread` and `pack`; nothing where neither is there. */
+export function readArrangement(fields: FieldReader): Arrangement | undefined {
+  const spread = readPlaces(fields, 'spread', 'min')
+  const pack = readPlaces(fields, 'pack', 'max')
+  if (spread && pack) throw fields.fault(['pack'], 'nodes are spread or packed, not both')
+  if (spread) return { spread: spread.by, ...(spread.count !== undefined && { placesMin: spread.count }) }
+  return pack && { pack: pack.by, ...(pack.count !== undefined && { placesMax: pack.count }) }
+}
+
+/** `Site`, or `{ by: Site, min: 3 }`. */
+function readPlaces(
+  fields: FieldReader,
+  name: string,
+  bound: 'min' | 'max',
+): { readonly by: string; readonly count?: number | undefined } | undefined {
+  const value = fields.take(name)
+  if (typeof value !== 'object' || value === null) {
+    const by = fields.text(name, ATTRIBUTE_CHARS_MAX)
+    return by === undefined ? undefined : { by }
+  }
+  const table = fields.table(name)!
+  const by = table.text('by', ATTRIBUTE_CHARS_MAX)
+  const count = table.count(bound, NODES_MAX)
+  table.refuseOthers({})
+  if (by === undefined) throw fields.fault([name], `an attribute is expected here, or \`{ by: Site, ${bound}: 1 }\``)
+  return { by, count }
+}
+
+/**
+ * Nodes in the order in which they are to be taken, where `count` more are wanted beside those that the job has. Otherwise who came first stays first.
+ *
+ * A bound is kept whichever `count` of them are taken; where that cannot be there are fewer. A node without the attribute has a place of its own kind, and where there is a bound
+ * none.
+ */
+export function arranged<Node extends Placed>(
+  nodes: readonly Node[],
+  count: number,
+  how: Arrangement,
+  beside: readonly Placed[] = [],
+): readonly Node[] {
+  const { spread, pack, placesMin, placesMax } = how
+  const name = spread ?? pack
+  if (name === undefined) return nodes
+  const placeOf = placeBy(name)
+  const taken = Map.groupBy(beside, placeOf)
+  const isBound = placesMin !== undefined || placesMax !== undefined
+  const places = [...Map.groupBy(nodes, placeOf)].filter(([place]) => place !== undefined || !isBound)
+  if (pack !== undefined) return packed(places, { count, taken, placesMax })
+  const inTurn = places
+    .flatMap(([place, there]) => there.map((node, turn) => ({ node, turn: turn + (taken.get(place)?.length ?? 0) })))
+    .toSorted((one, other) => one.turn - other.turn)
+    .map(({ node }) => node)
+  if (placesMin === undefined) return inTurn
+  const chosen = inTurn.slice(0, count)
+  return new Set([...beside, ...chosen].map(placeOf)).size >= placesMin ? chosen : []
+}
+
+type Place = AttributeValue | undefined
+
+/** Where the job is already, then the smallest place that is large enough: it leaves the large ones to others. */
+function packed<Node>(
+  places: readonly (readonly [Place, readonly Node[]])[],
+  {
+    count,
+    taken,
+    placesMax = Infinity,
+  }: { count: number; taken: ReadonlyMap<Place, unknown>; placesMax?: number | undefined },
+): readonly Node[] {
+  const isEnough = (there: readonly Node[]): boolean => there.length >= count
+  const others = places
+    .filter(([place]) => !taken.has(place))
+    .toSorted(([, one], [, other]) =>
+      isEnough(one) && isEnough(other) ? one.length - other.length : other.length - one.length,
+    )
+  const open = [
+    ...places.filter(([place]) => taken.has(place)),
+    ...others.slice(0, Math.max(0, placesMax - taken.size)),
+  ]
+  return open.flatMap(([, there]) => there)
+}
+
+/** Why `count` cannot be taken of these nodes, though they are enough: `no 3 of them have the same Site (2 in oslo, 2 in rome)`. */
+export function unarrangedText(nodes: readonly Placed[], count: number, how: Arrangement): string {
+  const { spread, pack, placesMin, placesMax } = how
+  const name = (spread ?? pack)!
+  const bound = placesMin === undefined ? `at most ${placesMax}` : `at least ${placesMin}`
+  const wanted = placesMax === 1 ? `the same ${name}` : `${bound} different values of ${name}`
+  const there = [...Map.groupBy(nodes, placeBy(name))]
+    .toSorted(([, one], [, other]) => other.length - one.length)
+    .map(([place, { length }]) => `${length} ${place === undefined ? 'without one' : `in ${String(place)}`}`)
+  const shown = there.slice(0, PLACES_SHOWN_MAX)
+  const more = there.length > shown.length ? ', ...' : ''
+  return `${count === 1 ? 'none' : `no ${count}`} of them have ${wanted} (${shown.join(', ')}${more})`
+}
+
+const PLACES_SHOWN_MAX = 4
+
+function placeBy(name: string): (node: Placed) => Place {
+  return ({ attributes }) => attributeOf(attributes, name)
+}
+
+export interface Placed {
+  readonly attributes: Attributes
+}

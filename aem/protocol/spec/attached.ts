@@ -1,0 +1,43 @@
+import { shape, type Shape } from '../../../overlay/index.ts'
+import { malformedJob, type FieldReader } from './field-reader.ts'
+import type { RetryCounts } from './retry.ts'
+
+/**
+ * A process that ran before it was a job's: by its id, and by when it began as its machine says, since an id alone comes round again. The job's unit is that process, on the
+ * node that the job was submitted at. Nobody but its parent hears how it ends, and it cannot be begun anew.
+ */
+export interface AttachedProcess {
+  readonly pid: number
+  readonly begun: string
+}
+
+const PID_MAX = 2 ** 31 - 1
+const BEGUN_CHARS_MAX = 64
+
+export const attachedProcess: Shape<AttachedProcess> = shape.record({
+  pid: shape.integer(1, PID_MAX),
+  begun: shape.text(BEGUN_CHARS_MAX),
+})
+
+export const ATTACHED_RETRIES: RetryCounts = { nodeLoss: 0, exit: 0 }
+
+/** Fields that say how a program is begun, and where. */
+const OF_BEGINNINGS = [
+  ...['run', 'reserve', 'where', 'rank', 'nodes', 'spread', 'pack', 'array', 'env', 'limits', 'isolate', 'container'],
+  ...['stage', 'workdir', 'retry', 'on-node-loss', 'checkpoint', 'reservation'],
+]
+
+/** The field `attach` of a description; nothing of a job that begins a program, or reserves nodes. */
+export function readAttached(job: FieldReader): AttachedProcess | undefined {
+  const table = job.table('attach')
+  if (!table) return undefined
+  const needless = OF_BEGINNINGS.find((name) => job.take(name) !== undefined)
+  if (needless !== undefined)
+    throw malformedJob([needless], 'a process that is attached has begun, and has no such field')
+  const pid = table.count('pid', PID_MAX)
+  const begun = table.text('begun', BEGUN_CHARS_MAX)
+  table.refuseOthers({})
+  if (pid === undefined || begun === undefined)
+    throw malformedJob(['attach'], 'a process is given as `{ pid, begun }`: `roost attach PID` knows both')
+  return { pid, begun }
+}

@@ -1,0 +1,93 @@
+import { parseDurationMs, shape, type Shape } from '../../../overlay/index.ts'
+import { isJobId, jobId, SIGNAL_NUMBERS, signalName } from '../base/index.ts'
+import { malformedJob, type FieldReader } from './field-reader.ts'
+
+/** How a job is checkpointed whose program can go on in a sandbox that it has left (docs/jobs.md, "Checkpoints"). */
+export interface CheckpointPlan {
+  /** Between checkpoints. Absent: only when somebody wants one, or the program ends with `CHECKPOINTED_CODE`. */
+  readonly everyMs?: number
+  /** What tells its program that it is about to be saved, and how long it then has to write its state. */
+  readonly signal?: string
+  readonly withinMs?: number
+  /** A program of the node's that saves its processes, since it cannot save itself. */
+  readonly tool?: string
+  /** It goes on where another job of its owner was saved, which has ended. */
+  readonly from?: PastCheckpoint
+}
+
+/** A checkpoint of another job, written as `ID/NUMBER`. */
+export interface PastCheckpoint {
+  readonly job: string
+  readonly checkpoint: number
+}
+
+/** With this a program says that it has written its state and is to be started again: the convention of HTCondor. */
+export const CHECKPOINTED_CODE = 85
+
+/** A job that is saved more often does little else. */
+export const EVERY_MS_MIN = 1_000
+const EVERY_MS_MAX = 366 * 86_400_000
+export const WITHIN_MS_MAX = 3_600_000
+/** Ends nobody who does not know it (signal(7)): it is for what runs the program. */
+const TOOL_SIGNAL = 'URG'
+const TOOL_CHARS_MAX = 32
+/** Enough to write some gigabytes. */
+export const WITHIN_MS_DEFAULT = 10_000
+
+export const checkpointPlan: Shape<CheckpointPlan> = shape.record({
+  everyMs: shape.optional(shape.integer(EVERY_MS_MIN, EVERY_MS_MAX)),
+  signal: shape.optional(signalName),
+  withinMs: shape.optional(shape.integer(0, WITHIN_MS_MAX)),
+  tool: shape.optional(shape.text(TOOL_CHARS_MAX)),
+  from: shape.optional(shape.record({ job: jobId, checkpoint: shape.integer(1) })),
+})
+
+/** `checkpoint` of a description: true, or a table. */
+export function readCheckpointPlan(job: FieldReader): CheckpointPlan | undefined {
+  const value = job.take('checkpoint')
+  if (value === undefined || value === false) return undefined
+  if (value === true) return {}
+  if (typeof value !== 'object' || value === null)
+    throw malformedJob(['checkpoint'], 'true, or `{ every: 10m, signal: USR1, within: 30s }`, is expected here')
+  const table = job.table('checkpoint')!
+  const duration = (name: string, [min, max]: readonly [number, number], words: string): number | undefined => {
+    const parse = (text: unknown): number | undefined => {
+      const ms = parseDurationMs(text)
+      return ms !== undefined && ms >= min && ms <= max ? ms : undefined
+    }
+    return table.quantity(name, parse, `a duration ${words}`)
+  }
+  const everyMs = duration('every', [EVERY_MS_MIN, EVERY_MS_MAX], 'from 1s to 366 days, such as `10m`,')
+  const withinMs = duration('within', [0, WITHIN_MS_MAX], 'of at most an hour, such as `30s`,')
+  const signal = table.text('signal', SIGNAL_CHARS_MAX)?.replace(/^SIG/, '')
+  const tool = table.text('with', TOOL_CHARS_MAX)
+  const from = readPast(table.text('from', FROM_CHARS_MAX))
+  table.refuseOthers({})
+  if (signal !== undefined && !(signal in SIGNAL_NUMBERS))
+    throw malformedJob(['checkpoint', 'signal'], 'the name of a signal is expected here, such as `USR1`')
+  if (tool !== undefined && !/^[a-z]+$/.test(tool))
+    throw malformedJob(['checkpoint', 'with'], 'the name of a program that saves processes, such as `dmtcp`')
+  if (tool !== undefined && signal !== undefined)
+    throw malformedJob(['checkpoint', 'signal'], 'who is saved `with` another program is told nothing')
+  if (signal === undefined && withinMs !== undefined)
+    throw malformedJob(['checkpoint', 'within'], 'this is the time after `signal`, which is not given')
+  return {
+    ...(from && { from }),
+    ...(everyMs !== undefined && { everyMs }),
+    ...(signal !== undefined && { signal, withinMs: withinMs ?? WITHIN_MS_DEFAULT }),
+    ...(tool !== undefined && { tool, signal: TOOL_SIGNAL, withinMs: WITHIN_MS_MAX }),
+  }
+}
+
+const SIGNAL_CHARS_MAX = 16
+const FROM_CHARS_MAX = 64
+
+function readPast(text: string | undefined): PastCheckpoint | undefined {
+  if (text === undefined) return undefined
+  const [, job = '', number] = /^([^/]+)\/(\d{1,7})$/.exec(text) ?? []
+  if (isJobId(job) && Number(number) > 0) return { job, checkpoint: Number(number) }
+  throw malformedJob(
+    ['checkpoint', 'from'],
+    'the whole id of a job and the number of a checkpoint, `ID/3`, are expected here: `roost restart` writes them',
+  )
+}

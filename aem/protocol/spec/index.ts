@@ -1,0 +1,56 @@
+export { alertsShape, AlertWatch, factsOf, type Alerts } from './alerts.ts'
+export { arranged, unarrangedText, type Arrangement, type Placed } from './arrangement.ts'
+export {
+  elementCountOf,
+  ELEMENTS_COUNT_MAX,
+  hasElement,
+  indexesOf,
+  indexesText,
+  type ArrayDescription,
+} from './array-indexes.ts'
+export { attachedProcess, type AttachedProcess } from './attached.ts'
+export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan, type PastCheckpoint } from './checkpoint-plan.ts'
+export type { Dependency } from './dependencies.ts'
+export {
+  ARGUMENTS_COUNT_MAX,
+  CHECKPOINTERS_ATTRIBUTE,
+  CONTAINERS_ATTRIBUTE,
+  CORES_MAX,
+  ENV_CHARS_MAX,
+  ENV_COUNT_MAX,
+  IMAGES_ATTRIBUTE,
+  isImageName,
+  isLabelName,
+  ISOLATION_ATTRIBUTE,
+  LABEL_NAME_WORDS,
+  NAME_CHARS_MAX,
+  needsOf,
+  PATH_CHARS_MAX,
+  PRIORITY_MAX,
+  promisedBytes,
+  readDescription,
+  requirementOf,
+  RUN_CHARS_MAX,
+  STAGE_COUNT_MAX,
+  TIME_LIMIT_MS_MAX,
+  USER_IDS_ATTRIBUTE,
+  VOLUMES_ATTRIBUTE,
+  type Isolation,
+  type JobDescription,
+  type Need,
+  type UnitLimits,
+} from './description.ts'
+export { malformedJob, type FieldPath } from './field-reader.ts'
+export type { Notify } from './notify.ts'
+export { sandboxFileOf, sandboxUrl, URL_CHARS_MAX, type RemoteFile, type SandboxFile } from './remote-files.ts'
+export type { Reserve } from './reserve.ts'
+export { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
+export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
+export {
+  destinationOf,
+  volumeInputsOf,
+  volumePathOf,
+  VOLUMES_COUNT_MAX,
+  volumesOf,
+  type VolumePath,
+} from './volume-files.ts'

@@ -1,0 +1,53 @@
+import { asRoostError, type ErrorCode } from '../../../overlay/index.ts'
+import { Backoff, PUBLISH_MS_MAX, REPEAT_BACKOFF, shorten, type UnitExit } from '../base/index.ts'
+import { isStopping, reasonOf, type JobPorts, type JobWorld } from '../ports/index.ts'
+import type { UnitRecord } from './unit-record.ts'
+
+/** Failures that pass: who has the volume is away, or has too much to do. */
+const PASSING_CODES: ReadonlySet<ErrorCode> = new Set([
+  'BUSY',
+  'CALL_TIMEOUT',
+  'CONNECTION_LOST',
+  'ENOSPC',
+  'GROUP_UNREACHABLE',
+  'PEER_UNREACHABLE',
+  'STORES_UNREACHABLE',
+  'TIMEOUT',
+  'VOLUME_NOT_FOUND',
+])
+
+export function isPassing(thrown: unknown): boolean {
+  return PASSING_CODES.has(asRoostError(thrown).code)
+}
+
+/**
+ * How a unit ends whose process has: where it did well, with its outputs published. That comes before its end is written down. So a node that is
+ * restarted in between finds a unit that has not ended, and does it again.
+ */
+export async function publishOutputs(
+  { runtime, sleep }: JobWorld,
+  unit: UnitRecord,
+  exit: UnitExit,
+  { publisher, launcher }: Pick<JobPorts, 'publisher' | 'launcher'>,
+): Promise<UnitExit> {
+  const { publishTo } = unit.order
+  if (publishTo === undefined || exit.kind !== 'exited' || exit.code !== 0) return exit
+  const backoff = new Backoff(runtime.rng, REPEAT_BACKOFF)
+  for (const untilMs = runtime.nowMs + PUBLISH_MS_MAX; unit.status.stopping === undefined;) {
+    // Its job may have begun anew elsewhere.
+    if (unit.order.leaseMs !== undefined && launcher.uptimeMs > (unit.leasedUntilMs ?? Infinity))
+      return { kind: 'unleased' }
+    try {
+      if (!publisher) return { kind: 'unpublished', reason: 'this node has no volumes any more' }
+      await publisher.publish(unit.order)
+      return { ...exit, publishedTo: publishTo }
+    } catch (thrown) {
+      if (unit.status.stopping !== undefined) return exit
+      if (isStopping(thrown)) throw thrown
+      if (!isPassing(thrown) || runtime.nowMs >= untilMs)
+        return { kind: 'unpublished', reason: shorten(`${publishTo}: ${reasonOf(thrown)}`) }
+    }
+    await sleep(backoff.next())
+  }
+  return exit
+}

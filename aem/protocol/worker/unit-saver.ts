@@ -1,0 +1,115 @@
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten, WRITTEN_LOOK_MS } from '../base/index.ts'
+import type { JobReply, JobRequest } from '../model/index.ts'
+import { inBackground, isStopping, reasonOf, type JobWorld, type Launcher, type Saver } from '../ports/index.ts'
+import type { UnitRecord } from './unit-record.ts'
+
+/** The node's side of checkpoints: saves units when their controllers ask for that, and asks them itself to take units elsewhere when the node is to be empty. */
+export class UnitSaver {
+  readonly #world: JobWorld
+  readonly #ports: UnitSaverPorts
+  #isMovingOut = false
+
+  constructor(world: JobWorld, ports: UnitSaverPorts) {
+    this.#world = world
+    this.#ports = ports
+  }
+
+  /** Begins to save a unit, or says how far that is. One at a time: what somebody has given up comes to its end first. */
+  save(unit: UnitRecord, asked: JobRequest & { readonly type: 'save' }): JobReply {
+    const { phase } = unit.status
+    if (phase !== 'running' && phase !== 'exited') return { type: 'refused', reason: 'it has not begun yet' }
+    const { checkpoint, outcome } = unit.saving ?? {}
+    if (unit.saving && checkpoint === asked.checkpoint) return outcome ?? { type: 'saving' }
+    if (unit.saving && !outcome) return { type: 'saving' }
+    const saving: UnitRecord['saving'] = (unit.saving = { checkpoint: asked.checkpoint, outcome: undefined })
+    const work = this.#save(unit, asked).then((reply) => (saving.outcome = reply))
+    inBackground(this.#world, unit.id, work)
+    return { type: 'saving' }
+  }
+
+  async #save(unit: UnitRecord, { checkpoint, place, keepers }: JobRequest & { type: 'save' }): Promise<JobReply> {
+    try {
+      await this.#haveWritten(unit)
+      const bytes = await this.#pack(unit, checkpoint)
+      await this.#ports.saver.give(unit.id, { checkpoint, place, keepers })
+      return { type: 'saved', bytes }
+    } catch (thrown) {
+      if (isStopping(thrown)) throw thrown
+      return { type: 'refused', reason: shorten(reasonOf(thrown)) }
+    }
+  }
+
+  async #pack(unit: UnitRecord, checkpoint: number): Promise<number> {
+    unit.isBeingPacked = true
+    try {
+      return await this.#ports.saver.pack(unit.id, checkpoint)
+    } finally {
+      unit.isBeingPacked = false
+    }
+  }
+
+  /** Tells a program that wants to know, and gives it its time, or until it ends. */
+  async #haveWritten(unit: UnitRecord): Promise<void> {
+    const { signal, withinMs = 0, tool } = unit.order.checkpoint ?? {}
+    if (signal === undefined || unit.hasEnded) return
+    const { runtime, sleep } = this.#world
+    await this.#ports.launcher.signal(unit.id, signal)
+    for (const untilMs = runtime.nowMs + withinMs; !unit.hasEnded && runtime.nowMs < untilMs;) {
+      if (tool !== undefined && (await this.#ports.saver.hasToolFailed?.(unit.id)))
+        throw new RoostError('UNIT_FAILED', `${tool} could not save its processes; its stderr says why`)
+      await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - runtime.nowMs))
+    }
+    // Without its processes what is in its sandbox is not what it goes on with.
+    if (tool !== undefined && !unit.hasEnded)
+      throw new RoostError('UNIT_FAILED', 'its processes were not saved in time')
+  }
+
+  /** A unit runs that could go on elsewhere: as long as there are such, it is looked whether they are to. */
+  watch(): void {
+    if (this.#isMovingOut) return
+    this.#isMovingOut = true
+    inBackground(
+      this.#world,
+      this.#world.runtime.self,
+      this.#moveOut().finally(() => (this.#isMovingOut = false)),
+    )
+  }
+
+  async #moveOut(): Promise<void> {
+    const movable = (): UnitRecord[] => [...this.#ports.units()].filter(isMovable)
+    while (movable().length > 0) {
+      const reason = this.#ports.movesOut()
+      const { nowMs } = this.#world.runtime
+      const asking = movable().filter(({ moveAskedMs = -Infinity }) => nowMs - moveAskedMs >= MOVE_AGAIN_MS)
+      if (reason !== undefined) await Promise.all(asking.map((unit) => this.#move(unit, reason)))
+      await this.#world.sleep(MOVE_LOOK_MS)
+    }
+  }
+
+  /** Once its controller has taken that up, it may still fail, and is said again much later. */
+  async #move(unit: UnitRecord, reason: string): Promise<void> {
+    const home = unit.order.controller
+    const request = { type: 'unit-move', unitId: unit.id, home, reason } as const
+    try {
+      const reply = await this.#world.ask(this.#ports.controllerOf(home), request)
+      if (reply.type === 'noted') unit.moveAskedMs = this.#world.runtime.nowMs
+    } catch (thrown) {
+      if (isStopping(thrown)) throw thrown
+    }
+  }
+}
+
+export interface UnitSaverPorts {
+  readonly launcher: Pick<Launcher, 'signal'>
+  readonly saver: Saver
+  /** All that this node knows of. */
+  units(): Iterable<UnitRecord>
+  controllerOf(home: PeerId): PeerId
+  /** Why the node is to be empty, where it is. */
+  movesOut(): string | undefined
+}
+
+function isMovable({ order, status }: UnitRecord): boolean {
+  return order.checkpoint !== undefined && status.phase === 'running' && status.stopping === undefined
+}

@@ -1,0 +1,76 @@
+import { randomUUID } from 'node:crypto'
+import type { Caller } from '../../../overlay/contract/index.ts'
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { ExecSession, type BackEnd, type ExecOutput } from '../../execution/index.ts'
+import { EXEC_ACTION, readExec, type CheckStatement, type TerminalSize, type UnitId } from '../../protocol/index.ts'
+import { comesBy } from '../http/index.ts'
+
+/** Programs that run beside units at once. */
+export const SESSIONS_COUNT_MAX = 64
+
+/** What the user of a program has to say to it. */
+export interface ExecInput {
+  /** Base64. */
+  readonly input?: string | undefined
+  readonly isOver?: boolean | undefined
+  readonly terminal?: TerminalSize | undefined
+}
+
+/** Programs that owners of jobs run beside the units of this node. */
+export class ExecSessions {
+  readonly #launcher: BackEnd
+  readonly #check: CheckStatement
+  readonly #self: PeerId
+  /** By a name that only who began it knows. */
+  readonly #sessions = new Map<string, ExecSession>()
+
+  constructor(launcher: BackEnd, check: CheckStatement, self: PeerId) {
+    this.#launcher = launcher
+    this.#check = check
+    this.#self = self
+  }
+
+  /** Begins one, for the owner of the job alone, and by the node that he has signed for. Gives a line of JSON with its name, and one for each piece of what comes of it. */
+  open(unitId: UnitId, statement: Parameters<CheckStatement>[0], caller: Caller): ReadableStream<Uint8Array> {
+    const unit = this.#launcher.runningUnit(unitId)
+    const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })
+    const { jobId, unit: index, via, command, terminal } = readExec(body, 'exec')
+    const { order } = unit
+    if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !comesBy(via, caller, this.#self))
+      throw new RoostError('DENIED', `only its owner may run something in job ${order.jobId}`)
+    if (this.#sessions.size >= SESSIONS_COUNT_MAX)
+      throw new RoostError('BUSY', `${SESSIONS_COUNT_MAX} programs run beside units here already`)
+    const session = new ExecSession(unit, command, terminal)
+    const name = randomUUID()
+    this.#sessions.set(name, session)
+    void this.#launcher.whenEnded(unitId).then(() => session.end())
+    const lines = new TransformStream<ExecOutput, Uint8Array>({
+      start: (controller) => controller.enqueue(line({ session: name })),
+      transform: (output, controller) => controller.enqueue(line(told(output))),
+    })
+    void session
+      .output()
+      .pipeTo(lines.writable)
+      .catch(() => undefined)
+      .finally(() => this.#sessions.delete(name))
+    return lines.readable
+  }
+
+  async tell(name: string, { input, isOver, terminal }: ExecInput): Promise<void> {
+    const session = this.#sessions.get(name)
+    if (session === undefined) throw new RoostError('RECORD_NOT_FOUND', 'the program has ended')
+    if (terminal !== undefined) session.resize(terminal)
+    if (input !== undefined) await session.write(Buffer.from(input, 'base64'))
+    if (isOver === true) session.endInput()
+  }
+}
+
+function told(output: ExecOutput): object {
+  if ('exitCode' in output) return output
+  const [[stream, bytes]] = Object.entries(output) as [[string, Uint8Array]]
+  return { [stream]: Buffer.from(bytes).toString('base64') }
+}
+
+function line(value: object): Uint8Array {
+  return Buffer.from(`${JSON.stringify(value)}\n`)
+}

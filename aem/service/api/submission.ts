@@ -1,0 +1,101 @@
+import { asRoostError, RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
+import { patternsFault } from '../../execution/index.ts'
+import {
+  jobIdOf,
+  malformedJob,
+  readSubmission,
+  SUBMIT_ACTION,
+  volumesOf,
+  type Boards,
+  type CheckStatement,
+  type JobDescription,
+  type JobService,
+  type JobView,
+} from '../../protocol/index.ts'
+import type { InputFiles } from '../../store/index.ts'
+import type { SubmittedForm } from '../http/index.ts'
+import type { Controllers } from '../peers/index.ts'
+import { spreadInputs } from '../staging/index.ts'
+
+export interface SubmitDependencies {
+  readonly service: JobService
+  readonly inputs: InputFiles
+  readonly check: CheckStatement
+  readonly crypto: Pick<Crypto, 'hash'>
+  readonly self: PeerId
+  readonly controllers: Controllers
+  readonly boards: Boards
+  /** Whether files of volumes can be used from here. */
+  readonly hasVolumes: boolean
+}
+
+/** Keeps the input files and takes the job on, both on disk when it resolves. The same statement again, or the same job under the same key, is one job. */
+export async function submitJob(form: SubmittedForm, dependencies: SubmitDependencies): Promise<JobView> {
+  const { service, inputs, check, crypto } = dependencies
+  const jobId = jobIdOf(form.statement, crypto)
+  // Checked before a byte is kept; whether it is new is asked where it takes effect, since that may be asked only once.
+  const { body } = check(form.statement, SUBMIT_ACTION, { fresh: false })
+  const { inputs: files, controller: home, description } = readSubmission(body)
+  const [volume] = volumesOf(description)
+  if (volume !== undefined && !dependencies.hasVolumes)
+    throw new RoostError(
+      'JOB_FIELD_UNSUPPORTED',
+      `stage: this node cannot use ${volume}:/, since it has no plugin for files`,
+      {
+        hint: 'submit it at a node that has: `roost fs ls` lists volumes there',
+      },
+    )
+  requireFeasible(description)
+  const submitted = await service.submitted(form.statement)
+  if (submitted) return submitted
+  await inputs.write(jobId, files, bytesByName(files, form))
+  if (files.length > 0) await spread(form, home, dependencies)
+  try {
+    return await service.submit(form.statement)
+  } catch (thrown) {
+    const error = asRoostError(thrown)
+    // Where it may have been taken on all the same it keeps its files: a sweep at the next start settles it.
+    if (error.certain && service.view(jobId) === undefined) await inputs.remove(jobId)
+    throw error
+  }
+}
+
+/** Not where descriptions are read: so are the logs of jobs that were taken without this. */
+function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
+  if ((arrangement?.placesMin ?? 0) > nodes)
+    throw malformedJob(['spread', 'min'], `${nodes} nodes cannot be in more places than that`)
+  const fault = patternsFault(stage.out)
+  if (fault !== undefined) throw malformedJob(['stage', 'out'], fault)
+}
+
+/** Gives the input files to those who keep the job: to most of them, or the submission fails. */
+async function spread(form: SubmittedForm, home: PeerId, dependencies: SubmitDependencies): Promise<void> {
+  const { self, boards, controllers } = dependencies
+  const holders = boards.holdersOf(home)
+  const others = holders.filter((holder) => holder !== self)
+  const copiesCount = 1 + (await spreadInputs(form, others, controllers))
+  if (2 * copiesCount > holders.length) return
+  throw new RoostError('GROUP_UNREACHABLE', `${copiesCount} of ${holders.length} nodes keep the input files`, {
+    certain: true,
+    hint: "most of the nodes that keep this node's jobs must be there; try again in a moment",
+  })
+}
+
+/** Keeps the input files of a job that another node is about to accept; `permit` throws where they are not for this node. */
+export async function copyInputs(
+  form: SubmittedForm,
+  { inputs, check, crypto }: Pick<SubmitDependencies, 'inputs' | 'check' | 'crypto'>,
+  permit: (home: PeerId) => void,
+): Promise<void> {
+  const { body } = check(form.statement, SUBMIT_ACTION, { fresh: false })
+  const { inputs: files, controller } = readSubmission(body)
+  permit(controller)
+  await inputs.write(jobIdOf(form.statement, crypto), files, bytesByName(files, form))
+}
+
+function bytesByName(
+  files: readonly { readonly name: string; readonly sha256: string }[],
+  form: SubmittedForm,
+): ReadonlyMap<string, Uint8Array> {
+  return new Map(files.flatMap(({ name, sha256 }) => (form.files.has(sha256) ? [[name, form.files.get(sha256)!]] : [])))
+}

@@ -1,0 +1,268 @@
+import type { Host, NodeInfo } from '../../../overlay/contract/index.ts'
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import {
+  explain,
+  isGrowing,
+  lackOf,
+  longestOf,
+  parseRoom,
+  readDescription,
+  requirementOf,
+  standingOf,
+  submittedIdOf,
+  waitText,
+  type Boards,
+  type CapacityReport,
+  type Explained,
+  type JobDescription,
+  type JobId,
+  type JobService,
+  type JobView,
+  type Lack,
+  type NodeFacts,
+  type UnitWait,
+} from '../../protocol/index.ts'
+import {
+  avoidedSchema,
+  boundedJson,
+  forgivenSchema,
+  passedOn,
+  waitSchema,
+  whySchema,
+  type AvoidedNodes,
+  type NodeRoom,
+  type Why,
+} from '../http/index.ts'
+import type { Controllers } from '../peers/index.ts'
+import type { Asking, Jobs } from './jobs.ts'
+
+/** Nodes that one answer tells of. In a larger grid they are a sample, and the answer says so. */
+export const WHY_NODES_MAX = 500
+/** Of those in a sample, how many are looked for that match: they tell most. */
+const MATCHING_COUNT = 100
+/** How long nodes have to say what they are, and then to say what they have promised. */
+const ASK_MS = 3_000
+/** Busy nodes that are asked until when, and as many free ones for whom they keep room; of the others it is not told. */
+const ROOMS_ASKED_MAX = 32
+/** Units that begin later whose nodes are asked what they wait for: the others wait for the same, or begin soon. */
+const WAITS_ASKED_MAX = 8
+const WAIT_BYTES_MAX = 4_096
+/** Answers under way at once on one node: each wakes hundreds of others. More are `BUSY`. */
+const AT_ONCE_MAX = 4
+/** A node's promises, and a whole answer of five hundred nodes with a long reason each. */
+const ROOM_BYTES_MAX = 262_144
+const WHY_BYTES_MAX = 4_194_304
+
+export interface WhyDependencies {
+  readonly self: PeerId
+  readonly nodes: Host['nodes']
+  readonly runtime: Host['runtime']
+  readonly service: Pick<
+    JobService,
+    'answersFor' | 'view' | 'find' | 'refusals' | 'places' | 'room' | 'avoided' | 'forgive' | 'tenures'
+  >
+  readonly boards: Pick<Boards, 'holdersOf' | 'ownHolder'>
+  readonly controllers: Pick<Controllers, 'ask' | 'resolve'>
+  readonly jobs: Pick<Jobs, 'show' | 'unitWait'>
+}
+
+/** Why a job does not run: asks the nodes what they are at this moment, and sorts them by what stands in the way. */
+export class WhyNot {
+  readonly #dependencies: WhyDependencies
+  #underWayCount = 0
+
+  constructor(dependencies: WhyDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** Of a job, by its controller: that one knows who refused it. One that runs or has ended is told of in the headline alone. */
+  async ofJob(prefix: string, asking: Asking): Promise<Why> {
+    const { service, controllers, jobs, nodes } = this.#dependencies
+    const { id, state, reason, description } = await jobs.show(prefix, asking)
+    if (description === undefined)
+      throw new RoostError(
+        'DENIED',
+        `only its owner may ask why job ${id} does not run: the answer tells what it asks for`,
+        {
+          hint: '`roost show JOB` says whose it is and how it stands',
+        },
+      )
+    if (!(await service.answersFor(submittedIdOf(id)))) {
+      const { controller } = await controllers.resolve(submittedIdOf(id))
+      const response = await controllers.ask(controller, `/jobs/${id}/why`, passedOn(asking))
+      return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
+    }
+    const view = await service.find(id)
+    const job = { id, state, reason }
+    const standing = standingOf(view, (node) => nodes.get(node)?.name || node)
+    if (standing !== undefined && isGrowing(view)) {
+      const lack = lackOf(view)
+      const explained = await this.#explain(view.description, asking, { jobId: id, lack })
+      const wanted = `${lack.count} more ${lack.count === 1 ? 'unit' : 'units'} wanted`
+      return { job, ...whyOf({ ...explained, headline: `${standing}; ${wanted}: ${explained.headline}` }) }
+    }
+    if (standing !== undefined) {
+      const wait = longestOf(await this.#waits(view, asking))
+      return { job, ...settled(wait ? `${standing}; ${waitText(wait)}` : standing, view.description) }
+    }
+    return { job, ...whyOf(await this.#explain(view.description, asking, { jobId: id, lack: lackOf(view) })) }
+  }
+
+  /** Of a description that was not submitted. Only for who is at this node: another one asks its own. */
+  async ofDescription(raw: unknown, asking: Asking): Promise<Why> {
+    if (asking.caller.via === 'peer') throw new RoostError('DENIED', 'ask the node that you are at')
+    return whyOf(await this.#explain(readDescription(raw), asking))
+  }
+
+  /** Nodes that get no jobs from this one for a while, or from who controls its jobs in its place. */
+  async avoided(asking: Asking): Promise<AvoidedNodes> {
+    const { service, nodes, runtime } = this.#dependencies
+    const answer = await this.#askHolder('GET', '/avoided', asking)
+    const there = answer === undefined ? [] : avoidedSchema.parse(answer).nodes
+    const here = [...service.avoided].map(([id, { jobs, untilMs }]) => ({
+      id,
+      name: nodes.get(id)?.name ?? '',
+      jobs: [...jobs],
+      leftMs: untilMs - runtime.nowMs,
+    }))
+    return { nodes: [...here, ...there.filter(({ id }) => !service.avoided.has(id))] }
+  }
+
+  /** Here, and where the jobs of this node are controlled. Of other nodes only those have a say whose jobs are placed from here. */
+  async forgive(node: PeerId, asking: Asking): Promise<boolean> {
+    const { service } = this.#dependencies
+    const { caller } = asking
+    if (caller.via === 'peer' && !service.tenures.some(({ home }) => home === caller.peer))
+      throw new RoostError('DENIED', 'a node decides by itself whom it avoids')
+    const wasAvoided = service.forgive(node)
+    const answer = await this.#askHolder('DELETE', `/avoided/${encodeURIComponent(node)}`, asking)
+    return wasAvoided || (answer !== undefined && forgivenSchema.parse(answer).wasAvoided)
+  }
+
+  /** The answer of who has taken over the jobs of this node; undefined where nobody has, or another node asks. */
+  async #askHolder(method: string, path: string, { caller, signal }: Asking): Promise<unknown> {
+    const { self, boards, controllers } = this.#dependencies
+    // To ask for the holder of a board that is not there would make one.
+    if (caller.via === 'peer' || boards.holdersOf(self).length <= 1) return undefined
+    const holder = await boards.ownHolder()
+    if (holder === self) return undefined
+    const inTime = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)])
+    return boundedJson(await controllers.ask(holder, path, { method, signal: inTime }), WHY_BYTES_MAX)
+  }
+
+  /** Of this node. */
+  room(): NodeRoom {
+    return structuredClone(this.#dependencies.service.room()) as NodeRoom
+  }
+
+  async #explain(
+    description: JobDescription,
+    { signal }: Asking,
+    { jobId, lack }: { readonly jobId?: JobId; readonly lack?: Lack } = {},
+  ): Promise<Explained> {
+    if (this.#underWayCount >= AT_ONCE_MAX)
+      throw new RoostError('BUSY', 'others ask why, too, at this moment', { hint: 'try again in a few seconds' })
+    this.#underWayCount++
+    try {
+      const { runtime } = this.#dependencies
+      const { facts, isWhole } = await this.#look(description, { jobId, signal })
+      const coverage = { nodesCount: facts.length, isWhole }
+      const first = explain(description, facts, { coverage, runtime, lack })
+      const asked = ['busy', 'free'].flatMap((wanted) =>
+        first.nodes.filter(({ kind }) => kind === wanted).slice(0, ROOMS_ASKED_MAX),
+      )
+      if (asked.length === 0) return first
+      const rooms = await this.#rooms(asked.map(({ id }) => id))
+      const informed = facts.map((node) => (rooms.has(node.id) ? { ...node, room: rooms.get(node.id)! } : node))
+      return explain(description, informed, { coverage, runtime, lack })
+    } finally {
+      this.#underWayCount--
+    }
+  }
+
+  /** The nodes, those that do not answer included. */
+  async #look(
+    description: JobDescription,
+    { jobId, signal }: { readonly jobId: JobId | undefined; readonly signal: AbortSignal },
+  ): Promise<{ facts: readonly NodeFacts[]; isWhole: boolean }> {
+    const { self, nodes, service, runtime } = this.#dependencies
+    const limits = { timeoutMs: ASK_MS, signal }
+    const everyone = await nodes.find({ where: 'true', count: WHY_NODES_MAX }, limits)
+    const isWhole = everyone.explanation.complete
+    const fitting = isWhole
+      ? []
+      : [await nodes.find({ where: requirementOf(description), count: MATCHING_COUNT }, limits)]
+    const refusals = jobId === undefined ? new Map<never, never>() : service.refusals(jobId)
+    const places = jobId === undefined ? new Map<never, never>() : await service.places(jobId)
+    const { avoided } = service
+    const facts = new Map<PeerId, NodeFacts>()
+    for (const { id, name, attributes } of [...fitting, everyone].flatMap(({ candidates }) => candidates)) {
+      const refusal = refusals.get(id)
+      const bad = avoided.get(id)
+      const queued = places.get(id)
+      facts.set(id, {
+        id,
+        name,
+        state: 'alive',
+        attributes,
+        hasAnswered: true,
+        ...(queued && { queued }),
+        ...(refusal && { refusal: { reason: refusal.reason, agoMs: runtime.nowMs - refusal.atMs } }),
+        ...(bad && { avoided: { jobsCount: bad.jobs.length, leftMs: bad.untilMs - runtime.nowMs } }),
+      })
+    }
+    const silent = new Set(everyone.rejections.filter(({ reason }) => reason === 'silent').map(({ id }) => id))
+    for (const node of nodes.list())
+      if (!facts.has(node.id) && (silent.has(node.id) || isAway(node))) facts.set(node.id, silentOne(node))
+    if (description.attached) {
+      const home = (jobId && service.view(jobId)?.controller) ?? self
+      return { facts: [...facts.values()].filter(({ id }) => id === home), isWhole: true }
+    }
+    return { facts: [...facts.values()].slice(0, WHY_NODES_MAX), isWhole: isWhole && facts.size <= WHY_NODES_MAX }
+  }
+
+  /** What batch systems say of units that they have and that have not begun, as far as their nodes answer. */
+  async #waits({ units }: JobView, asking: Asking): Promise<UnitWait[]> {
+    const { self, controllers, jobs } = this.#dependencies
+    const starting = units.filter(({ state }) => state === 'starting').slice(0, WAITS_ASKED_MAX)
+    const signal = AbortSignal.any([asking.signal, AbortSignal.timeout(ASK_MS)])
+    const asked = await Promise.allSettled(
+      starting.map(async ({ node, unitId }) => {
+        if (node === self) return jobs.unitWait(unitId!, asking)
+        const response = await controllers.ask(node!, `/units/${unitId}/wait`, passedOn({ ...asking, signal }))
+        return waitSchema.parse(await boundedJson(response, WAIT_BYTES_MAX)).wait
+      }),
+    )
+    return asked.flatMap((result) => (result.status === 'fulfilled' && result.value ? [result.value as UnitWait] : []))
+  }
+
+  /** What these nodes have promised, as far as they say so. */
+  async #rooms(ids: readonly PeerId[]): Promise<ReadonlyMap<PeerId, CapacityReport>> {
+    const { self, service, controllers } = this.#dependencies
+    const signal = AbortSignal.timeout(ASK_MS)
+    const asked = await Promise.allSettled(
+      ids.map(async (id): Promise<[PeerId, CapacityReport]> => {
+        if (id === self) return [id, service.room()]
+        return [id, parseRoom(await boundedJson(await controllers.ask(id, '/room', { signal }), ROOM_BYTES_MAX))]
+      }),
+    )
+    return new Map(asked.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])))
+  }
+}
+
+function isAway({ state }: NodeInfo): boolean {
+  return state === 'suspect' || state === 'dead'
+}
+
+function silentOne({ id, name, state, attributes }: NodeInfo): NodeFacts {
+  return { id, name, state: state === 'left' ? 'dead' : state, attributes, hasAnswered: false }
+}
+
+function settled(headline: string, { nodes }: JobDescription): Omit<Why, 'job'> {
+  return { headline, wantedCount: nodes, matchingCount: 0, groups: [], conditions: [], nodes: [], isWhole: true }
+}
+
+/** The same as the routes show it, none of it shared. */
+function whyOf(explained: Explained): Why {
+  return structuredClone(explained) as Why
+}

@@ -1,0 +1,57 @@
+import { RoostError, type Plain } from '../../../overlay/index.ts'
+import type { InputFile, JobId } from '../../protocol/index.ts'
+import type { InputFiles } from '../../store/index.ts'
+import { decodeStatement, encodeStatement } from './statement.ts'
+
+/**
+ * The body of a submission is a form (multipart/form-data): `statement`, a SignedStatement `job.submit` as CBOR, and each
+ * input file as raw bytes in a field named by its SHA-256. So names never pass through a form, equal files travel once, and
+ * the signature covers every byte. Without files the statement may be the whole body (application/cbor).
+ */
+export interface SubmittedForm {
+  readonly statement: Plain & {}
+  /** Input files by their SHA-256, 64 hexadecimal digits. */
+  readonly files: ReadonlyMap<string, Uint8Array>
+}
+
+export const STATEMENT_FIELD = 'statement'
+
+export async function readForm(request: Request): Promise<SubmittedForm> {
+  if (request.headers.get('content-type') === 'application/cbor')
+    return { statement: decodeStatement(new Uint8Array(await request.arrayBuffer())), files: new Map() }
+  let form: Awaited<ReturnType<Request['formData']>>
+  try {
+    form = await request.formData()
+  } catch (cause) {
+    throw new RoostError('MESSAGE_MALFORMED', 'a submission is a form with the field `statement`', { cause })
+  }
+  const files = new Map<string, Uint8Array>()
+  let statement: (Plain & {}) | undefined
+  for (const [name, value] of form as unknown as Iterable<[string, string | Blob]>) {
+    if (typeof value === 'string') continue
+    const bytes = new Uint8Array(await value.arrayBuffer())
+    if (name === STATEMENT_FIELD) statement = decodeStatement(bytes)
+    else files.set(name, bytes)
+  }
+  if (statement === undefined) throw new RoostError('SIGNATURE_REQUIRED', 'the form has no field `statement`')
+  return { statement, files }
+}
+
+/** The form as it travels on. */
+export function formOf({ statement, files }: SubmittedForm): FormData {
+  const form = new FormData()
+  form.set(STATEMENT_FIELD, new Blob([encodeStatement(statement)]))
+  for (const [name, bytes] of files) form.set(name, new Blob([bytes as Uint8Array<ArrayBuffer>]))
+  return form
+}
+
+/** A submission again, with the files as they were kept. */
+export async function keptForm(
+  job: { readonly id: JobId; readonly statement: Plain & {}; readonly inputs: readonly InputFile[] },
+  inputs: InputFiles,
+): Promise<SubmittedForm> {
+  const files = new Map<string, Uint8Array>()
+  for (const input of job.inputs)
+    files.set(input.sha256, new Uint8Array(await new Response(await inputs.read(job.id, input)).arrayBuffer()))
+  return { statement: job.statement, files }
+}

@@ -1,0 +1,127 @@
+import type { FileHandle } from 'node:fs/promises'
+import { Readable } from 'node:stream'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import type { FileAnswer, FileSource } from '../../execution/index.ts'
+
+/** How long a node may say nothing while it gives a file. */
+const SILENCE_MS = 60_000
+
+/** Errors that another attempt may change. */
+const PASSING_CODES: ReadonlySet<string> = new Set([
+  'PEER_UNREACHABLE',
+  'CONNECTION_LOST',
+  'CALL_TIMEOUT',
+  'CANCELLED',
+  'BUSY',
+  'GROUP_UNREACHABLE',
+])
+
+export interface PeerFile extends Omit<FileSource, 'request'> {
+  /** The tag that it comes with is its SHA-256. */
+  readonly isTaggedByHash?: boolean
+}
+
+/** A file that another node gives, when it is asked so (`fileAnswer`). */
+export function peerFile(
+  { isTaggedByHash, ...what }: PeerFile,
+  ask: (init: { readonly headers: Record<string, string>; readonly signal: AbortSignal }) => Promise<Response>,
+  silenceMs = SILENCE_MS,
+): FileSource {
+  let tag: string | undefined
+  const request = async (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<FileAnswer> => {
+    const silence = new Silence(silenceMs)
+    try {
+      const response = await ask({ headers: { ...headers }, signal: AbortSignal.any([signal, silence.signal]) })
+      tag = response.headers.get('etag')?.slice(1, -1)
+      const body = response.body ?? new Blob([]).stream()
+      return {
+        statusCode: response.status,
+        headers: Object.fromEntries(response.headers),
+        body: silence.watch(body),
+        cancel: () => void body.cancel().catch(() => {}),
+      }
+    } catch (thrown) {
+      const { code, message } = asRoostError(thrown)
+      if (PASSING_CODES.has(code)) throw silence.orElse(new Error(message))
+      throw new RoostError('UNIT_FAILED', `${what.told} could not be fetched: ${message}`, { cause: thrown })
+    } finally {
+      silence.end()
+    }
+  }
+  return {
+    ...what,
+    request,
+    get sha256() {
+      return isTaggedByHash ? tag : what.sha256
+    },
+  }
+}
+
+/** Ends a request whose other side says nothing for too long. */
+class Silence {
+  readonly #end = new AbortController()
+  readonly #ms: number
+  #timer: NodeJS.Timeout
+
+  constructor(ms: number) {
+    this.#ms = ms
+    this.#timer = setTimeout(() => this.#end.abort(), ms)
+  }
+
+  get signal(): AbortSignal {
+    return this.#end.signal
+  }
+
+  end(): void {
+    clearTimeout(this.#timer)
+  }
+
+  async *watch(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+    this.#timer = setTimeout(() => this.#end.abort(), this.#ms)
+    try {
+      for await (const chunk of body) {
+        this.#timer.refresh()
+        yield chunk
+      }
+    } catch (thrown) {
+      throw this.orElse(thrown)
+    } finally {
+      this.end()
+    }
+  }
+
+  /** Why it ended, if it was for this. */
+  orElse(thrown: unknown): unknown {
+    return this.signal.aborted ? new Error(`the node said nothing for ${this.#ms / 1_000} s`) : thrown
+  }
+}
+
+/** What a request says of the part that it wants. */
+export interface WantedPart {
+  readonly range?: string | undefined
+  readonly 'if-range'?: string | undefined
+}
+
+/**
+ * Answers with a file, or with the rest of it where that is asked for and it is still the same (RFC 9110, sections 13.1.5 and 14). `tag` names these very bytes; where it is not given, length and time
+ * of the last change do.
+ */
+export async function fileAnswer(
+  handle: FileHandle,
+  { range, 'if-range': before }: WantedPart,
+  tag?: string,
+): Promise<Response> {
+  const { size, mtimeNs } = await handle.stat({ bigint: true })
+  const etag = `"${tag ?? `${size}-${mtimeNs}`}"`
+  const wanted = before === etag ? Number(/^bytes=(\d+)-$/.exec(range ?? '')?.[1] ?? 0) : 0
+  const isPart = wanted > 0 && wanted < size
+  const start = isPart ? wanted : 0
+  const headers = {
+    'content-type': 'application/octet-stream',
+    'content-length': String(Number(size) - start),
+    etag,
+    ...(isPart && { 'content-range': `bytes ${start}-${size - 1n}/${size}` }),
+  }
+  const body = Readable.toWeb(handle.createReadStream({ start })) as ReadableStream<Uint8Array>
+  return new Response(body, { status: isPart ? 206 : 200, headers })
+}

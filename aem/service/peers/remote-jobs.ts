@@ -1,0 +1,105 @@
+import type { Host } from '../../../overlay/contract/index.ts'
+import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import {
+  publicEvent,
+  submittedIdOf,
+  type FinalState,
+  type JobEvent,
+  type JobId,
+  type JobService,
+  type ReservationView,
+} from '../../protocol/index.ts'
+import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job } from '../http/index.ts'
+import type { Controllers } from './controller-client.ts'
+import { remoteEvents, type RemoteEventsDependencies } from './remote-events.ts'
+
+/** Errors of a controller that is none any more, or gone. What is asked of another one then is safe to ask twice. */
+const MOVED_CODES: ReadonlySet<string> = new Set([
+  'JOB_NOT_FOUND',
+  'CONTROLLER_SUPERSEDED',
+  'PEER_UNREACHABLE',
+  'CONNECTION_LOST',
+  'CALL_TIMEOUT',
+])
+
+const ASK_TIMEOUT_MS = 5_000
+
+export interface ElsewhereDependencies {
+  readonly service: JobService
+  readonly controllers: Controllers
+  readonly env: RemoteEventsDependencies['env']
+  readonly hints: Host['events']
+}
+
+/** Jobs that another node controls, whichever it is at the moment: a takeover is a delay. */
+export class JobsElsewhere {
+  readonly #dependencies: ElsewhereDependencies
+
+  constructor(dependencies: ElsewhereDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  ask(id: JobId, path: string, init: RequestInit): Promise<Response> {
+    return this.#atController(id, (controller) => this.#dependencies.controllers.ask(controller, path, init))
+  }
+
+  /** Events from a job's log; this node may have come to control it meanwhile. */
+  async events(id: JobId, from: number, signal: AbortSignal): Promise<readonly JobEvent[]> {
+    const { service, controllers } = this.#dependencies
+    if (await service.answersFor(id)) return (await service.events(id, from)).map(publicEvent)
+    return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal }))
+  }
+
+  /** Events to the job's last; `controller` is who controlled it a moment ago. */
+  follow(id: JobId, controller: PeerId, from: number, signal: AbortSignal): AsyncGenerator<JobEvent, void, void> {
+    const { env, hints, controllers } = this.#dependencies
+    const read = (number: number, within: AbortSignal): Promise<readonly JobEvent[]> => this.events(id, number, within)
+    const controllerNow = (): PeerId => controllers.known(id) ?? controller
+    return remoteEvents(id, { env, events: hints, controller: controllerNow, read }, { from, signal })
+  }
+
+  /** How a job ends, once it has: by hints where they come, else by its log. */
+  async end(id: JobId): Promise<FinalState> {
+    const signal = new AbortController().signal
+    const { controller } = await this.#dependencies.controllers.resolve(id)
+    const { lastNumber } = await this.look(id)
+    for await (const event of this.follow(id, controller, lastNumber, signal))
+      if (event.type === 'ended') return event.state
+    throw new RoostError('CONNECTION_LOST', `the log of job ${id} broke off before its end`)
+  }
+
+  /** A job as everybody sees it, whoever controls it. */
+  async look(id: JobId): Promise<Job> {
+    const { service } = this.#dependencies
+    if (await service.answersFor(submittedIdOf(id))) return publicJob(await service.find(id))
+    const response = await this.ask(id, `/jobs/${id}`, { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) })
+    return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
+  }
+
+  async reservation(id: JobId): Promise<ReservationView> {
+    const { owner, state, reserved, units } = await this.look(id)
+    return {
+      owner,
+      state,
+      ...(reserved && { reserved }),
+      units: units.map(({ state: unitState, node, isGivenBack }) => ({
+        state: unitState,
+        ...(node !== undefined && { node }),
+        ...(isGivenBack && { isGivenBack }),
+      })),
+    }
+  }
+
+  /** Asks who controls a job, and once more where another one does by now. */
+  async #atController<Result>(id: JobId, ask: (controller: PeerId) => Promise<Result>): Promise<Result> {
+    const { controllers } = this.#dependencies
+    const submittedId = submittedIdOf(id)
+    try {
+      return await ask((await controllers.resolve(submittedId)).controller)
+    } catch (thrown) {
+      if (!MOVED_CODES.has(asRoostError(thrown).code)) throw thrown
+      controllers.forget(submittedId)
+      return ask((await controllers.resolve(submittedId)).controller)
+    }
+  }
+}

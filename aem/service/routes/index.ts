@@ -1,0 +1,1 @@
+export { asRoutes, jobRoutes, type JobApp } from './app.ts'

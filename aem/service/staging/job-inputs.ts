@@ -1,0 +1,37 @@
+import type { GridFiles } from '../../../overlay/contract/index.ts'
+import type { PeerId, Plain } from '../../../overlay/index.ts'
+import {
+  readSubmission,
+  SUBMIT_ACTION,
+  volumeInputsOf,
+  type CheckStatement,
+  type JobInputs,
+} from '../../protocol/index.ts'
+
+/** Inputs of one job that are looked for: the others of so many lie where they lie. */
+const INPUTS_COUNT_MAX = 4
+
+/** Which nodes have the files with which a job begins, and which are to have them too. */
+export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
+  const inputsOf = (statement: NonNullable<Plain>) => {
+    const { owner, body } = check(statement, SUBMIT_ACTION, { fresh: false })
+    const { description, loans = [] } = readSubmission(body)
+    return volumeInputsOf(description)
+      .slice(0, INPUTS_COUNT_MAX)
+      .map(({ volume, path }) => {
+        const loan = loans.find((one) => one.volume === volume)!
+        return { volume: files.borrow(owner, loan), path }
+      })
+  }
+  return {
+    async find(statement) {
+      const found = await Promise.all(inputsOf(statement).map(({ volume, path }) => volume.storesOf(path)))
+      const held = new Map<PeerId, number>()
+      for (const stores of found) for (const [node, bytes] of stores) held.set(node, (held.get(node) ?? 0) + bytes)
+      return held
+    },
+    async bring(statement, node) {
+      for (const { volume, path } of inputsOf(statement)) await volume.bring(path, node)
+    },
+  }
+}

@@ -1,0 +1,55 @@
+import type { GridFiles, PublishedFile } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { borrowFor, listOutputs, openOutput, OUTPUT_FILES_MAX, type BackEnd } from '../../execution/index.ts'
+import { parseUnitId, volumePathOf, type Publisher, type UnitId, type UnitOrder } from '../../protocol/index.ts'
+
+/** Puts what units have left in their sandboxes into volumes, as their owners may write there. */
+export class PublishedOutputs implements Publisher {
+  readonly #files: GridFiles
+  readonly #launcher: Pick<BackEnd, 'directoryOf'>
+  readonly #underWay = new Map<UnitId, AbortController>()
+
+  constructor(files: GridFiles, launcher: Pick<BackEnd, 'directoryOf'>) {
+    this.#files = files
+    this.#launcher = launcher
+  }
+
+  async publish(order: UnitOrder): Promise<void> {
+    const { unitId, outputs } = order
+    const { volume, path } = volumePathOf(order.publishTo!)!
+    const { jobId, attempt, index } = parseUnitId(unitId)!
+    const { work } = this.#launcher.directoryOf(unitId)
+    const stopped = new AbortController()
+    this.#underWay.set(unitId, stopped)
+    try {
+      await borrowFor(order, volume, this.#files).publish({
+        directory: path,
+        by: `${jobId}.${index}`,
+        turn: attempt,
+        files: filesIn(work, outputs),
+        signal: stopped.signal,
+      })
+    } finally {
+      this.#underWay.delete(unitId)
+    }
+  }
+
+  stop(unitId: UnitId): void {
+    this.#underWay.get(unitId)?.abort()
+  }
+}
+
+async function* filesIn(sandbox: string, patterns: readonly string[]): AsyncGenerator<PublishedFile, void, void> {
+  const { files, isWhole } = await listOutputs(sandbox, patterns)
+  if (!isWhole)
+    throw new RoostError('UNIT_FAILED', `\`stage.out\` names more than ${OUTPUT_FILES_MAX} files; pack them into one`)
+  for (const { name } of files) {
+    const handle = await openOutput(sandbox, patterns, name)
+    try {
+      const { mode } = await handle.stat()
+      yield { name, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes: handle.createReadStream({ autoClose: false }) }
+    } finally {
+      await handle.close()
+    }
+  }
+}

@@ -1,0 +1,73 @@
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { openFile, type BackEnd, type SandboxSource } from '../../execution/index.ts'
+import {
+  readSubmission,
+  sandboxFileOf,
+  SUBMIT_ACTION,
+  type CheckStatement,
+  type SandboxFile,
+  type UnitId,
+} from '../../protocol/index.ts'
+import { decodeStatement, encodeStatement } from '../http/index.ts'
+import { fileAnswer, peerFile, type Controllers, type JobsElsewhere, type WantedPart } from '../peers/index.ts'
+
+export interface SandboxFilesDependencies {
+  readonly self: PeerId
+  readonly launcher: BackEnd
+  readonly controllers: Controllers
+  readonly elsewhere: Pick<JobsElsewhere, 'look'>
+  readonly check: CheckStatement
+}
+
+/**
+ * Files that units begin with from the sandboxes of other jobs. They go from node to node. The one that has the file gives it to whoever shows what its owner has signed: a job that asks
+ * for this very file.
+ */
+export class SandboxFiles {
+  readonly #dependencies: SandboxFilesDependencies
+
+  constructor(dependencies: SandboxFilesDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  readonly source: SandboxSource = ({ statement }, remote) => {
+    const { self, controllers } = this.#dependencies
+    const file = sandboxFileOf(remote.url)!
+    const body = encodeStatement(statement!)
+    return peerFile({ ...remote, told: remote.url }, async ({ headers, signal }) => {
+      const { node, unitId } = await this.#find(file)
+      if (node === self) return this.give(unitId, file.path, body, headers)
+      const path = `/units/${unitId}/sandbox/${encodeURIComponent(file.path)}`
+      return controllers.ask(node, path, { method: 'POST', body, headers, signal })
+    })
+  }
+
+  /** `DENIED` where the statement asks for something else, or is of somebody else. */
+  async give(unitId: UnitId, path: string, statement: Uint8Array, part: WantedPart): Promise<Response> {
+    const { launcher, check } = this.#dependencies
+    const { work } = launcher.directoryOf(unitId)
+    const order = launcher.orderOf(unitId)!
+    const { owner, body } = check(decodeStatement(statement), SUBMIT_ACTION, { fresh: false })
+    const isAsked = (readSubmission(body).description.stage.from ?? []).some(({ url }) => {
+      const asked = sandboxFileOf(url)
+      return asked?.job === order.jobId && asked.unit === order.index && asked.path === path
+    })
+    if (!isAsked || owner !== order.owner)
+      throw new RoostError(
+        'DENIED',
+        `what is in the sandbox of job ${order.jobId} is for its owner's jobs that name it`,
+      )
+    const handle = await openFile(work, path)
+    if (!handle) throw new RoostError('RECORD_NOT_FOUND', `there is no file ${JSON.stringify(path)} in that sandbox`)
+    return fileAnswer(handle, part)
+  }
+
+  /** Where the unit was in its last attempt. */
+  async #find({ job: id, unit: index }: SandboxFile): Promise<{ readonly node: PeerId; readonly unitId: UnitId }> {
+    const { units } = await this.#dependencies.elsewhere.look(id)
+    const { node, unitId } = units[index] ?? {}
+    if (node === undefined || unitId === undefined)
+      throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no unit ${index} that has begun`)
+    return { node, unitId }
+  }
+}

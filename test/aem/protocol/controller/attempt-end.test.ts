@@ -1,0 +1,70 @@
+import { expect, test } from 'vitest'
+import { viewOf, type JobEvent, type JobHappening } from '../../../../aem/protocol/index.ts'
+import { afterUnits } from '../../../../aem/protocol/controller/attempt-end.ts'
+
+const NODE = '12D3KooWJ2sZ9LSRm3Hnknode11111111111111111111111111'
+const of = (unit: number, attempt = 1) => ({ unit, node: NODE, attempt })
+const lost: JobHappening = { type: 'unit-lost', ...of(0), reason: 'away' }
+const exited = (unit: number, code: number, attempt = 1): JobHappening => ({
+  type: 'unit-exited',
+  ...of(unit, attempt),
+  exit: { kind: 'exited', code },
+})
+
+/** What follows in the log of a job of two units, both of which are placed. */
+function next(retry: object, happenings: readonly JobHappening[], leaseMs: number | undefined = 45_000) {
+  const body = { controller: NODE, description: { run: 'true', nodes: 2, retry }, inputs: [] } as never
+  const placed: readonly JobHappening[] = [
+    { type: 'submitted', jobId: '0123456789abcdefghjkmnpqrs', owner: NODE, controller: NODE, body, statement: 1 },
+    { type: 'matched', attempt: 1, nodes: [NODE, NODE] },
+    { type: 'placed', attempt: 1, ...(leaseMs && { leaseMs }) },
+  ]
+  const events = [...placed, ...happenings].map((event, index): JobEvent => ({ ...event, number: index + 1, atMs: 1 }))
+  return afterUnits(viewOf(events)!)
+}
+
+const NODE_LOSS = { type: 'retrying', attempt: 1, cause: 'node-loss', reason: 'unit 0: away' } as const
+const EXIT = { type: 'retrying', attempt: 1, cause: 'exit', reason: 'unit 1: exited with 3' } as const
+
+test('one lost unit ends the whole attempt, and the job begins anew when the others are over', () => {
+  expect(next({}, [lost])).toEqual(NODE_LOSS)
+  expect(next({}, [lost, NODE_LOSS])).toBe(undefined)
+  expect(next({}, [lost, NODE_LOSS, exited(1, 0)])).toMatchObject({ type: 'queued' })
+})
+
+test('what nobody is sure of is not started again', () => {
+  expect(next({}, [lost, exited(1, 0)], 0)).toMatchObject({ type: 'ended', state: 'lost' })
+  expect(next({ exit: 1 }, [exited(1, 3), EXIT, lost], 0)).toMatchObject({ type: 'ended', state: 'lost' })
+})
+
+test('a failure is retried where the job says so, as often as it says', () => {
+  expect(next({}, [exited(1, 3)])).toBe(undefined)
+  expect(next({ exit: 1 }, [exited(1, 3)])).toEqual(EXIT)
+  const again: readonly JobHappening[] = [
+    exited(1, 3),
+    EXIT,
+    exited(0, 0),
+    { type: 'queued', reason: 'once more' },
+    { type: 'matched', attempt: 2, nodes: [NODE, NODE] },
+    { type: 'placed', attempt: 2, leaseMs: 45_000 },
+    exited(1, 3, 2),
+  ]
+  expect(next({ exit: 2 }, again)).toMatchObject({ type: 'retrying', attempt: 2 })
+  expect(next({ exit: 1 }, again)).toBe(undefined)
+  expect(next({ exit: 1 }, [...again, exited(0, 0, 2)])).toMatchObject({ type: 'ended', state: 'failed', exitCode: 3 })
+})
+
+test('where a job names exit codes, it begins anew after those alone, whatever its other units did', () => {
+  const retry = { exit: 1, codes: [3, 124] }
+  expect(next(retry, [exited(1, 3)])).toEqual(EXIT)
+  expect(next(retry, [exited(0, 1), exited(1, 3)])).toEqual(EXIT)
+  expect(next(retry, [{ type: 'unit-exited', ...of(0), exit: { kind: 'timeout' } }])).toMatchObject({ cause: 'exit' })
+  expect(next(retry, [exited(0, 1), exited(1, 0)])).toMatchObject({ type: 'ended', state: 'failed', exitCode: 1 })
+  expect(next(retry, [lost])).toEqual(NODE_LOSS)
+})
+
+test('a cancelled job begins nothing anew', () => {
+  const cancelling = { type: 'cancelling', by: NODE, reason: 'enough' } as const
+  expect(next({}, [lost, cancelling])).toBe(undefined)
+  expect(next({}, [lost, NODE_LOSS, cancelling, exited(1, 0)])).toMatchObject({ type: 'ended', state: 'cancelled' })
+})

@@ -1,0 +1,198 @@
+import { describe, expect, test } from 'vitest'
+import type { JobId } from '../../../../aem/protocol/index.ts'
+import type { Process } from '../../../../sim/jobs/index.ts'
+import { stormyGrid, weather } from '../faults.ts'
+import { JobGrid, type Bugs } from '../job-grid.ts'
+
+/** Every start of a job's units, in order, and how much of its work each began with. */
+function startsOf(grid: JobGrid, id: JobId): Process[] {
+  const started = [...grid.machines.values()].flatMap((machine) => machine.started)
+  return started.filter(({ order }) => order.jobId === id).toSorted((one, other) => one.beganMs - other.beganMs)
+}
+
+async function running(
+  seed: number,
+  description: Readonly<Record<string, string | number | boolean | Readonly<Record<string, string>>>>,
+): Promise<{ grid: JobGrid; home: string; id: JobId }> {
+  const grid = new JobGrid({ seed, machineCount: 4, cores: 2 })
+  // Its owner says everything once.
+  for (const machine of grid.machines.values()) machine.diskFaultShare = 0
+  await grid.sim.run(100)
+  const home = grid.ids[0]!
+  const id = grid.submit(home, { checkpoint: true, cores: 2, ...description })
+  await until(grid, () => grid.view(id)?.units.every(({ state }) => state === 'running') === true)
+  return { grid, home, id }
+}
+
+async function until(grid: JobGrid, isSo: () => boolean, withinMs = 300_000): Promise<void> {
+  expect(await grid.sim.until(isSo, withinMs)).toBe(true)
+}
+
+test('a program that ends with 85 is started again where it was, until it ends otherwise', async () => {
+  const { grid, id } = await running(1, { run: 'exit 0 in 10000 by 3000', nodes: 2 })
+  await until(grid, () => grid.view(id)?.state === 'done')
+  const starts = startsOf(grid, id).filter(({ order }) => order.index === 0)
+  expect(starts.map(({ doneMs }) => doneMs)).toEqual([0, 3_000, 6_000, 9_000])
+  expect(grid.view(id)).toMatchObject({ retried: { nodeLoss: 0, exit: 0 }, checkpoints: { lastNumber: 3 } })
+})
+
+test('elements of an array are saved each by itself, and all that run where their array is', async () => {
+  const grid = new JobGrid({ seed: 10, machineCount: 4, cores: 2 })
+  await grid.sim.run(100)
+  const home = grid.ids[0]!
+  const id = grid.submit(home, { run: 'exit 0 in 20000 by 9000', array: '1-3', checkpoint: true })
+  await until(grid, () => grid.view(id)?.state === 'running')
+  await grid.sim.run(4_000)
+  grid.sign('checkpoint', id, home)
+  await until(grid, () => grid.view(id)?.state === 'done')
+  const begun = [1, 2, 3].map((element) => startsOf(grid, `${id}_${element}`).map(({ doneMs }) => doneMs))
+  expect(begun).toEqual([1, 2, 3].map(() => [0, 9_000, 18_000]))
+  const log = grid.logOf(id)!.flatMap((event) => (event.type === 'elements' ? event.events : []))
+  expect(log.filter(({ event }) => event.type === 'checkpointed')).toHaveLength(9)
+})
+
+test('of a gang in which only some end with 85 these have failed', async () => {
+  const { grid, home, id } = await running(2, { run: 'exit 0 in 20000 by 4000', nodes: 2 })
+  const { node } = grid.view(id)!.units[1]!
+  // It ends as nobody told it to.
+  const [process] = grid.machines.get(node!)!.started
+  grid.sign('signal', id, home, { signal: 'TERM', units: [1] })
+  await until(grid, () => process!.exit !== undefined)
+  await until(grid, () => grid.view(id)?.state === 'failed')
+  expect(grid.view(id)).toMatchObject({ exitCode: 85, attempt: 1 })
+  expect(grid.view(id)?.checkpoints).toBe(undefined)
+})
+
+test('a checkpoint leaves the job running, and a job whose node is lost begins with the last one', async () => {
+  const { grid, home, id } = await running(3, { run: 'exit 0 in 100000' })
+  await grid.sim.run(20_000)
+  grid.sign('checkpoint', id, home)
+  await until(grid, () => grid.view(id)?.checkpoints?.kept.length === 1)
+  expect(grid.view(id)).toMatchObject({ state: 'running', attempt: 1 })
+  const { node } = grid.view(id)!.units[0]!
+  await grid.sim.run(20_000)
+  if (node !== home) grid.powerLoss(node!)
+  else grid.sign('restart', id, home)
+  await until(grid, () => grid.view(id)?.state === 'done')
+  const [, again] = startsOf(grid, id)
+  expect(again!.doneMs).toBeGreaterThan(20_000)
+  expect(again!.doneMs).toBeLessThan(25_000)
+})
+
+test('it is saved by itself as often as it says', async () => {
+  const { grid, id } = await running(4, { run: 'exit 0 in 100000', checkpoint: { every: '20s' } })
+  await until(grid, () => grid.view(id)?.state === 'done')
+  const { kept, lastNumber } = grid.view(id)!.checkpoints!
+  expect({ lastNumber, kept: kept.map(({ number }) => number) }).toEqual({ lastNumber: 4, kept: [2, 3, 4] })
+})
+
+test('its program is told before, and has its time or until it ends', async () => {
+  const { grid, home, id } = await running(5, {
+    run: 'exit 0 in 100000',
+    checkpoint: { signal: 'USR1', within: '30s' },
+  })
+  grid.sign('checkpoint', id, home)
+  await grid.sim.run(29_000)
+  const { node } = grid.view(id)!.units[0]!
+  expect(grid.machines.get(node!)!.signals).toMatchObject([{ signal: 'USR1' }])
+  expect(grid.view(id)!.checkpoints!.kept).toEqual([])
+  await until(grid, () => grid.view(id)!.checkpoints!.kept.length === 1, 10_000)
+})
+
+test('where one unit of a gang cannot be saved none is, and all run on', async () => {
+  const { grid, home, id } = await running(6, { run: 'exit 0 in 100000', nodes: 3 })
+  const away = grid.view(id)!.units.find(({ node }) => node !== home)!.node!
+  grid.pause(away, 90_000)
+  grid.machines.get(away)!.work.kept.clear()
+  grid.sign('checkpoint', id, home)
+  await grid.sim.run(5_000)
+  expect(grid.view(id)!.checkpoints).toMatchObject({ kept: [], making: { reason: 'its owner wants one' } })
+  expect(grid.view(id)!.state).toBe('running')
+})
+
+test('a job moves where it is to, else to where it was not, and a node that is to be empty has it leave', async () => {
+  const { grid, home, id } = await running(7, { run: 'exit 0 in 200000' })
+  const at = (): string => grid.view(id)!.units[0]!.node!
+  const been = [at()]
+  for (const wish of ['migrate', 'drain']) {
+    const before = at()
+    if (wish === 'migrate') grid.sign('migrate', id, home)
+    else grid.drain(before, { movesOut: true })
+    await until(grid, () => grid.view(id)!.state === 'running' && at() !== before)
+    been.push(at())
+  }
+  expect(new Set(been).size).toBeGreaterThan(1)
+  await until(grid, () => grid.view(id)?.state === 'done')
+  const worked = startsOf(grid, id)
+  expect(worked).toHaveLength(3)
+  expect(worked.map(({ doneMs }) => doneMs > 0)).toEqual([false, true, true])
+})
+
+test('an owner has it begin anew with an earlier one', async () => {
+  const { grid, home, id } = await running(8, { run: 'exit 0 in 200000', checkpoint: { every: '10s' } })
+  await until(grid, () => grid.view(id)?.checkpoints?.kept.length === 3)
+  const restart = (checkpoint: number): Promise<unknown> =>
+    grid.sim.converse(
+      () => grid.services.get(home)!.restart(id, grid.statement('job.restart', { jobId: id, checkpoint })),
+      20_000,
+    )
+  await expect(restart(7)).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('1, 2, 3') })
+  await restart(1)
+  await until(grid, () => startsOf(grid, id).length === 2)
+  const [, again] = startsOf(grid, id)
+  expect(again!.doneMs).toBeLessThan(15_000)
+})
+
+test('a job that did not say that it can go on from a checkpoint has none', async () => {
+  const { grid, home, id } = await running(9, { run: 'exit 85 in 60000', checkpoint: false })
+  const wish = grid.sim.converse(
+    () => grid.services.get(home)!.checkpoint(id, grid.statement('job.checkpoint', { jobId: id })),
+    20_000,
+  )
+  await expect(wish).rejects.toMatchObject({ code: 'CONFLICT' })
+  await until(grid, () => grid.view(id)?.state === 'failed')
+  expect(grid.view(id)?.exitCode).toBe(85)
+})
+
+describe.each([
+  ['on the disk of one node', { boards: false }],
+  ['on boards of three nodes', { boards: true }],
+])('jobs %s whose nodes and controllers die at random moments', (_where, options) => {
+  test.each(Array.from({ length: 6 }, (_, index) => 2_000 + index))(
+    'seed %i does nothing twice at once, and nothing again that was saved',
+    async (seed) => {
+      const grid = await turmoil(seed, options)
+      const saved = [...grid.acknowledged.keys()].filter((id) => grid.view(id)?.checkpoints?.kept.length)
+      expect(saved.length).toBeGreaterThan(0)
+    },
+  )
+})
+
+test('that notices nodes that drop what they were to keep', async () => {
+  const broken = turmoil(2_000, { bugs: { forgetfulSavers: true } })
+  await expect(broken).rejects.toThrow('what was saved of a job is not done again')
+})
+
+/** A minute of faults over jobs that save themselves, are saved, and are moved. */
+async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
+  const grid = stormyGrid(seed, options)
+  const { rng } = grid.sim
+  for (let job = 0; job < 8; job++) {
+    const at = grid.ids[rng.below(grid.ids.length)]!
+    grid.sim.act(rng.below(10_000), () => {
+      const by = rng.below(2) === 0 ? ` by ${8_000 + rng.below(5_000)}` : ''
+      const description = {
+        run: `exit 0 in ${10_000 + rng.below(20_000)}${by}`,
+        nodes: 1 + rng.below(3),
+        cores: 1 + rng.below(2),
+        checkpoint: rng.below(2) === 0 ? true : { every: '4s' },
+        retry: { 'node-loss': 100 },
+      }
+      const jobId = grid.submit(at, description)
+      for (const wish of ['checkpoint', 'migrate', 'restart'] as const)
+        if (rng.below(2) === 0) grid.sim.act(rng.below(40_000), () => grid.sign(wish, jobId, at))
+    })
+  }
+  await weather(grid, seed)
+  return grid
+}

@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest'
+import { EndedJobs } from '../../../../aem/protocol/controller/ended-jobs.ts'
+
+test('the oldest of ended jobs is the one that ended first, in whatever order they are told', () => {
+  const ended = new EndedJobs()
+  for (const [id, atMs] of Object.entries({ c: 30, a: 10, d: 40, b: 20 })) ended.add(id, atMs)
+  const forgotten: string[] = []
+  for (let id = ended.oldest; id !== undefined; id = ended.oldest) {
+    forgotten.push(id)
+    ended.delete(id)
+    if (id === 'b') ended.add('late', 25)
+  }
+  expect(forgotten).toEqual(['a', 'b', 'late', 'c', 'd'])
+})

@@ -1,0 +1,120 @@
+import { expect, test } from 'vitest'
+import { likelyToStay, nextChange, OwnBoard } from '../../../../aem/protocol/log/own-group.ts'
+import { BOARDS_KIND } from '../../../../aem/protocol/log/group.ts'
+import { seededRng } from '../../../../overlay/index.ts'
+
+const awayFor = (minutes: number) => (peer: string) => (peer === 'a' ? minutes * 60_000 : 0)
+
+test.each([
+  ['as many as can be there stay', ['a', 'b'], { spares: ['c'], reachableCount: 3 }, { fresh: [] }],
+  [
+    'another comes for one that is gone',
+    ['a', 'b'],
+    { awayMs: awayFor(1.1), spares: ['c', 'd'], reachableCount: 3 },
+    { fresh: ['c'] },
+  ],
+  [
+    'which leaves then',
+    ['b', 'a', 'c'],
+    { awayMs: awayFor(1.1), spares: ['d'], reachableCount: 3 },
+    { fresh: [], leaving: 'a' },
+  ],
+  ['of two that are gone neither leaves', ['a', 'b'], { awayMs: () => 3_600_000, reachableCount: 1 }, { fresh: [] }],
+  [
+    'one that is gone leaves without another',
+    ['a', 'b'],
+    { awayMs: awayFor(11), reachableCount: 1 },
+    { fresh: [], leaving: 'a' },
+  ],
+  ['one that restarts stays', ['a', 'b'], { awayMs: awayFor(0.9), spares: ['c'], reachableCount: 3 }, { fresh: [] }],
+  ['without another it is waited for longer', ['a', 'b'], { awayMs: awayFor(9), reachableCount: 1 }, { fresh: [] }],
+  ['of two neither can stop the other', ['b'], { reachableCount: 1 }, { fresh: [], leaving: 'b' }],
+  ['a home that is alone stays so on a grid of two', [], { spares: ['a'], reachableCount: 1 }, { fresh: [] }],
+  ['it grows by two when there are three', [], { spares: ['a', 'b', 'c'], reachableCount: 3 }, { fresh: ['a', 'b'] }],
+  ['and from two to three', ['a'], { spares: ['b', 'c'], reachableCount: 3 }, { fresh: ['b'] }],
+  [
+    'there are no more than are wanted',
+    ['a', 'b', 'c'],
+    { spares: ['d'], reachableCount: 3 },
+    { fresh: [], leaving: 'a' },
+  ],
+])('the members of a board: %s', (_what, others, situation, change) => {
+  expect(nextChange(others, situation)).toEqual(change)
+})
+
+test('members are any of the elder half of the nodes, and younger ones only where these are too few', () => {
+  const nodes = [5, 1, 4, 2, 6, 3].map((sinceMs) => ({ id: `n${sinceMs}`, sinceMs }))
+  const rng = seededRng(1)
+  const chosen = Array.from({ length: 50 }, () => likelyToStay(nodes, 2, rng))
+  expect(new Set(chosen.flat())).toEqual(new Set(['n1', 'n2', 'n3']))
+  const four = likelyToStay(nodes, 4, rng)
+  expect(four.slice(0, 3).toSorted()).toEqual(['n1', 'n2', 'n3'])
+  expect(new Set(four).size).toBe(4)
+})
+
+/** The board of `home` with `a`, and `b`, who is long dead. Whoever is added stays a learner until the test lets it in. */
+function boardWithSlowSpare(equip: (peer: string) => void = () => {}) {
+  const runtime = { nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
+  const all = ['a', 'b', 'spare'].map((id) => ({ id, state: id === 'b' ? 'dead' : 'alive', sinceMs: 0 }))
+  const configuration = { voters: ['home', 'a', 'b'].map((peer) => ({ peer })), learners: [] as string[] }
+  const head = { mandate: { holders: ['home', 'a', 'b'] } }
+  const changes: string[] = []
+  const asker = {
+    execute: async ({ mandate }: typeof head) => void (head.mandate = mandate),
+    async change(action: string, peer: string) {
+      changes.push(`${action} ${peer}`)
+      configuration.voters = configuration.voters.filter((voter) => voter.peer !== peer)
+      configuration.learners = action === 'add' ? [peer] : []
+      if (action === 'add') throw new Error('not in time')
+    },
+  }
+  const host = {
+    self: 'home',
+    runtime,
+    nodes: { list: () => all, get: (id: string) => all.find((node) => node.id === id) },
+    groups: { list: () => [{ kind: BOARDS_KIND, name: 'board', role: 'leader', configuration }] },
+    log: { info: () => {} },
+  }
+  const board = new OwnBoard({
+    host,
+    name: 'board',
+    copiesCount: 3,
+    asker: () => asker,
+    head: () => head,
+    equip: async (peers: string[]) => peers.forEach(equip),
+  } as never)
+  return {
+    changes,
+    letIn: () => configuration.voters.push(...configuration.learners.splice(0).map((peer) => ({ peer }))),
+    /** Gives voters and learners. */
+    async mendAfter(passedMs: number): Promise<readonly string[]> {
+      runtime.nowMs += passedMs
+      await board.mend().catch(() => {})
+      return [configuration.voters.map(({ peer }) => peer).join(), configuration.learners.join()]
+    },
+  }
+}
+
+test('nobody leaves for one who has not come in, and one who never does is let go', async () => {
+  const { mendAfter, changes } = boardWithSlowSpare()
+  await mendAfter(0)
+  expect(await mendAfter(1_000)).toEqual(['home,a,b', 'spare'])
+  expect(await mendAfter(9 * 60_000)).toEqual(['home,a,b', 'spare'])
+  // There is nobody else, so that it is tried anew.
+  await mendAfter(2 * 60_000)
+  expect(changes).toEqual(['add spare', 'remove spare', 'add spare'])
+})
+
+test('a member that came in late is given the files of jobs, until it has them', async () => {
+  const tried: string[] = []
+  const { mendAfter, letIn } = boardWithSlowSpare((peer) => {
+    if (tried.push(peer) === 1) throw new Error('its disk is full')
+  })
+  await mendAfter(0)
+  letIn()
+  expect(await mendAfter(1_000)).toEqual(['home,a,spare', ''])
+  await mendAfter(1_000)
+  expect(tried).toEqual(['spare'])
+  for (const passedMs of [60_000, 60_000]) await mendAfter(passedMs)
+  expect(tried).toEqual(['spare', 'spare'])
+})

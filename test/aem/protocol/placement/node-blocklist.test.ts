@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest'
+import { BadNodes } from '../../../../aem/protocol/placement/node-blocklist.ts'
+import { BAD_NODE_MS } from '../../../../aem/protocol/base/timing.ts'
+import { JobGrid } from '../job-grid.ts'
+
+const FAILED = { exit: { kind: 'exited', code: 127 }, ranMs: 20 } as const
+const DONE = { exit: { kind: 'exited', code: 0 }, ranMs: 20 } as const
+
+/** What is avoided after job after job has ended so on a node. */
+function judged(...ends: readonly (readonly [job: string, end: Parameters<BadNodes['note']>[2]])[]) {
+  const time = { nowMs: 0 }
+  const nodes = new BadNodes(() => time.nowMs)
+  for (const [job, end] of ends) nodes.note('bad', job, end)
+  return { time, nodes, avoided: () => [...nodes.avoided.keys()] }
+}
+
+test('a node is avoided when three different jobs in a row have failed there at once', () => {
+  expect(judged(['a', FAILED], ['b', FAILED], ['c', FAILED]).avoided()).toEqual(['bad'])
+  expect(judged(['a', FAILED], ['b', FAILED], ['b', FAILED], ['a', FAILED]).avoided()).toEqual([])
+  expect(judged(['a', FAILED], ['b', FAILED], ['d', DONE], ['c', FAILED]).avoided()).toEqual([])
+  const atLimit = { exit: { kind: 'oom' }, ranMs: 20 } as const
+  expect(judged(['a', FAILED], ['b', FAILED], ['d', atLimit], ['c', FAILED]).avoided()).toEqual(['bad'])
+  const late = { ...FAILED, ranMs: 60_000 }
+  expect(judged(['a', FAILED], ['b', FAILED], ['c', late]).avoided()).toEqual([])
+})
+
+test('after its time one more failure is enough, until it is forgiven', () => {
+  const { time, nodes, avoided } = judged(['a', FAILED], ['b', FAILED], ['c', FAILED])
+  time.nowMs += BAD_NODE_MS
+  expect(avoided()).toEqual([])
+  nodes.note('bad', 'd', FAILED)
+  expect(avoided()).toEqual(['bad'])
+  expect([nodes.clear('bad'), nodes.clear('bad'), avoided()]).toEqual([true, false, []])
+})
+
+test('a node on which everything fails spoils a few jobs, and not all that come', async () => {
+  const grid = new JobGrid({ seed: 4, machineCount: 5, cores: 2 })
+  const [home, broken] = grid.ids
+  grid.machines.get(broken!)!.isBroken = true
+  await grid.sim.run(100)
+  for (let job = 0; job < 60; job++) {
+    grid.submit(home!, { run: 'exit 0 after 2000' })
+    await grid.sim.run(500)
+  }
+  await grid.sim.run(60_000)
+  const states = [...grid.acknowledged.keys()].map((id) => grid.view(id)!.state)
+  expect(states.filter((state) => state === 'failed')).toHaveLength(3)
+  expect([...grid.services.get(home!)!.avoided.keys()]).toEqual([broken])
+})
+
+test('of an array it spoils a few elements', async () => {
+  const grid = new JobGrid({ seed: 4, machineCount: 5, cores: 2 })
+  grid.machines.get(grid.ids[1]!)!.isBroken = true
+  await grid.sim.run(100)
+  const id = grid.submit(grid.ids[0]!, { run: 'exit 0 after 2000', array: '1-60' })
+  await grid.sim.run(120_000)
+  expect(grid.view(id)?.reason).toMatch(/^5[4-7] done, [3-6] failed/)
+})
+
+test('where every node fails, jobs are tried all the same', async () => {
+  const grid = new JobGrid({ seed: 4, machineCount: 3, cores: 2 })
+  for (const machine of grid.machines.values()) machine.isBroken = true
+  await grid.sim.run(100)
+  for (let job = 0; job < 30; job++) {
+    grid.submit(grid.ids[0]!, { run: 'exit 0 after 2000' })
+    await grid.sim.run(500)
+  }
+  await grid.sim.run(10_000)
+  expect(grid.services.get(grid.ids[0]!)!.avoided.size).toBe(3)
+  expect([...grid.acknowledged.keys()].filter((id) => grid.view(id)!.state !== 'failed')).toEqual([])
+})

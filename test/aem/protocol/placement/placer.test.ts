@@ -1,0 +1,322 @@
+import { describe, expect, test, vi } from 'vitest'
+import {
+  evaluate,
+  isTrue,
+  parseExpression,
+  RoostError,
+  scopeOf,
+  seededRng,
+  type PeerId,
+} from '../../../../overlay/index.ts'
+import type { JobInputs, JobEvent, JobReply, JobRequest } from '../../../../aem/protocol/index.ts'
+import { readDescription } from '../../../../aem/protocol/spec/description.ts'
+import { JobRecord } from '../../../../aem/protocol/log/controlled-job.ts'
+import { Placer, whereOf } from '../../../../aem/protocol/placement/placer.ts'
+import { VACANCY_MS } from '../../../../aem/protocol/base/timing.ts'
+import { JobGrid } from '../job-grid.ts'
+
+const nodeOf = (letter: string): PeerId => `12D3KooWJ2sZ9LSRm3Hnknode${letter.repeat(27)}`
+const [A, B, C, SELF] = ['a', 'b', 'c', 'd'].map(nodeOf) as [PeerId, PeerId, PeerId, PeerId]
+
+type Answer = (request: JobRequest) => JobReply
+
+const willing: Answer = ({ type }) => ({ type: type === 'hold' ? 'held' : type === 'confirm' ? 'confirmed' : 'noted' })
+const full: Answer = () => ({ type: 'refused', reason: '1 cores wanted, 0 free' })
+const distrustful: Answer = (request) => {
+  if (request.type === 'confirm') throw new RoostError('CREDENTIAL_EXPIRED', 'the certificate is past its time')
+  return willing(request)
+}
+
+/** A job of so many units, and a placer among nodes that answer so. */
+function scene(
+  count: number,
+  nodes: Readonly<Record<PeerId, Answer>>,
+  { description = {}, findInputs }: { readonly description?: object; readonly findInputs?: JobInputs['find'] } = {},
+) {
+  const asked: string[] = []
+  const log: JobEvent[] = []
+  const excepted: number[] = []
+  const runtime = { self: SELF, nowMs: 0, wallMs: 0, rng: seededRng(3), crypto: undefined as never }
+  const sleep = async (): Promise<void> => undefined
+  const loans = [{ volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }]
+  const described = { run: 'true', nodes: count, ...description }
+  const body = { controller: SELF, description: described, inputs: [], loans } as never
+  const first: JobEvent = {
+    type: 'submitted',
+    number: 1,
+    atMs: 0,
+    jobId: '0123456789abcdefghjkmnpqrs',
+    owner: SELF,
+    controller: SELF,
+    body,
+    statement: { body },
+  }
+  const store = { append: async (_id: string, events: readonly JobEvent[]) => void log.push(...events) }
+  const newJob = () => new JobRecord([first], { store: store as never, runtime, sleep, onEvent: () => undefined })
+  const placer = new Placer(
+    {
+      runtime,
+      sleep,
+      trouble: () => undefined,
+      ask: async (to, request) => {
+        asked.push(`${request.type} ${to.at(-1)}`)
+        return nodes[to]!(request)
+      },
+    },
+    {
+      badNodes: { avoided: new Map() },
+      inputs: findInputs && { find: findInputs, bring: async () => {} },
+      reservationOf: () => Promise.reject(new Error('none is asked for')),
+      nodes: {
+        get: () => ({ state: 'alive' }),
+        watch: () => () => undefined,
+        find: async (query, { except = new Set() }) => {
+          excepted.push(except.size)
+          const found = Object.keys(nodes).filter((id) => !except.has(id))
+          return {
+            candidates: found.slice(0, query.count).map((id) => ({ id, attributes: {}, rank: 0 })),
+            rejections: [{ id: SELF, reason: 'silent' }],
+          }
+        },
+      },
+    },
+    { home: SELF, epoch: 1 },
+  )
+  return { job: newJob(), newJob, runtime, placer, asked, log, excepted, store }
+}
+
+describe('jobs of one kind', () => {
+  test('share a search for a moment, and those that come together ask different nodes', async () => {
+    const { newJob, runtime, placer, asked, excepted: searches } = scene(1, { [A]: willing, [B]: willing })
+    const placeTwo = () => Promise.all([placer.attempt(newJob()), placer.attempt(newJob())])
+    await placer.attempt(newJob())
+    await placeTwo()
+    expect(asked).toEqual(['confirm a', 'confirm a', 'confirm b'])
+    expect(searches).toHaveLength(1)
+    runtime.nowMs += VACANCY_MS / 2
+    await placeTwo()
+    expect(searches).toHaveLength(2)
+    runtime.nowMs += VACANCY_MS
+    await placeTwo()
+    expect(searches).toHaveLength(4)
+  })
+
+  test('that come while there is no room share that, and the search for whom to wait at', async () => {
+    const nodes = {}
+    const { newJob, placer, excepted: searches } = scene(1, nodes)
+    const [one, other, waiting] = [newJob(), newJob(), newJob()]
+    const reason = await placer.attempt(one)
+    expect(await placer.attempt(other)).toBe(reason)
+    expect(searches).toHaveLength(1)
+    Object.assign(nodes, { [A]: (): JobReply => ({ type: 'waiting', isNew: true }) })
+    expect([await placer.queue(one, 1_000), await placer.queue(other, 1_000)]).toEqual([true, true])
+    expect(searches).toHaveLength(2)
+    await waiting.append(() => ({ type: 'queued', reason: reason! }))
+    Object.assign(nodes, { [A]: willing })
+    expect(await placer.attempt(waiting)).toBeUndefined()
+  })
+
+  test('search at once where the room is gone', async () => {
+    const nodes = { [A]: willing }
+    const { job, newJob, placer } = scene(1, nodes)
+    await placer.attempt(newJob())
+    Object.assign(nodes, { [A]: full, [B]: willing })
+    expect(await placer.attempt(job)).toBeUndefined()
+    expect(job.view.units[0]!.node).toBe(B)
+  })
+
+  test.each([{ where: 'Load < 1' }, { rank: 'FreeCores' }])('each search where they say %o', async (description) => {
+    const { newJob, placer, excepted: searches } = scene(1, { [A]: willing }, { description })
+    await placer.attempt(newJob())
+    await placer.attempt(newJob())
+    expect(searches).toHaveLength(2)
+  })
+})
+
+describe('an attempt to place a job', () => {
+  test('holds, writes down, asks to confirm, writes down', async () => {
+    const { job, placer, asked, log } = scene(2, { [A]: willing, [B]: willing })
+    expect(await placer.attempt(job)).toBeUndefined()
+    expect(asked.toSorted()).toEqual(['confirm a', 'confirm b', 'hold a', 'hold b'])
+    expect(log.map((event) => event.type)).toEqual(['matched', 'placed'])
+  })
+
+  test('says how many nodes are missing, and why', async () => {
+    const { job, placer, log } = scene(3, { [A]: willing, [B]: willing })
+    expect(await placer.attempt(job)).toBe('3 nodes wanted, 2 free that match; 1 did not answer')
+    expect(log).toEqual([])
+  })
+
+  test('takes another node for one that has no room', async () => {
+    const { job, placer } = scene(2, { [A]: full, [B]: willing, [C]: willing })
+    await placer.attempt(job)
+    expect(job.view.placement).toBe('placed')
+    expect(job.view.units.map((unit) => unit.node).toSorted()).toEqual([B, C])
+  })
+
+  test('lets everything go and writes nothing down when there is no room for the whole gang', async () => {
+    const { job, placer, asked, log } = scene(2, { [A]: willing, [B]: full })
+    expect(await placer.attempt(job)).toContain('1 cores wanted, 0 free')
+    expect(log).toEqual([])
+    expect(asked).toContain('stop a')
+  })
+
+  test('is given up when a node of a gang will not confirm, and leaves that node out the next time', async () => {
+    const { job, placer, asked, log, excepted } = scene(2, { [A]: distrustful, [B]: willing, [C]: willing })
+    await placer.attempt(job)
+    expect(log.map((event) => event.type)).toEqual(['matched', 'queued'])
+    expect(job.view.reason).toContain('CREDENTIAL_EXPIRED')
+    expect(asked).toContain('stop b')
+    await placer.attempt(job)
+    expect(excepted).toEqual([0, 1])
+    expect(job.view).toMatchObject({ placement: 'placed', attempt: 2 })
+  })
+
+  test('of a single unit asks one node after another, once each, and writes down the one that takes it', async () => {
+    const { job, placer, asked, log, excepted } = scene(1, { [A]: full, [B]: distrustful, [C]: willing })
+    expect(await placer.attempt(job)).toBeUndefined()
+    expect(asked).toEqual(['confirm a', 'confirm b', 'stop b', 'confirm c'])
+    expect(log).toMatchObject([{ type: 'matched', attempt: 1, nodes: [C] }, { type: 'placed' }])
+    expect(excepted).toEqual([0])
+  })
+
+  test('has a number that its node does not know yet', async () => {
+    const isOver = new Set(['1', '2'])
+    const { job, placer, log } = scene(1, {
+      [A]: (request) =>
+        request.type === 'confirm' && isOver.has(String(request.attempt))
+          ? { type: 'given-up', reason: 'the unit is over' }
+          : willing(request),
+    })
+    expect(await placer.attempt(job)).toContain('the unit is over')
+    expect(await placer.attempt(job)).toContain('the unit is over')
+    expect(log).toEqual([])
+    expect(await placer.attempt(job)).toBeUndefined()
+    expect(job.view).toMatchObject({ placement: 'placed', attempt: 3 })
+  })
+
+  test('of a single unit keeps its node while nobody knows whether that was written down', async () => {
+    const { job, placer, asked, store } = scene(1, { [A]: willing })
+    vi.spyOn(store, 'append').mockRejectedValueOnce(new RoostError('STORE_FAILED', 'written, but nobody knows'))
+    await placer.attempt(job)
+    expect(asked).toEqual(['confirm a'])
+    expect(job.view).toMatchObject({ placement: 'placed', attempt: 1 })
+  })
+
+  test('has another number once a node was told to let go of what it may have confirmed', async () => {
+    let isSilent = true
+    const { job, placer } = scene(1, {
+      [A]: (request) => {
+        if (isSilent) throw new RoostError('CALL_TIMEOUT', 'no answer')
+        return willing(request)
+      },
+    })
+    await placer.attempt(job)
+    isSilent = false
+    await placer.attempt(job)
+    expect(job.view).toMatchObject({ placement: 'placed', attempt: 2 })
+  })
+
+  test('of a gang lets go of holds in words that end nothing, should they come after the next try', async () => {
+    const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 1 })
+    await grid.sim.run(100)
+    const [home, other] = grid.ids as [PeerId, PeerId]
+    const id = grid.submit(home, { run: 'exit 0 in 5000', nodes: 2 })
+    await grid.sim.run(1_000)
+    const { unitId } = grid.view(id)!.units.find(({ node }) => node === other)!
+    const late: JobRequest[] = []
+    const { job, placer } = scene(2, { [A]: (request) => (late.push(request), willing(request)), [B]: full })
+    await placer.attempt(job)
+    const stop = late.find((request) => request.type === 'stop')!
+    grid.sim.act(0, () => void grid.services.get(other)!.answer(home, { ...stop, unitId: unitId! }))
+    await grid.sim.run(10_000)
+    expect(grid.view(id)).toMatchObject({ state: 'done' })
+  })
+
+  test('is not begun for a job that was cancelled meanwhile, and is not decided for one', async () => {
+    const cancelling = { type: 'cancelling', by: SELF, reason: 'not needed' } as const
+    const before = scene(1, { [A]: willing })
+    await before.job.append(() => cancelling)
+    await before.placer.attempt(before.job)
+    expect(before.log.map((event) => event.type)).toEqual(['cancelling'])
+
+    for (const [unitsCount, types] of [
+      [1, ['cancelling']],
+      [2, ['matched', 'cancelling', 'ended']],
+    ] as const) {
+      const during = scene(unitsCount, {
+        [A]: (request) => {
+          if (request.type === 'confirm') void during.job.append(() => cancelling)
+          return willing(request)
+        },
+        [B]: willing,
+      })
+      await during.placer.attempt(during.job)
+      expect(during.log.map((event) => event.type)).toEqual(types)
+      expect(during.asked).toContain('stop a')
+    }
+  })
+})
+
+describe('a job whose input lies in a volume', () => {
+  const nodes = { [A]: willing, [B]: willing, [C]: willing }
+  const stage = { from: { data: 'home:/data' } }
+
+  test.each([
+    ['the nodes with more of it come first', {}, [C, B]],
+    ['a rank may say what that counts', { rank: 'InputBytes == 0 ? 3 : -InputBytes' }, [A, B]],
+  ])('%s', async (_told, fields, chosen) => {
+    const known = new Map([
+      [B, 5],
+      [C, 9],
+    ])
+    const { job, placer } = scene(2, nodes, { description: { stage, ...fields }, findInputs: async () => known })
+    await placer.attempt(job)
+    expect(job.view.units.map(({ node }) => node)).toEqual(chosen)
+  })
+
+  test.each([
+    ['fails', () => Promise.reject(new RoostError('VOLUME_NOT_FOUND', 'no volume home was found'))],
+    ['says nothing', () => new Promise<never>(() => {})],
+  ])('is placed as any other where that %s', async (_told, findInputs) => {
+    const { job, placer } = scene(2, nodes, { description: { stage }, findInputs })
+    await placer.attempt(job)
+    expect(job.view.placement).toBe('placed')
+  })
+})
+
+test('what a unit needs free is asked for beside what the user wrote, whatever that ends with', () => {
+  const description = readDescription({ run: 'true', where: 'Cores > 1 // big ones', cores: 2, memory: '1KiB' })
+  expect(whereOf(description)).toContain('(Cores > 1 // big ones\n) && FreeCores >= 2 && FreeMemory >= 1024')
+  expect(() => parseExpression(whereOf(description))).not.toThrow()
+})
+
+test('isolated units match only nodes that isolate', () => {
+  const description = readDescription({ run: 'a', where: 'Cores > 1 // big ones', isolate: true })
+  expect(whereOf(description)).toContain('((Cores > 1 // big ones\n) && Isolation == true\n) && FreeCores >= 1')
+  expect(() => parseExpression(whereOf(description))).not.toThrow()
+})
+
+test.each([
+  [{ container: 'debian-12' }, { Containers: true, Images: ['alpine', 'debian-12'] }, true],
+  [{ container: 'debian-12' }, { Containers: true, Images: ['Debian-12'] }, false],
+  [{ container: 'debian-12' }, { Containers: true }, false],
+  [{ container: 'a.tar', stage: { in: ['a.tar'] } }, { Containers: true }, true],
+  [{ container: 'a.tar', stage: { in: ['a.tar'] } }, { Isolation: true }, false],
+])('a unit of %j goes to a node with %j: %s', (fields, attributes, isWanted) => {
+  const where = parseExpression(whereOf(readDescription({ run: 'true', ...fields })))
+  const my = scopeOf({ FreeCores: 1, ...attributes })
+  expect(isTrue(evaluate(where, { my, target: my }, { wallMs: 0, rng: seededRng(1) }))).toBe(isWanted)
+})
+
+test.each([
+  ['1h', undefined, true],
+  ['1h', 3_600, true],
+  ['1h', 3_599, false],
+  [undefined, 86_400, true],
+  [undefined, 86_399, false],
+])('a unit that may take %s goes where %s s are left before maintenance: %s', (time, FreeTime, isWanted) => {
+  const where = parseExpression(whereOf(readDescription({ run: 'true', limits: time === undefined ? {} : { time } })))
+  const my = scopeOf({ FreeCores: 1, ...(FreeTime !== undefined && { FreeTime }) })
+  expect(isTrue(evaluate(where, { my, target: my }, { wallMs: 0, rng: seededRng(1) }))).toBe(isWanted)
+})

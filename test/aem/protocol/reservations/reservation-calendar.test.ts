@@ -1,0 +1,126 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import {
+  CLEARANCE_MS,
+  RESERVED_COUNT_MAX,
+  RESERVED_MS_MAX,
+  ReservedRoom,
+  type Present,
+  type Reserved,
+} from '../../../../aem/protocol/reservations/reservation-calendar.ts'
+import { RESERVE_AHEAD_MS_MAX } from '../../../../aem/protocol/spec/span.ts'
+
+const WALL_MS = 1_800_000_000_000
+const MINUTE_MS = 60_000
+
+/** A node of four cores, by clocks that go on while they are read. */
+function fourCores(present: Present[] = []) {
+  let ms = 0
+  const runtime = {
+    get nowMs() {
+      return ms + 0.01
+    },
+    get wallMs() {
+      ms += 0.001
+      return WALL_MS + ms
+    },
+  }
+  const capacity = { cores: 4, memoryBytes: 1_000 }
+  const room = new ReservedRoom(runtime, { capacity, present: () => present, closures: () => [] })
+  return { room, present, pass: (byMs: number) => void (ms += byMs), nowMs: () => ms }
+}
+
+let count = 0
+function reserved(fromMs: number, forMs: number, cores: number, owner = 'ada'): Reserved {
+  const span = { fromMs: WALL_MS + fromMs, untilMs: WALL_MS + fromMs + forMs }
+  return { jobId: `job ${count++}`, owner, cores, memoryBytes: 0, span }
+}
+
+function keep(room: ReservedRoom, one: Reserved): string | undefined {
+  return room.hold(one.jobId, one, 1e9) ?? room.confirm(one.jobId, one)
+}
+
+const unit = (cores: number, endsByMs?: number): Present => ({
+  unitId: `unit ${count++}`,
+  cores,
+  memoryBytes: 0,
+  startedAtMs: 0,
+  ...(endsByMs !== undefined && { endsByMs }),
+})
+
+describe('a calendar of times to come', () => {
+  test('has one reservation begin when another ends, and says when there is room', () => {
+    const { room } = fourCores()
+    expect(keep(room, reserved(MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
+    const wanted = reserved(MINUTE_MS, 5_000, 2)
+    expect(room.freeFrom(wanted)).toMatchObject({ atMs: WALL_MS + 2 * MINUTE_MS })
+    expect(keep(room, wanted)).toContain('3 cores reserved from')
+    expect(keep(room, reserved(2 * MINUTE_MS, MINUTE_MS, 4))).toBeUndefined()
+    expect(keep(room, reserved(0, MINUTE_MS, 4))).toBeUndefined()
+  })
+
+  test('what is held for a moment keeps others out, and does not count as taken where somebody asks when there is room', () => {
+    const { room, pass } = fourCores()
+    room.hold('a', reserved(MINUTE_MS, MINUTE_MS, 4), 15_000)
+    const wanted = reserved(MINUTE_MS, MINUTE_MS, 1)
+    expect(room.freeFrom(wanted)).toEqual({ atMs: wanted.span.fromMs })
+    expect(keep(room, wanted)).toContain('reserved')
+    pass(15_001)
+    expect(keep(room, wanted)).toBeUndefined()
+  })
+
+  test('lends its room to who is surely gone by then, and to nobody without a time limit', () => {
+    const { room } = fourCores()
+    expect(keep(room, reserved(10 * MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
+    const starts = (cores: number, limitMs?: number): boolean =>
+      room.keepsFromStarting({ cores, memoryBytes: 0, limitMs }) === undefined
+    expect([starts(1), starts(2), starts(4, 9 * MINUTE_MS)]).toEqual([true, false, true])
+    expect(starts(4, 10 * MINUTE_MS - CLEARANCE_MS + 1_000)).toBe(false)
+  })
+
+  test('has bounds: how far ahead, how many, and how much for one member', () => {
+    const { room } = fourCores()
+    expect(keep(room, reserved(RESERVE_AHEAD_MS_MAX + MINUTE_MS, 1, 1))).toContain('30 days ahead at most')
+    expect(keep(room, reserved(0, RESERVED_MS_MAX, 3))).toBeUndefined()
+    expect(keep(room, reserved(RESERVED_MS_MAX, RESERVED_MS_MAX, 2))).toContain('a member may reserve')
+    for (let other = 1; other < RESERVED_COUNT_MAX; other++)
+      expect(keep(room, reserved(RESERVED_MS_MAX + other, 1, 1, `member ${other}`))).toBeUndefined()
+    expect(keep(room, reserved(0, 1, 1, 'eve'))).toContain(`${RESERVED_COUNT_MAX} reservations already`)
+  })
+
+  test('never promises more than there is, whatever comes in whatever order', () => {
+    const step = fc.record({
+      kind: fc.constantFrom('reserve', 'start', 'start without limit', 'end'),
+      cores: fc.integer({ min: 1, max: 4 }),
+      inMs: fc.nat(600_000),
+      forMs: fc.integer({ min: 1_000, max: 600_000 }),
+      passMs: fc.nat(60_000),
+    })
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
+        const { room, present, pass, nowMs } = fourCores()
+        for (const { kind, cores, inMs, forMs, passMs } of steps) {
+          pass(passMs)
+          // Each ends at its limit.
+          const rest = present.filter(({ endsByMs = Infinity }) => endsByMs > nowMs())
+          present.splice(0, present.length, ...rest)
+          const limitMs = kind === 'start' ? forMs : undefined
+          if (kind === 'reserve') keep(room, reserved(nowMs() + inMs, forMs, cores, `member ${count}`))
+          else if (kind === 'end') present.shift()
+          else {
+            const free = present.reduce((left, one) => left - one.cores, 4)
+            const isKept = room.keepsFromStarting({ cores, memoryBytes: 0, limitMs }) !== undefined
+            if (cores <= free && !isKept) present.push(unit(cores, limitMs && nowMs() + limitMs))
+          }
+          const wallMs = WALL_MS + nowMs()
+          for (const atMs of [wallMs, ...room.list.map(({ span }) => span.fromMs)]) {
+            if (atMs < wallMs) continue
+            const taken = room.list.filter(({ span }) => span.fromMs <= atMs && atMs < span.untilMs)
+            const still = present.filter(({ endsByMs = Infinity }) => WALL_MS + endsByMs > atMs)
+            expect([...taken, ...still].reduce((sum, one) => sum + one.cores, 0)).toBeLessThanOrEqual(4)
+          }
+        }
+      }),
+    )
+  })
+})

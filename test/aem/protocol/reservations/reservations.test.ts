@@ -1,0 +1,292 @@
+import { describe, expect, test } from 'vitest'
+import type { JobId, JobView, UnitView } from '../../../../aem/protocol/index.ts'
+import type { PeerId } from '../../../../overlay/index.ts'
+import { ALWAYS, FINALLY } from '../../../../sim/jobs/index.ts'
+import { refuseBroken, stormyGrid, TIMELY_FAULT_KINDS, weather } from '../faults.ts'
+import { JobGrid, type Bugs, type GridOptions } from '../job-grid.ts'
+
+const MINUTE_MS = 60_000
+
+async function quietGrid(options: Partial<GridOptions> = {}): Promise<JobGrid> {
+  const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 4, ...options })
+  for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 50 })
+  for (const machine of grid.machines.values()) machine.diskFaultShare = 0
+  await grid.sim.run(100)
+  return grid
+}
+
+/** The time that a refusal names. */
+function earliestIn({ reason }: JobView): number {
+  return Date.parse(/the earliest time that works is (\S+ \S+ UTC)/.exec(reason)![1]!)
+}
+
+function beganMs(grid: JobGrid, jobId: JobId): number | undefined {
+  const started = [...grid.machines.values()].flatMap((machine) => machine.started)
+  return started.find(({ order }) => order.jobId === jobId)?.beganMs
+}
+
+describe('a reservation', () => {
+  test('has all of its nodes or none, and a conflict is refused with the earliest time that works', async () => {
+    const grid = await quietGrid()
+    const [at] = grid.ids as [PeerId]
+    const first = grid.reserve(at, { inMs: 10 * MINUTE_MS, forMs: 10 * MINUTE_MS, nodes: 1, cores: 3 })
+    await grid.sim.run(1_000)
+    expect(grid.view(first)).toMatchObject({ state: 'running', units: [{ state: 'running' }] })
+    const { untilMs } = grid.view(first)!.reserved!
+    const both = grid.reserve(at, { inMs: 15 * MINUTE_MS, forMs: 10 * MINUTE_MS, nodes: 2, cores: 2 })
+    const beside = grid.reserve(at, { inMs: 15 * MINUTE_MS, forMs: 10 * MINUTE_MS, nodes: 2 })
+    await grid.sim.run(1_000)
+    expect(grid.view(beside)!.state).toBe('running')
+    const refused = grid.view(both)!
+    expect(refused).toMatchObject({ state: 'cancelled', exitCode: 6 })
+    expect(refused.reason).toContain('3 cores reserved from 2030-01-01 00:10:01 UTC until 2030-01-01 00:20:01 UTC for')
+    expect(earliestIn(refused)).toBe(untilMs)
+    const later = grid.reserve(at, { inMs: untilMs - grid.wallMs, forMs: 10 * MINUTE_MS, nodes: 2, cores: 2 })
+    await grid.sim.run(1_000)
+    expect(grid.view(later)!.state).toBe('running')
+  })
+
+  test('keeps others out as long as they may run into it, and its own jobs start when it begins', async () => {
+    const grid = await quietGrid({ machineCount: 1 })
+    const [at] = grid.ids as [PeerId]
+    const reservation = grid.reserve(at, { inMs: 10 * MINUTE_MS, forMs: 10 * MINUTE_MS, cores: 3 })
+    await grid.sim.run(1_000)
+    const { fromMs, untilMs } = grid.view(reservation)!.reserved!
+    const simMs = (wallMs: number): number => wallMs - grid.wallMs + grid.sim.nowMs
+    const [beginMs, endMs] = [simMs(fromMs), simMs(untilMs)]
+    const own = grid.submit(at, { run: 'exit 0 in 5000', cores: 3, reservation })
+    const endless = grid.submit(at, { run: 'exit 0 in 5000', cores: 2 })
+    const short = grid.submit(at, { run: 'exit 0 in 5000', cores: 4, limits: { time: '5m' } })
+    const beside = grid.submit(at, { run: 'exit 0 in 1000' })
+    await grid.sim.run(5 * MINUTE_MS)
+    expect([short, beside, endless, own].map((jobId) => grid.view(jobId)!.state)).toEqual([
+      'done',
+      'done',
+      'queued',
+      'queued',
+    ])
+    expect(grid.view(own)!.reason).toContain('its reservation begins at')
+    await grid.sim.run(20 * MINUTE_MS)
+    expect(beganMs(grid, own)).toBeGreaterThanOrEqual(beginMs)
+    expect(beganMs(grid, own)).toBeLessThan(beginMs + 5_000)
+    expect(beganMs(grid, endless)).toBeGreaterThanOrEqual(endMs)
+    expect(grid.view(reservation)).toMatchObject({ state: 'done', reason: 'its time is over' })
+  })
+
+  test('is not made of room that units without a time limit have, and the refusal says so', async () => {
+    const grid = await quietGrid({ machineCount: 1 })
+    const [at] = grid.ids as [PeerId]
+    const endless = grid.submit(at, { run: 'exit 0 in 5000000', cores: 2 })
+    await grid.sim.run(1_000)
+    const asked = { inMs: 10 * MINUTE_MS, cores: 3 }
+    const hollow = grid.reserve(at, asked)
+    await grid.sim.run(1_000)
+    expect(grid.view(hollow)!.reason).toContain('there is no time in sight that works')
+    expect(grid.view(hollow)!.reason).toContain('2 of 4 cores there run units without a time limit')
+    grid.cancel(endless, at)
+    await grid.sim.run(10_000)
+    const sound = grid.reserve(at, asked)
+    await grid.sim.run(1_000)
+    expect(grid.view(sound)!.state).toBe('running')
+  })
+
+  test('ends with what runs in it, when it is over or cancelled, and its room is free', async () => {
+    const grid = await quietGrid({ machineCount: 1 })
+    const [at] = grid.ids as [PeerId]
+    for (const isCancelled of [false, true]) {
+      const reservation = grid.reserve(at, { inMs: 0, forMs: 2 * MINUTE_MS, cores: 4 })
+      const inside = grid.submit(at, { run: 'exit 0 in 5000000', cores: 4, reservation })
+      await grid.sim.run(MINUTE_MS)
+      expect(grid.view(inside)!.state).toBe('running')
+      expect(grid.services.get(at)!.attributes()).toMatchObject({ FreeCores: 0 })
+      if (isCancelled) grid.cancel(reservation, at)
+      await grid.sim.run(isCancelled ? 15_000 : 80_000)
+      expect(grid.view(inside)!.state).toBe('failed')
+      expect(grid.view(reservation)!.state).toBe(isCancelled ? 'cancelled' : 'done')
+      expect(grid.services.get(at)!.attributes()).toMatchObject({ FreeCores: 4 })
+    }
+  })
+
+  test('is its owner’s alone', async () => {
+    const grid = await quietGrid({ machineCount: 1 })
+    const [at] = grid.ids as [PeerId]
+    const reservation = grid.reserve(at, { inMs: 0, forMs: 10 * MINUTE_MS }, { user: `${at}x` })
+    await grid.sim.run(1_000)
+    grid.cancel(reservation, at)
+    const guest = grid.submit(at, { run: 'exit 0 in 1000', reservation })
+    await grid.sim.run(5_000)
+    expect(grid.view(reservation)!.state).toBe('running')
+    expect(grid.view(guest)).toMatchObject({ state: 'cancelled', reason: 'its reservation belongs to another member' })
+  })
+
+  test('gets another time at all of its nodes, or stays as it is; what runs in it runs on', async () => {
+    const grid = await quietGrid()
+    const [at] = grid.ids as [PeerId]
+    const reservation = grid.reserve(at, { inMs: 0, forMs: 5 * MINUTE_MS, nodes: 2, cores: 4 })
+    const inside = grid.submit(at, { run: `exit 0 in ${8 * MINUTE_MS}`, nodes: 2, reservation })
+    await grid.sim.run(5_000)
+    const { fromMs, untilMs } = grid.view(reservation)!.reserved!
+    const next = grid.reserve(at, { inMs: 11 * MINUTE_MS, cores: 4 })
+    await grid.sim.run(5_000)
+    grid.sign('modify', reservation, at, { reserved: { fromMs, untilMs: untilMs + 10 * MINUTE_MS } })
+    await grid.sim.run(5_000)
+    expect(grid.view(reservation)!.reserved).toEqual({ fromMs, untilMs })
+    grid.sign('modify', reservation, at, { reserved: { fromMs, untilMs: untilMs + 5 * MINUTE_MS } })
+    await grid.sim.run(9 * MINUTE_MS)
+    expect(grid.view(reservation)).toMatchObject({
+      state: 'running',
+      reserved: { fromMs, untilMs: untilMs + 5 * MINUTE_MS },
+    })
+    expect(grid.view(inside)!.state).toBe('done')
+    await grid.sim.run(5 * MINUTE_MS)
+    expect([reservation, next].map((jobId) => grid.view(jobId)!.state)).toEqual(['done', 'done'])
+  })
+
+  test('tells at once that a node is gone, and has another one in its place', async () => {
+    const grid = await quietGrid({ machineCount: 4, boards: true })
+    const home = grid.ids[0]!
+    await grid.sim.until(() => grid.hasWholeBoard(home), 10_000)
+    const reservation = grid.reserve(home, { inMs: 10 * MINUTE_MS, nodes: 2, cores: 3 })
+    await grid.sim.run(2_000)
+    const lost = grid.view(reservation)!.units.find(({ node }) => node !== home)!
+    grid.crash(lost.node!)
+    await grid.sim.run(10_000)
+    expect(grid.view(reservation)!.units[lost.index]).toMatchObject({ state: 'lost' })
+    await grid.sim.run(3 * MINUTE_MS)
+    const kept = grid.view(reservation)!.units.filter(({ state }) => state === 'running')
+    expect(kept.map(({ node }) => grid.sim.isUp(node!))).toEqual([true, true])
+  })
+
+  test('is there after its node was away for a moment', async () => {
+    const grid = await quietGrid({ machineCount: 3 })
+    const [home, other] = grid.ids as [PeerId, PeerId]
+    const reservation = grid.reserve(home, { inMs: 10 * MINUTE_MS, nodes: 3, cores: 3 })
+    await grid.sim.run(2_000)
+    grid.crash(other)
+    await grid.sim.run(10_000)
+    expect(
+      grid
+        .view(reservation)!
+        .units.map(({ state }) => state)
+        .toSorted(),
+    ).toEqual(['lost', 'running', 'running'])
+    grid.restart(other)
+    await grid.sim.run(5_000)
+    expect(grid.view(reservation)!.units.map(({ state }) => state)).toEqual(['running', 'running', 'running'])
+  })
+})
+
+test.each([1, 2, 3, 4, 5, 6])('seed %i: however busy its nodes are, its jobs begin when it does', async (seed) => {
+  const grid = await quietGrid({ seed, machineCount: 4, lossShare: 0.05 })
+  const { rng } = grid.sim
+  const home = grid.ids[0]!
+  const reservation = grid.reserve(home, { inMs: 5 * MINUTE_MS, forMs: 5 * MINUTE_MS, nodes: 3, cores: 4 })
+  await grid.sim.run(10_000)
+  const { fromMs } = grid.view(reservation)!.reserved!
+  const inside = grid.submit(grid.ids[1]!, { run: 'exit 0 in 60000', nodes: 3, cores: 4, reservation })
+  for (let count = 0; count < 60; count++)
+    grid.sim.act(rng.below(5 * MINUTE_MS), () => {
+      const time = rng.below(4) === 0 ? {} : { limits: { time: 1 + rng.below(200) } }
+      const run = `exit 0 after ${1 + rng.below(200_000)}`
+      const other = grid.submit(home, { run, cores: 1 + rng.below(4), nodes: 1 + rng.below(2), ...time })
+      // Its limit waits as long as it stands still: it is not over when it said that it would be.
+      if (rng.below(4) === 0) grid.sim.act(10_000, () => grid.sign('suspend', other, home))
+    })
+  const beginMs = grid.sim.nowMs + fromMs - grid.wallMs
+  await grid.sim.run(8 * MINUTE_MS)
+  expect(beganMs(grid, inside)).toBeGreaterThanOrEqual(beginMs)
+  expect(beganMs(grid, inside)).toBeLessThan(beginMs + 30_000)
+  expect(grid.view(inside)!.state).toBe('done')
+})
+
+describe.each([
+  ['on the disk of one node', { boards: false }, 12],
+  ['on boards of three nodes', { boards: true }, 6],
+])('reservations %s under loss, doubling, crashes, power cuts, partitions and pauses', (_where, options, length) => {
+  test.each(Array.from({ length }, (_, index) => 2_000 + index))('seed %i keeps every promise', async (seed) => {
+    const grid = await turmoil(seed, options)
+    expect(grid.acknowledged.size).toBeGreaterThan(0)
+  })
+})
+
+describe('each promise notices the mistake that breaks it', () => {
+  const PLANTED: readonly (readonly [string, Bugs])[] = [
+    ['no core is promised twice for a time to come', { boast: 3 }],
+    ['no core is promised twice for a time to come', { shortMemory: true }],
+    ['a confirmed reservation holds unless its node dies', { blindFaith: true }],
+  ]
+  test.each(PLANTED)('%s: %o', async (promise, bugs) => {
+    const broken = new Set<string>()
+    for (let seed = 1; seed <= 40 && !broken.has(promise); seed++)
+      await turmoil(seed, { bugs }).catch((thrown: Error) => {
+        const names = [...Object.keys(ALWAYS), ...Object.keys(FINALLY)]
+        const found = names.filter((name) => thrown.message.includes(name))
+        if (found.length === 0) throw thrown
+        for (const name of found) broken.add(name)
+      })
+    expect([...broken]).toContain(promise)
+  })
+
+  test.each([
+    ['keeps', {}, undefined],
+    ['breaks', { deafControllers: true }, expect.stringContaining('which is away')],
+  ])('%s: who has reserved a node that dies is told at once, with %o', async (_how, bugs, broken) => {
+    const grid = await quietGrid({ bugs })
+    const [home, other] = grid.ids as [PeerId, PeerId]
+    grid.reserve(home, { inMs: 10 * MINUTE_MS, nodes: 2 })
+    await grid.sim.run(2_000)
+    expect(untold(grid)).toBeUndefined()
+    grid.crash(other)
+    await grid.sim.run(TOLD_MS + 1_000)
+    expect(untold(grid)).toEqual(broken)
+  })
+})
+
+/** Membership takes some seconds to call a node dead, and a question to it may have to run out. */
+const TOLD_MS = 15_000
+
+/** A minute of faults over five machines, a dozen reservations and jobs within and beside them, then calm; rejects with the promise that was broken. */
+async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
+  const grid = stormyGrid(seed, options)
+  const { rng } = grid.sim
+  grid.sim.invariant('who has reserved a node that dies is told at once', () => untold(grid), { everyMs: 500 })
+  for (let count = 0; count < 12; count++) {
+    const at = grid.ids[rng.below(grid.ids.length)]!
+    grid.sim.act(rng.below(40_000), () => {
+      const asked = { inMs: rng.below(MINUTE_MS), forMs: 1_000 * (1 + rng.below(90)), nodes: 1 + rng.below(3) }
+      const reservation = grid.reserve(at, { ...asked, cores: 1 + rng.below(3) })
+      const within = { run: `exit 0 after ${1 + rng.below(20_000)}`, nodes: 1 + rng.below(2), reservation }
+      const other = grid.ids[rng.below(grid.ids.length)]!
+      // Who submits a job for a reservation knows that it is there.
+      if (rng.below(2) === 0)
+        grid.sim.act(3_000, () => void (grid.acknowledged.has(reservation) && grid.submit(other, within)))
+      if (rng.below(4) === 0) grid.sim.act(rng.below(60_000), () => grid.cancel(reservation, at))
+      if (rng.below(3) === 0)
+        grid.sim.act(rng.below(30_000), () => {
+          const before = grid.acknowledged.has(reservation) ? grid.view(reservation)?.reserved : undefined
+          const byMs = 1_000 * (rng.below(60) - 20)
+          if (before) grid.sign('modify', reservation, at, { reserved: { ...before, untilMs: before.untilMs + byMs } })
+        })
+      const time = rng.below(2) === 0 ? { limits: { time: '20s' } } : {}
+      const run = `exit 0 after ${1 + rng.below(15_000)}`
+      grid.submit(at, { run, nodes: 1 + rng.below(2), cores: 1 + rng.below(3), ...time })
+    })
+  }
+  await weather(grid, seed, TIMELY_FAULT_KINDS)
+  refuseBroken(grid, seed)
+  return grid
+}
+
+/** A node that is away for so long, and of which a reservation does not say so though its controller was there. */
+function untold(grid: JobGrid): string | undefined {
+  for (const jobId of grid.acknowledged.keys()) {
+    const view = grid.view(jobId)
+    const isAble = grid.inChargeMs(jobId) > TOLD_MS
+    if (!isAble || !view?.reserved || view.placement !== 'placed' || view.endedAtMs !== undefined) continue
+    const isUntold = ({ state, node, isGivenBack }: UnitView): boolean =>
+      state === 'running' && !isGivenBack && grid.awayMs(node!) > TOLD_MS
+    const unit = view.units.find(isUntold)
+    if (unit) return `${unit.unitId} is on ${unit.node}, which is away`
+  }
+  return undefined
+}

@@ -1,0 +1,51 @@
+import * as fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import {
+  elementCountOf,
+  hasElement,
+  indexesOf,
+  indexesText,
+  readArray,
+} from '../../../../aem/protocol/spec/array-indexes.ts'
+
+describe('the indexes of an array', () => {
+  test.each([
+    ['1-5', [1, 2, 3, 4, 5], undefined],
+    ['0-9:3', [0, 3, 6, 9], undefined],
+    ['1, 5, 9-11', [1, 5, 9, 10, 11], undefined],
+    ['1-4%2', [1, 2, 3, 4], 2],
+    [[1, 5, '9-10'], [1, 5, 9, 10], undefined],
+  ])('%j are %j, at once %j', (value, indexes, atOnce) => {
+    const array = readArray(value)
+    if (typeof array === 'string') throw new Error(array)
+    expect([...indexesOf(array)]).toEqual(indexes)
+    expect(array.atOnce).toBe(atOnce)
+  })
+
+  test.each([
+    [100, 'write `1-100`'],
+    ['', 'are expected here'],
+    ['a-b', 'are expected here'],
+    ['5-1', 'names no index'],
+    ['1-9:0', 'names no index'],
+    ['1-9,5', 'ascending'],
+    ['1-9%0', 'at least one'],
+    ['0-10000', 'at most 10000'],
+    ['10000000', 'are expected here'],
+    [{ from: 1 }, 'are expected here'],
+  ])('%j is refused, with what is wrong', (value, words) => {
+    expect(readArray(value)).toContain(words)
+  })
+
+  test('are told as they were written', () => {
+    const sorted = fc.uniqueArray(fc.nat(200), { minLength: 1 }).map((indexes) => indexes.toSorted((a, b) => a - b))
+    fc.assert(
+      fc.property(sorted, (indexes) => {
+        const array = { indexes: indexesText(indexes) }
+        expect([...indexesOf(array)]).toEqual(indexes)
+        expect(elementCountOf(array)).toBe(indexes.length)
+        for (let index = 0; index <= 200; index++) expect(hasElement(array, index)).toBe(indexes.includes(index))
+      }),
+    )
+  })
+})

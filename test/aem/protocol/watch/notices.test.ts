@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest'
+import type { JobEvent } from '../../../../aem/protocol/index.ts'
+import { NOTICES_COUNT_MAX, noticesIn, UNTOLD, type Told } from '../../../../aem/protocol/watch/notices.ts'
+
+const at = (number: number) => ({ number, atMs: 1_000 * number })
+const placed = { type: 'placed', attempt: 1 } as const
+const ended = { type: 'ended', state: 'failed', exitCode: 3, reason: 'unit 0: exited with 3' } as const
+
+function tell(on: readonly string[], ...events: readonly JobEvent[]) {
+  let told: Told = UNTOLD
+  const notices = events.flatMap((event) => {
+    const next = noticesIn(event, { on }, told)
+    told = next.told
+    return next.notices
+  })
+  return notices
+}
+
+test('a job that begins anew is told to begin once, and to end once, whatever that is asked for as', () => {
+  const log = [
+    { ...placed, ...at(1) },
+    { ...placed, ...at(2) },
+    { ...ended, ...at(3) },
+  ] as const
+  const end = { state: 'failed', exitCode: 3, reason: 'unit 0: exited with 3', ...at(3) }
+  expect(tell(['begin', 'end', 'fail'], ...log)).toEqual([
+    { event: 'begin', ...at(1) },
+    { event: 'fail', ...end },
+  ])
+  expect(tell(['end'], ...log)).toEqual([{ event: 'end', ...end }])
+  expect(tell(['fail'], { ...ended, state: 'done', exitCode: 0, ...at(1) })).toEqual([])
+})
+
+test('events of elements are told with theirs, and an alert that goes off for ever only so often', () => {
+  const sent = { type: 'sent', name: 'hot', data: 'true', fromUnit: 1, ...at(1) } as const
+  const elements: JobEvent = { type: 'elements', events: [{ element: 7, event: sent }], ...at(2) }
+  const hot = { event: 'hot', data: 'true', unit: 1 }
+  expect(tell(['hot'], sent, elements)).toEqual([
+    { ...hot, ...at(1) },
+    { ...hot, element: 7, ...at(2) },
+  ])
+  const many = Array.from({ length: NOTICES_COUNT_MAX + 5 }, () => sent)
+  const told = tell(['hot', 'end'], ...many, { ...ended, ...at(9) })
+  expect(told).toHaveLength(NOTICES_COUNT_MAX + 1)
+  expect(told.at(-1)!.event).toBe('end')
+})

@@ -1,0 +1,122 @@
+import { describe, expect, test } from 'vitest'
+import { elementEvents, viewOf, type JobView } from '../../../../aem/protocol/index.ts'
+import { CONFIRMED_MS_MAX } from '../../../../aem/protocol/base/timing.ts'
+import { WAITED_IN_VAIN } from '../../../../aem/protocol/model/unit-log.ts'
+import type { Plain } from '../../../../overlay/index.ts'
+import { JobGrid, type Bugs } from '../job-grid.ts'
+import { ALWAYS } from '../../../../sim/jobs/index.ts'
+
+const LEASE_MS = 20_000
+/** Longer than a lease, and all that is waited for after it. */
+const CUT_MS = 60_000
+
+interface Scene {
+  readonly boards?: boolean
+  readonly bugs?: Bugs
+  readonly job?: { readonly [field: string]: Plain }
+  readonly clusters?: boolean
+}
+
+/**
+ * Long jobs on every machine; then one machine that runs some is cut off from the others: alone, or with the home of the jobs, which others
+ * then take over from it. Gives the jobs that ran there, as they stand in the end.
+ */
+async function cutOff({ boards = false, bugs = {}, job = {}, clusters = false }: Scene): Promise<readonly JobView[]> {
+  const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS, boards, bugs, clusters })
+  for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 500 })
+  const home = grid.ids[0]!
+  await grid.sim.until(() => (boards ? grid.hasWholeBoard(home) : grid.sim.nowMs > 100), 10_000)
+  const ids = Array.from({ length: 8 }, () => grid.submit(home, { run: 'exit 0 after 120000', ...job }))
+  const views = (): JobView[] => ids.map((id) => viewOf(grid.logOf(id) ?? [])!)
+  await grid.sim.until(() => ids.every((id) => grid.view(id)?.state === 'running'), 10_000)
+  const victim = views().find(({ units }) => !grid.holdersOf(home)[0]!.includes(units[0]!.node!))!.units[0]!.node!
+  const isThere = new Set(views().flatMap(({ id, units }) => (units[0]!.node === victim ? [id] : [])))
+  expect(isThere.size).toBeGreaterThan(0)
+  grid.partition([boards ? [home, victim] : [victim]])
+  await grid.sim.run(CUT_MS)
+  grid.heal()
+  await grid.sim.until(() => views().every(({ endedAtMs }) => endedAtMs !== undefined), 1_000_000)
+  return views().filter(({ id }) => isThere.has(id))
+}
+
+describe.each([
+  ['a node that is cut off', { boards: false }],
+  ['a node that is cut off together with a controller that others take over from', { boards: true }],
+])('%s', (_who, { boards }) => {
+  test('stops its units before they begin anew elsewhere', async () => {
+    for (const view of await cutOff({ boards }))
+      expect(view).toMatchObject({ state: 'done', retried: { nodeLoss: 1, exit: 0 } })
+  })
+})
+
+test('elements of an array run for longer than a lease; those whose node is cut off begin anew elsewhere, and no others', async () => {
+  const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS })
+  for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 500 })
+  const [home, victim] = grid.ids
+  await grid.sim.run(100)
+  const id = grid.submit(home!, { run: 'exit 0 after 120000', array: '0-11' })
+  const elements = (): JobView[] =>
+    Array.from({ length: 12 }, (_, element) => viewOf(elementEvents(grid.logOf(id)!, element))!)
+  await grid.sim.until(() => grid.view(id)?.reason === '12 running', 10_000)
+  const losses = elements().map(({ units }) => (units[0]!.node === victim ? 1 : 0))
+  expect(new Set(losses).size).toBe(2)
+  await grid.sim.run(2 * LEASE_MS)
+  grid.partition([[victim!]])
+  await grid.sim.run(CUT_MS)
+  grid.heal()
+  await grid.sim.until(() => grid.view(id)?.endedAtMs !== undefined, 1_000_000)
+  expect(grid.view(id)?.reason).toBe('all 12 elements are done')
+  expect(elements().map(({ retried }) => retried)).toEqual(losses.map((nodeLoss) => ({ nodeLoss, exit: 0 })))
+})
+
+test('without a retry a job whose node is cut off is lost', async () => {
+  for (const view of await cutOff({ job: { retry: { 'node-loss': 0 } } }))
+    expect(view).toMatchObject({ state: 'lost', exitCode: 5, retried: { nodeLoss: 0 } })
+})
+
+test('units of a job that waits for its nodes run on without their controller', async () => {
+  for (const view of await cutOff({ job: { 'on-node-loss': 'wait' } }))
+    expect(view).toMatchObject({ state: 'done', retried: { nodeLoss: 0 } })
+})
+
+test('units in a cluster run on without the machine that speaks for it, and are waited for', async () => {
+  for (const view of await cutOff({ clusters: true }))
+    expect(view).toMatchObject({ state: 'done', retried: { nodeLoss: 0 } })
+})
+
+test('units on the node that controls them alone outlast its daemon, however long it is away', async () => {
+  const grid = new JobGrid({ seed: 1, machineCount: 1, cores: 1, leaseMs: LEASE_MS })
+  const home = grid.ids[0]!
+  await grid.sim.run(100)
+  const id = grid.submit(home, { run: 'exit 0 after 120000' })
+  await grid.sim.run(1_000)
+  grid.crash(home)
+  await grid.sim.run(CUT_MS)
+  grid.restart(home)
+  await grid.sim.run(200_000)
+  expect(grid.view(id)).toMatchObject({ state: 'done', retried: { nodeLoss: 0 } })
+})
+
+test.each([
+  [{ bugs: { deafShims: true } }],
+  [{ bugs: { slowClocks: true } }],
+  [{ bugs: { proudHolders: true }, boards: true }],
+])('that an attempt begins when nothing of the one before runs is broken by %o', async (scene) => {
+  await expect(cutOff(scene)).rejects.toThrow('ran at the same time')
+})
+
+test('a unit whose node has waited for its start in vain is tried again, and does not fail its job', async () => {
+  const grid = new JobGrid({ seed: 1, machineCount: 3, cores: 1, leaseMs: LEASE_MS })
+  const home = grid.ids[0]!
+  await grid.sim.run(100)
+  grid.submit(home, { run: 'exit 0 after 10000' })
+  await grid.sim.run(1_000)
+  const id = grid.submit(home, { run: 'exit 0 after 1000' })
+  await grid.sim.until(() => grid.logOf(id)?.at(-1)?.type === 'placed', 10_000)
+  grid.crash(home)
+  await grid.sim.run(CONFIRMED_MS_MAX + 600_000)
+  grid.restart(home)
+  await grid.sim.run(120_000)
+  expect(grid.logOf(id)).toContainEqual(expect.objectContaining({ type: 'unit-lost', reason: WAITED_IN_VAIN }))
+  expect(grid.view(id)).toMatchObject({ state: 'done', retried: { nodeLoss: 1 } })
+})

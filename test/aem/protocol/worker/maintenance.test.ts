@@ -1,0 +1,129 @@
+import { describe, expect, test } from 'vitest'
+import type { JobId } from '../../../../aem/protocol/index.ts'
+import { Maintenance } from '../../../../aem/protocol/worker/maintenance.ts'
+import type { PeerId } from '../../../../overlay/index.ts'
+import { ALWAYS } from '../../../../sim/jobs/index.ts'
+import { refuseBroken } from '../faults.ts'
+import { JobGrid, type GridOptions } from '../job-grid.ts'
+
+async function quietGrid(options: Partial<GridOptions>): Promise<JobGrid> {
+  const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 1, ...options })
+  for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 50 })
+  for (const machine of grid.machines.values()) machine.diskFaultShare = 0
+  await grid.sim.run(100)
+  return grid
+}
+
+test('a unit is told why it may not start, by clocks that go on while they are read', () => {
+  let ms = 0
+  const runtime = {
+    get nowMs() {
+      return ms++
+    },
+    get wallMs() {
+      return 1e12 + ms++
+    },
+  }
+  const window = { fromMs: 1e12 + 600_000, untilMs: 1e12 + 900_000, reason: 'new disks' }
+  const maintenance = new Maintenance(runtime, () => [window])
+  expect(maintenance.keepsFromStarting({ limitMs: 300_000 })).toBeUndefined()
+  expect(maintenance.keepsFromStarting({ limitMs: 700_000 })).toBe(
+    'maintenance begins there in 10 min, and the unit may take 12 min',
+  )
+  expect(maintenance.keepsFromStarting({})).toContain('has no time limit')
+  expect(maintenance.keepsFromWaiting({})).toBeUndefined()
+  ms = 700_000
+  expect(maintenance.keepsFromStarting({ limitMs: 1 })).toBe('draining: new disks')
+  expect(maintenance.keepsFromWaiting({ limitMs: 1 })).toBe('draining: new disks')
+  ms = 900_000
+  expect(maintenance.keepsFromStarting({})).toBeUndefined()
+})
+
+/** Where a job runs or has run, and since when. */
+function startOf(grid: JobGrid, jobId: JobId): { readonly node: PeerId; readonly beganMs: number } | undefined {
+  for (const [node, { started }] of grid.machines) {
+    const process = started.find(({ order }) => order.jobId === jobId)
+    if (process) return { node, beganMs: process.beganMs }
+  }
+  return undefined
+}
+
+test('a node that drains lets go on what runs, takes nothing, and takes units again when its owner says so', async () => {
+  const grid = await quietGrid({ machineCount: 1 })
+  const [node] = grid.ids as [PeerId]
+  const before = grid.submit(node, { run: 'exit 0 in 5000' })
+  await grid.sim.run(2_000)
+  grid.drain(node)
+  const after = grid.submit(node, { run: 'exit 0 in 5000' })
+  await grid.sim.run(60_000)
+  expect(grid.view(before)!.state).toBe('done')
+  expect(grid.view(after)).toMatchObject({ state: 'queued' })
+  expect(grid.services.get(node)!.attributes()).toMatchObject({ FreeCores: 0 })
+  grid.undrain(node)
+  await grid.sim.run(20_000)
+  expect(grid.view(after)!.state).toBe('done')
+})
+
+test('who waits at nodes that begin to drain waits elsewhere, and starts there as soon as there is room', async () => {
+  const grid = await quietGrid({ machineCount: 12 })
+  const home = grid.ids[0]!
+  for (let count = 0; count < 12; count++) grid.submit(home, { run: 'exit 0 in 60000' })
+  await grid.sim.run(5_000)
+  const waiting = [0, 1].map(() => grid.submit(home, { run: 'exit 0 in 1000' }))
+  await grid.sim.run(5_000)
+  const places = waiting.map((jobId) => grid.services.get(home)!.places(jobId))
+  await grid.sim.run(100)
+  const nodes = new Set((await Promise.all(places)).flatMap((each) => [...each.keys()]))
+  for (const node of nodes) grid.drain(node)
+  await grid.sim.run(60_000)
+  const starts = waiting.map((jobId) => startOf(grid, jobId))
+  expect(starts.map((start) => start && !nodes.has(start.node))).toEqual([true, true])
+})
+
+test('before planned maintenance only what ends in time starts, by its limit', async () => {
+  const grid = await quietGrid({ machineCount: 1 })
+  const [node] = grid.ids as [PeerId]
+  grid.drain(node, { inMs: 60_000, forMs: 60_000 })
+  const submit = (limits: { time?: string }): JobId => grid.submit(node, { run: 'exit 0 in 10000', limits })
+  const unlimited = submit({})
+  await grid.sim.run(1_000)
+  const long = submit({ time: '70s' })
+  await grid.sim.run(1_000)
+  const short = submit({ time: '30s' })
+  await grid.sim.run(200_000)
+  const drainedMs = 60_100
+  expect(startOf(grid, short)!.beganMs).toBeLessThan(30_100)
+  expect(startOf(grid, unlimited)!.beganMs).toBeGreaterThan(drainedMs + 60_000)
+  expect(startOf(grid, long)!.beganMs).toBeGreaterThan(drainedMs + 60_000)
+})
+
+describe('while nodes drain one after another, daemons crash and messages are lost', () => {
+  test.each([1, 2, 3, 4])('seed %i: every job runs around them and ends', async (seed) => {
+    await drainingGrid({ seed })
+  })
+
+  test('the promise notices nodes that do not know of their maintenance', async () => {
+    await expect(drainingGrid({ seed: 1, bugs: { deafNodes: true } })).rejects.toThrow(
+      'a node that drains takes no unit',
+    )
+  })
+})
+
+/** Two minutes in which two of five nodes drain at any time, one by one; rejects with the promise that was broken. */
+async function drainingGrid(options: Partial<GridOptions>): Promise<void> {
+  const grid = await quietGrid({ machineCount: 5, cores: 4, lossShare: 0.05, duplicateShare: 0.05, ...options })
+  const { rng } = grid.sim
+  for (let job = 0; job < 60; job++)
+    grid.sim.act(rng.below(100_000), () => {
+      const description = { nodes: 1 + rng.below(3), cores: 1 + rng.below(3) }
+      grid.submit(grid.ids[rng.below(5)]!, { run: `exit 0 after ${1 + rng.below(8_000)}`, ...description })
+    })
+  for (let turn = 0; turn < 12; turn++) {
+    const node = grid.ids[turn % 5]!
+    grid.sim.act(turn * 10_000, () => grid.drain(node, { inMs: rng.below(5_000), forMs: 15_000 }))
+    if (turn % 3 === 0) grid.sim.act(turn * 10_000 + rng.below(10_000), () => grid.crash(node))
+    grid.sim.act((turn + 1) * 10_000, () => grid.restart(node))
+  }
+  await grid.sim.run(600_000)
+  refuseBroken(grid, grid.sim.seed)
+}

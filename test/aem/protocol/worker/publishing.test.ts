@@ -1,0 +1,95 @@
+import { expect, test } from 'vitest'
+import { RoostError } from '../../../../overlay/index.ts'
+import type { JobId, JobView, UnitOrder } from '../../../../aem/protocol/index.ts'
+import { JobGrid } from '../job-grid.ts'
+
+/** When outputs are published, and what follows for the job. How that is done is the business of who has volumes. */
+
+const stage = { out: ['*'], to: 'home:/results/{job}/{unit}' }
+
+/** Three machines whose disks never fail, and what publishing does there, by which time it is. */
+async function gridWith(
+  publish: (timesCount: number, order: UnitOrder) => void,
+): Promise<JobGrid & { readonly published: string[] }> {
+  const published: string[] = []
+  const grid = new JobGrid({
+    seed: 7,
+    machineCount: 3,
+    cores: 2,
+    publish: async (order) => {
+      published.push(order.publishTo!)
+      publish(published.length, order)
+    },
+  })
+  for (const machine of grid.machines.values()) machine.diskFaultShare = 0
+  await grid.sim.run(100)
+  return Object.assign(grid, { published })
+}
+
+async function ended(grid: JobGrid, jobId: JobId, forMs = 60_000): Promise<JobView> {
+  await grid.sim.run(forMs)
+  return grid.view(jobId)!
+}
+
+test('what every unit of a job has made is published where it belongs before the job is done', async () => {
+  const grid = await gridWith(() => {})
+  const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', nodes: 2, stage })
+  const { state, units } = await ended(grid, jobId)
+  const places = [0, 1].map((index) => `home:/results/${jobId}/${index}`)
+  expect(grid.published.toSorted()).toEqual(places)
+  expect([state, units.map(({ exit }) => exit)]).toEqual([
+    'done',
+    places.map((publishedTo) => ({ kind: 'exited', code: 0, publishedTo })),
+  ])
+})
+
+test('a unit that fails publishes nothing', async () => {
+  const grid = await gridWith(() => {})
+  const jobId = grid.submit(grid.ids[0]!, { run: 'exit 3 in 100', stage })
+  expect(await ended(grid, jobId)).toMatchObject({ state: 'failed', exitCode: 3 })
+  expect(grid.published).toEqual([])
+})
+
+test('a volume that is away for a while is waited for', async () => {
+  const grid = await gridWith((timesCount) => {
+    if (timesCount < 4) throw new RoostError('GROUP_UNREACHABLE', 'nobody leads it')
+  })
+  const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', stage })
+  expect(await ended(grid, jobId)).toMatchObject({ state: 'done' })
+  expect(grid.published).toHaveLength(4)
+})
+
+test('a job whose outputs may not be put there has failed, and says why', async () => {
+  const grid = await gridWith(() => {
+    throw new RoostError('EACCES', '/results: permission denied')
+  })
+  const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', stage })
+  const { state, exitCode, reason } = await ended(grid, jobId)
+  expect([state, exitCode]).toEqual(['failed', 73])
+  expect(reason).toContain('/results: permission denied')
+})
+
+test('a node whose daemon dies while it publishes does so again, and runs nothing twice', async () => {
+  const grid = await gridWith((timesCount, { peers }) => {
+    if (timesCount > 1) return
+    grid.sim.act(0, () => grid.crash(peers[0]!))
+    grid.sim.act(2_000, () => grid.restart(peers[0]!))
+    throw new RoostError('BUSY', 'later')
+  })
+  const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', stage })
+  expect(await ended(grid, jobId)).toMatchObject({ state: 'done', attempt: 1 })
+  expect(grid.published).toHaveLength(2)
+})
+
+test('a job that is cancelled meanwhile does not go on trying', async () => {
+  const grid = await gridWith(() => {
+    throw new RoostError('GROUP_UNREACHABLE', 'nobody leads it')
+  })
+  const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', stage })
+  await grid.sim.run(5_000)
+  grid.cancel(jobId, grid.ids[0]!)
+  expect(await ended(grid, jobId)).toMatchObject({ state: 'cancelled' })
+  const { length } = grid.published
+  await grid.sim.run(60_000)
+  expect(grid.published).toHaveLength(length)
+})

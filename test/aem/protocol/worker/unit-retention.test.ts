@@ -1,0 +1,72 @@
+import { expect, test } from 'vitest'
+import {
+  KeptUnits,
+  UNITS_FORGOTTEN_COUNT,
+  UNITS_KEPT_COUNT_MAX,
+  UNITS_RECENT_COUNT,
+} from '../../../../aem/protocol/worker/unit-retention.ts'
+import { EXPIRY_GAP_MS, KEEP_MS } from '../../../../aem/protocol/base/timing.ts'
+import { JobGrid } from '../job-grid.ts'
+
+const HOUR_MS = 3_600_000
+
+async function oneNode(isRestarted: boolean) {
+  const grid = new JobGrid({ seed: 1, machineCount: 1, cores: 32, keepMs: HOUR_MS })
+  const node = grid.ids[0]!
+  await grid.sim.run(100)
+  const perhapsRestart = async (): Promise<void> => {
+    if (isRestarted) grid.crash(node)
+    grid.restart(node)
+    await grid.sim.run(10_000)
+  }
+  return { grid, node, unitLogs: grid.machines.get(node)!.unitLogs, perhapsRestart }
+}
+
+test.each([false, true])(
+  'a quiet node clears each unit away when its time is over (restart: %s)',
+  async (isRestarted) => {
+    const { grid, node, unitLogs, perhapsRestart } = await oneNode(isRestarted)
+    const long = grid.submit(node, { run: `exit 0 in ${HOUR_MS / 2}` })
+    grid.submit(node, { run: 'exit 0 after 10' })
+    await grid.sim.run(HOUR_MS - 20_000)
+    await perhapsRestart()
+    expect(unitLogs.size).toBe(2)
+    await grid.sim.run(20_000 + EXPIRY_GAP_MS)
+    expect([...unitLogs.keys()]).toEqual([`${long}.1.0`])
+    await grid.sim.run(HOUR_MS / 2)
+    expect(unitLogs.size).toBe(0)
+  },
+)
+
+test.each([false, true])(
+  'all of a large array stays, and only its last units in memory (restart: %s)',
+  async (isRestarted) => {
+    const { grid, node, unitLogs, perhapsRestart } = await oneNode(isRestarted)
+    const count = UNITS_RECENT_COUNT + 2 * UNITS_FORGOTTEN_COUNT
+    grid.submit(node, { run: 'exit 0 after 10', array: `1-${count}` })
+    await grid.sim.run(200_000)
+    await perhapsRestart()
+    const service = grid.services.get(node)!
+    const unitIds = [...unitLogs.keys()]
+    expect(unitIds).toHaveLength(count)
+    expect(unitIds.filter((unitId) => service.unit(unitId))).toHaveLength(UNITS_RECENT_COUNT)
+    expect(service.unit(unitIds[0]!)).toBeUndefined()
+    const hold = { type: 'hold', unitId: unitIds[0]!, cores: 1, memoryBytes: 0, holdMs: 1_000 } as const
+    expect(await service.answer(node, hold)).toEqual({ type: 'refused', reason: 'the unit is over' })
+    await grid.sim.run(HOUR_MS + EXPIRY_GAP_MS)
+    expect(unitLogs.size).toBe(0)
+  },
+)
+
+test('only beyond their bound the oldest go before their time, and one sleep serves all', () => {
+  const forgotten: string[] = []
+  const sleptMs: number[] = []
+  const world = { runtime: { nowMs: 0 }, sleep: (delayMs: number) => new Promise(() => sleptMs.push(delayMs)) }
+  const ports = { launcher: { forget: (unitId: string) => forgotten.push(unitId) }, units: { remove: () => {} } }
+  const kept = new KeptUnits(world as never, ports as never, () => {})
+  for (let index = 0; index < UNITS_KEPT_COUNT_MAX; index++) kept.add(`${index}`)
+  expect(forgotten).toEqual([])
+  kept.add('one more')
+  expect(forgotten).toEqual(Array.from({ length: UNITS_FORGOTTEN_COUNT }, (_, index) => `${index}`))
+  expect(sleptMs).toEqual([KEEP_MS + EXPIRY_GAP_MS])
+})
