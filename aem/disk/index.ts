@@ -1,2 +1,2 @@
 export { diskError } from './disk-error.ts'
-export { isSafeName, resolveWithin } from './names.ts'
+export { isSafeName, NAME_CHARS_MAX, resolveWithin } from './names.ts'

@@ -1,18 +1,19 @@
 import { realpath } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 
-const NAME_CHARS_MAX = 1_000
+/** Maximum length of a path in a sandbox. Job descriptions have the same limit. */
+export const NAME_CHARS_MAX = 1_024
 /** What most file systems allow between two slashes. */
 const PART_BYTES_MAX = 255
 
 /**
- * Whether a name from outside may be a path below a directory of ours: relative, with plain parts. No empty part, no `.` or
- * `..`, no control characters, no backslash. It says nothing of links: `resolveWithin` does.
+ * Checks that an untrusted name is a relative path with no empty, `.` or `..` component. Any character except NUL is
+ * allowed. Does not look at symbolic links; use `resolveWithin` for that.
  */
 export function isSafeName(name: string): boolean {
   if (name.length === 0 || name.length > NAME_CHARS_MAX) return false
-  // eslint-disable-next-line no-control-regex -- control characters are just what is refused
-  if (/[\u0000-\u001f\u007f\\]/.test(name)) return false
+  // A lone surrogate would reach the disk as U+FFFD, which is a different name.
+  if (name.includes('\0') || !name.isWellFormed()) return false
   return name
     .split('/')
     .every((part) => part !== '' && part !== '.' && part !== '..' && Buffer.byteLength(part) <= PART_BYTES_MAX)

@@ -1,5 +1,6 @@
 import { constants } from 'node:fs'
-import { open, readlink, stat, type FileHandle } from 'node:fs/promises'
+import { access, lstat, open, readlink, stat, type FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import { diskError, resolveWithin } from '../disk/index.ts'
 import { Patterns } from './patterns.ts'
@@ -15,22 +16,58 @@ export interface OutputFile {
   readonly bytes: number
 }
 
-/** The files in the sandbox that the job's `stage.out` names. Links that lead out of it are left out. */
-export async function listOutputs(
-  sandbox: string,
-  patterns: readonly string[],
-): Promise<{ files: OutputFile[]; isWhole: boolean }> {
-  const files = new Map<string, OutputFile>()
+/** Maximum number of skipped entries listed for one unit. */
+const SKIPPED_COUNT_MAX = 100
+
+/** An entry that matches `stage.out` but cannot be fetched. */
+interface SkippedOutput {
+  readonly name: string
+  readonly reason: string
+  /** True if requested data is left behind; false if the entry is just not a regular file in the sandbox. */
+  readonly isError: boolean
+}
+
+interface OutputListing {
+  readonly files: OutputFile[]
+  /** False if more than `OUTPUT_FILES_MAX` files match. The name is part of the HTTP API. */
+  readonly isWhole: boolean
+  /** Errors come first. Absent if nothing was skipped. */
+  readonly skipped?: SkippedOutput[]
+}
+
+/** Lists the files in a sandbox that match `stage.out`, and the matching entries that cannot be fetched. */
+export async function listOutputs(sandbox: string, patterns: readonly string[]): Promise<OutputListing> {
   if (patterns.length === 0) return { files: [], isWhole: true }
-  for await (const name of Patterns.of(patterns).within(sandbox)) {
-    const file = await resolveWithin(sandbox, name)
-    if (file === undefined) continue
-    const { size, isFile } = await stat(file).then((found) => ({ size: found.size, isFile: found.isFile() }))
-    if (!isFile) continue
-    if (files.size === OUTPUT_FILES_MAX) return { files: sorted(files), isWhole: false }
-    files.set(name, { name, bytes: size })
+  const files: OutputFile[] = []
+  const skipped: SkippedOutput[] = []
+  for await (const { name, problem } of Patterns.of(patterns).within(sandbox)) {
+    const found = problem === undefined ? await inspect(sandbox, name) : { name, reason: problem, isError: true }
+    if ('bytes' in found) files.push(found)
+    else if (found.isError) skipped.unshift(found)
+    else skipped.push(found)
+    skipped.splice(SKIPPED_COUNT_MAX)
+    if (files.length > OUTPUT_FILES_MAX) break
   }
-  return { files: sorted(files), isWhole: true }
+  return {
+    files: files.slice(0, OUTPUT_FILES_MAX).toSorted((one, other) => (one.name < other.name ? -1 : 1)),
+    isWhole: files.length <= OUTPUT_FILES_MAX,
+    ...(skipped.length > 0 && { skipped }),
+  }
+}
+
+async function inspect(sandbox: string, name: string): Promise<OutputFile | SkippedOutput> {
+  const skip = (reason: string): SkippedOutput => ({ name, reason, isError: false })
+  try {
+    const file = await resolveWithin(sandbox, name)
+    const found = await (file === undefined ? lstat(join(sandbox, name)) : stat(file))
+    if (file === undefined) return skip('the link does not point to a file in the sandbox')
+    if (found.isDirectory()) return skip('it is a directory; end the pattern with /** to include its files')
+    if (!found.isFile()) return skip('it is not a regular file')
+    await access(file, constants.R_OK)
+    return { name, bytes: found.size }
+  } catch (thrown) {
+    return { name, reason: `the file cannot be read (${(thrown as NodeJS.ErrnoException).code})`, isError: true }
+  }
 }
 
 /** Opens one of them; `RECORD_NOT_FOUND` where there is none of this name, or the job does not give it out. */
@@ -57,8 +94,4 @@ export async function openFile(sandbox: string, name: string): Promise<FileHandl
 /** A unit that still runs may have put a link in the way meanwhile, to what we may read and it may not. Where there is no /proc it is the daemon's user. */
 async function isStill(file: string, { fd }: FileHandle): Promise<boolean> {
   return (await readlink(`/proc/self/fd/${fd}`).catch(() => file)) === file
-}
-
-function sorted(files: ReadonlyMap<string, OutputFile>): OutputFile[] {
-  return [...files.values()].toSorted((one, other) => (one.name < other.name ? -1 : 1))
 }

@@ -1,6 +1,7 @@
+import { isUtf8 } from 'node:buffer'
 import { opendir } from 'node:fs/promises'
 import { isGlob, matchesGlob } from '../../overlay/index.ts'
-import { isSafeName, resolveWithin } from '../disk/index.ts'
+import { isSafeName, NAME_CHARS_MAX, resolveWithin } from '../disk/index.ts'
 
 /**
  * Patterns of files in a sandbox: those of a shell in each part, `**` for any directories, and `{a,b}`. Node's own become regular expressions, with which
@@ -15,6 +16,12 @@ const BRACES = /\{([^{},]*,[^{}]*)\}/g
 /** Parts of one name. */
 const DEPTH_MAX = 64
 
+interface Match {
+  readonly name: string
+  /** Why this entry, or the files below it, cannot be read. */
+  readonly problem?: string
+}
+
 /** What is left of patterns once some parts of a name were read: an automaton without backtracking (Thompson 1968). */
 export class Patterns {
   readonly #rests: readonly (readonly string[])[]
@@ -28,7 +35,7 @@ export class Patterns {
   static of(patterns: readonly string[]): Patterns {
     if (patternsFault(patterns) !== undefined) return new Patterns([])
     const parted = patterns
-      .flatMap(alternativesOf)
+      .flatMap((pattern) => [pattern, ...alternativesOf(pattern)])
       .filter(isSafeName)
       .map((one) => one.split('/').filter((part, at, parts) => part !== '**' || parts[at - 1] !== '**'))
     return new Patterns(parted.filter((parts) => parts.length <= DEPTH_MAX))
@@ -38,15 +45,37 @@ export class Patterns {
     return name.split('/').reduce((left: Patterns, part) => left.#after(part), this).#isMet
   }
 
-  /** The names below a directory that match, of whatever kind they are. No link is followed that leads out of it, and by `**` none. */
-  async *within(root: string, directory: readonly string[] = []): AsyncGenerator<string> {
+  /**
+   * Yields the matching entries of any type below `root`, and the directories that could not be searched. Never follows
+   * a link out of `root`; `**` follows no links at all.
+   */
+  async *within(root: string, directory: readonly string[] = []): AsyncGenerator<Match> {
     const path = directory.length === 0 ? root : await resolveWithin(root, directory.join('/'))
-    const entries = path && directory.length < DEPTH_MAX && (await opendir(path).catch(() => undefined))
-    for await (const entry of entries || []) {
-      const [left, name] = [this.#after(entry.name), [...directory, entry.name]]
-      if (left.#isMet) yield name.join('/')
-      const below = entry.isSymbolicLink() ? this.#after(entry.name, { isLink: true }) : entry.isDirectory() && left
-      if (below && below.#rests.some(({ length }) => length > 0)) yield* below.within(root, name)
+    if (path === undefined) return
+    // Read names as bytes to detect invalid UTF-8. Node supports this encoding here, but its type definitions do not.
+    const entries = await opendir(path, { encoding: 'buffer' as BufferEncoding }).catch(
+      ({ code }: NodeJS.ErrnoException) => String(code),
+    )
+    if (typeof entries === 'string') {
+      if (entries !== 'ENOTDIR' && entries !== 'ENOENT')
+        yield { name: directory.join('/') || '.', problem: `the directory cannot be read (${entries})` }
+      return
+    }
+    for await (const entry of entries) {
+      const bytes = Buffer.from(entry.name)
+      const part = bytes.toString()
+      const [left, parts] = [this.#after(part), [...directory, part]]
+      const below = entry.isSymbolicLink() ? this.#after(part, { isLink: true }) : entry.isDirectory() && left
+      const descends = below && below.#rests.some(({ length }) => length > 0)
+      if (!left.#isMet && !descends) continue
+      const name = parts.join('/')
+      if (!isUtf8(bytes)) yield { name, problem: 'the name is not valid UTF-8' }
+      else if (name.length > NAME_CHARS_MAX) yield { name, problem: `the path exceeds ${NAME_CHARS_MAX} characters` }
+      else if (parts.length > DEPTH_MAX) yield { name, problem: `the path is more than ${DEPTH_MAX} levels deep` }
+      else {
+        if (left.#isMet && !(descends && entry.isDirectory())) yield { name }
+        if (descends) yield* below.within(root, parts)
+      }
     }
   }
 

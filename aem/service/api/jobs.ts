@@ -354,10 +354,10 @@ export class Jobs {
     const stream = await this.#atUnitOf(job, { index, attempt }, asking, { path: '/files' }, async (unitId) =>
       bodyOf(Response.json(await this.unitFiles(unitId, asking))),
     )
-    const { files, isWhole } = filesSchema.parse(await boundedJson(new Response(stream), FILES_BYTES_MAX))
+    const { files, ...listing } = filesSchema.parse(await boundedJson(new Response(stream), FILES_BYTES_MAX))
     // They are written into a directory of the owner's: the unit's node does not choose under which names.
     const patterns = Patterns.of(job.description?.stage.out ?? [])
-    return { files: files.filter(({ name }) => patterns.matches(name)), isWhole }
+    return { files: files.filter(({ name }) => patterns.matches(name)), ...listing }
   }
 
   async file(prefix: string, at: UnitAt, name: string, asking: Asking): Promise<ReadableStream<Uint8Array>> {

@@ -333,6 +333,13 @@ export const filesSchema = z
   .object({
     files: z.array(z.object({ name: z.string(), bytes: z.number() })),
     isWhole: z.boolean().openapi({ description: 'False where there are more files than are listed.' }),
+    skipped: z
+      .array(z.object({ name: z.string(), reason: z.string(), isError: z.boolean() }))
+      .optional()
+      .openapi({
+        description:
+          'Up to 100 matching entries that cannot be fetched. `isError` is false for directories, special files and links out of the sandbox.',
+      }),
   })
   .openapi('OutputFiles')
 

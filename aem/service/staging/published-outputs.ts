@@ -1,3 +1,4 @@
+import { appendFile } from 'node:fs/promises'
 import type { GridFiles, PublishedFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { borrowFor, listOutputs, openOutput, OUTPUT_FILES_MAX, type BackEnd } from '../../execution/index.ts'
@@ -18,7 +19,7 @@ export class PublishedOutputs implements Publisher {
     const { unitId, outputs } = order
     const { volume, path } = volumePathOf(order.publishTo!)!
     const { jobId, attempt, index } = parseUnitId(unitId)!
-    const { work } = this.#launcher.directoryOf(unitId)
+    const directory = this.#launcher.directoryOf(unitId)
     const stopped = new AbortController()
     this.#underWay.set(unitId, stopped)
     try {
@@ -26,7 +27,7 @@ export class PublishedOutputs implements Publisher {
         directory: path,
         by: `${jobId}.${index}`,
         turn: attempt,
-        files: filesIn(work, outputs),
+        files: filesIn(directory.work, outputs, directory.stream('stderr')),
         signal: stopped.signal,
       })
     } finally {
@@ -39,10 +40,19 @@ export class PublishedOutputs implements Publisher {
   }
 }
 
-async function* filesIn(sandbox: string, patterns: readonly string[]): AsyncGenerator<PublishedFile, void, void> {
-  const { files, isWhole } = await listOutputs(sandbox, patterns)
+async function* filesIn(
+  sandbox: string,
+  patterns: readonly string[],
+  stderr: string,
+): AsyncGenerator<PublishedFile, void, void> {
+  const { files, isWhole, skipped = [] } = await listOutputs(sandbox, patterns)
   if (!isWhole)
     throw new RoostError('UNIT_FAILED', `\`stage.out\` names more than ${OUTPUT_FILES_MAX} files; pack them into one`)
+  for (const { name, reason, isError } of skipped) {
+    const message = `output ${JSON.stringify(name)} cannot be copied to the volume: ${reason}`
+    if (isError) throw new RoostError('UNIT_FAILED', message)
+    await appendFile(stderr, `roost: ${message}\n`)
+  }
   for (const { name } of files) {
     const handle = await openOutput(sandbox, patterns, name)
     try {

@@ -246,7 +246,7 @@ describe('input files', () => {
     expect(readdirSync(started.root)).toEqual([])
   })
 
-  test.each(['../escaped', '/tmp/escaped', 'a/../../escaped', 'a//b', '.', 'a\0b', '..', 'x'.repeat(300), 'a\\b'])(
+  test.each(['../escaped', '/tmp/escaped', 'a/../../escaped', 'a//b', '.', 'a\0b', '..', 'x'.repeat(300), 'a\ud800b'])(
     'a name that leads out of the sandbox, or is none, is refused: %j',
     async (name) => {
       const started = startLauncher(serving(bytes))
