@@ -242,22 +242,22 @@ export class GroupDatabase {
   }
 
   async #readRecords(): Promise<void> {
-    let isWhole = true
+    let isIntact = true
     for await (const [key, sealed] of this.#level.iterator(GROUPS)) {
       try {
         const record = readRecord(unseal(key, sealed), key)
         this.#records.set(record.group, record)
       } catch (error) {
         if (!isDamage(error)) throw error
-        isWhole = false
+        isIntact = false
         this.#log.error({ key, error }, 'where a replica group lies is damaged; what is left of it is not touched')
       }
     }
-    await this.#findPlaces(isWhole)
+    await this.#findPlaces(isIntact)
   }
 
   /** Places that no group has were left by a crash; they go, unless a group's record is damaged, whose they may be. */
-  async #findPlaces(isWhole: boolean): Promise<void> {
+  async #findPlaces(isIntact: boolean): Promise<void> {
     const used = new Set([...this.#records.values()].flatMap(({ place, damagedPlace }) => [place, damagedPlace]))
     let from = PLACES.gte
     for (;;) {
@@ -265,7 +265,7 @@ export class GroupDatabase {
       if (key === undefined) break
       const place = placeOf(key)
       const { all } = placeKeys(place)
-      if (isWhole && !used.has(place)) this.#sweeper.sweep(all)
+      if (isIntact && !used.has(place)) this.#sweeper.sweep(all)
       used.add(place)
       from = all.lt
     }

@@ -69,10 +69,10 @@ export function seal(key: string, value: Plain): Uint8Array {
 /** What `seal` was given; `STORE_FAILED` with the key in words where the bytes are others than those that were written. */
 export function unseal(key: string, sealed: Uint8Array): unknown {
   const bytes = sealed.subarray(CHECKSUM_BYTES)
-  const isWhole =
+  const isIntact =
     sealed.length > CHECKSUM_BYTES &&
     new DataView(sealed.buffer, sealed.byteOffset).getUint32(0) === checksum(key, bytes)
-  if (!isWhole) throw damaged(`what lies under ${key} is not what was written`)
+  if (!isIntact) throw damaged(`what lies under ${key} is not what was written`)
   return decode(bytes, { bytesMax: VALUE_BYTES_MAX })
 }
 

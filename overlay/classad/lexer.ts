@@ -163,29 +163,29 @@ class Lexer {
     if (negative) this.#at++
     const hexadecimal = this.#match(HEXADECIMAL)
     const digits = hexadecimal ?? this.#match(DECIMAL)!
-    const isWhole = hexadecimal !== undefined || /^[0-9]+$/.test(digits)
-    if (isWhole && digits.length > INTEGER_DIGITS_MAX) throw this.#fail(offset, 'more digits', 'an integer of 64 bits')
+    const isInteger = hexadecimal !== undefined || /^[0-9]+$/.test(digits)
+    if (isInteger && digits.length > INTEGER_DIGITS_MAX) throw this.#fail(offset, 'more digits', 'an integer of 64 bits')
     const following = this.#text[this.#at]
     if (
       following === '.' ||
       (!hexadecimal && /[eE]/.test(following ?? '') && /[-+0-9]/.test(this.#text[this.#at + 1] ?? ''))
     )
       throw this.#fail(this.#at + 1, describe(this.#text[this.#at + 1]), 'digits')
-    const leadingZero = isWhole && digits.length > 1 && digits.startsWith('0')
+    const leadingZero = isInteger && digits.length > 1 && digits.startsWith('0')
     if (leadingZero && this.#syntax === 'old') throw this.#fail(offset, digits, 'a number without a leading zero')
     if (leadingZero && !hexadecimal && /[89]/.test(digits)) throw this.#fail(offset, digits, 'octal digits after the 0')
     const value = leadingZero
       ? BigInt(hexadecimal ?? `0o${digits}`)
-      : (this.#suffixed(digits, isWhole) ?? (isWhole ? BigInt(digits) : Number(digits)))
+      : (this.#suffixed(digits, isInteger) ?? (isInteger ? BigInt(digits) : Number(digits)))
     if (typeof value === 'number') return { type: 'real', text: digits, value: negative ? -value : value, offset }
     if (value > (negative ? INTEGER_MAX + 1n : INTEGER_MAX)) throw this.#fail(offset, digits, 'an integer of 64 bits')
     return { type: 'integer', text: digits, value: negative ? -value : value, offset }
   }
 
-  #suffixed(digits: string, isWhole: boolean): bigint | number | undefined {
+  #suffixed(digits: string, isInteger: boolean): bigint | number | undefined {
     const at = this.#at
     const letters = this.#match(LETTERS)
-    const value = letters === undefined ? undefined : scaleNumber(digits, isWhole, letters)
+    const value = letters === undefined ? undefined : scaleNumber(digits, isInteger, letters)
     if (value === undefined) this.#at = at
     return value
   }

@@ -24,13 +24,13 @@ const MHZ_SUFFIXES: ReadonlyMap<string, number> = new Map([
 ])
 
 /** The value of `digits` with a suffix, or undefined where the letters are none. `isWhole` says that digits are all it has. */
-export function scaleNumber(digits: string, isWhole: boolean, letters: string): bigint | number | undefined {
+export function scaleNumber(digits: string, isInteger: boolean, letters: string): bigint | number | undefined {
   const suffix = letters.toLowerCase()
   const mhz = MHZ_SUFFIXES.get(suffix)
   if (mhz !== undefined) return mhz < 1 ? Number(digits) / Math.round(1 / mhz) : Number(digits) * mhz
   const bytes = BYTE_SUFFIXES.get(suffix)
   if (bytes === undefined) return undefined
-  if (isWhole) return BigInt(digits) * bytes
+  if (isInteger) return BigInt(digits) * bytes
   const scaled = Number(digits) * Number(bytes)
   return Number.isFinite(scaled) ? BigInt(Math.round(scaled)) : 2n ** 64n
 }

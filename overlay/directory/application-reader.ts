@@ -115,7 +115,7 @@ export class ApplicationReader {
       Array.from({ length: SHARDS_COUNT }, (_, shard) => shard),
       this.#env.rng,
     )
-    const isWhole = await this.#ask(
+    const isComplete = await this.#ask(
       shards,
       { where: text },
       {
@@ -128,7 +128,7 @@ export class ApplicationReader {
     )
     if (signal?.aborted) throw new RoostError('CANCELLED', 'the search was given up')
     const records = newest.living()
-    return { records: records.slice(0, count), isComplete: isWhole && records.length <= count }
+    return { records: records.slice(0, count), isComplete: isComplete && records.length <= count }
   }
 
   /** Asks holders, in rounds, until each shard has enough answers; gives whether each has one at least. */

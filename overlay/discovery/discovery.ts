@@ -440,12 +440,12 @@ class MountedDiscovery implements Discovery {
    */
   #onShuffled(descriptors: readonly Descriptor[]): void {
     const { cells } = this.#selection
-    const isWhole = cells.home.isReady(this.#runtime.nowMs)
+    const isReady = cells.home.isReady(this.#runtime.nowMs)
     for (const descriptor of descriptors) {
       const guest = this.#guests.draw(this.#runtime)
       this.#selection.observe(guest ?? descriptor)
       const isHome = cells.isHome(descriptor)
-      if (isHome && isWhole) this.#membership.hearOf(descriptor, this.#membershipEnv)
+      if (isHome && isReady) this.#membership.hearOf(descriptor, this.#membershipEnv)
       else if (isHome || guest === undefined) this.#hear(descriptor)
     }
   }

@@ -45,8 +45,8 @@ export function includes(intervals: Intervals, value: Ordered): boolean {
 export function coverOf(intervals: Intervals, low: Ordered, high: Bound): 'none' | 'some' | 'all' {
   for (const interval of intervals) {
     if (compareBounds(interval.low, high) >= 0 || compareBounds(low, interval.high) >= 0) continue
-    const isWhole = compareOrdered(interval.low, low) <= 0 && compareBounds(high, interval.high) <= 0
-    return isWhole ? 'all' : 'some'
+    const isCovered = compareOrdered(interval.low, low) <= 0 && compareBounds(high, interval.high) <= 0
+    return isCovered ? 'all' : 'some'
   }
   return 'none'
 }

@@ -316,10 +316,10 @@ export class Machine {
       return this.#end(order.unitId, { kind: 'unleased' })
     this.started.push(process)
     const leftMs = Number(ms) * (how === 'in' ? 1 : 0.5 + this.#rng.real()) - doneMs
-    const isWhole = leftMs <= Number(by)
-    const afterMs = this.isBroken ? 10 : Math.max(1, isWhole ? leftMs : Number(by))
+    const isComplete = leftMs <= Number(by)
+    const afterMs = this.isBroken ? 10 : Math.max(1, isComplete ? leftMs : Number(by))
     const { timeMs = Infinity } = order.limits
-    const endCode = isWhole ? Number(code) : CHECKPOINTED_CODE
+    const endCode = isComplete ? Number(code) : CHECKPOINTED_CODE
     const exit: UnitExit =
       afterMs < timeMs ? { kind: 'exited', code: this.isBroken ? 127 : endCode } : { kind: 'timeout' }
     if (this.#bugs.hastyExits) this.#sim.act(afterMs / 2, () => this.#onExit(order.unitId, exit))

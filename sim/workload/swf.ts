@@ -48,24 +48,24 @@ const NUMBER_MAX = 1e15
 
 /** The columns, in the order of the format. Times and memory are at times given with a fraction, the rest is whole. */
 const COLUMNS = [
-  { name: 'job', isWhole: true, words: 'job number' },
-  { name: 'submitS', isWhole: false, words: 'submit time' },
-  { name: 'waitS', isWhole: false, words: 'wait time' },
-  { name: 'runS', isWhole: false, words: 'run time' },
-  { name: 'processors', isWhole: true, words: 'processors' },
-  { name: 'cpuS', isWhole: false, words: 'CPU time' },
-  { name: 'usedMemoryKib', isWhole: false, words: 'used memory' },
-  { name: 'askedProcessors', isWhole: true, words: 'requested processors' },
-  { name: 'askedS', isWhole: false, words: 'requested time' },
-  { name: 'askedMemoryKib', isWhole: false, words: 'requested memory' },
-  { name: 'status', isWhole: true, words: 'status' },
-  { name: 'user', isWhole: true, words: 'user' },
-  { name: 'group', isWhole: true, words: 'group' },
-  { name: 'executable', isWhole: true, words: 'executable' },
-  { name: 'queue', isWhole: true, words: 'queue' },
-  { name: 'partition', isWhole: true, words: 'partition' },
-  { name: 'after', isWhole: true, words: 'preceding job' },
-  { name: 'thinkS', isWhole: false, words: 'think time' },
+  { name: 'job', isInteger: true, words: 'job number' },
+  { name: 'submitS', isInteger: false, words: 'submit time' },
+  { name: 'waitS', isInteger: false, words: 'wait time' },
+  { name: 'runS', isInteger: false, words: 'run time' },
+  { name: 'processors', isInteger: true, words: 'processors' },
+  { name: 'cpuS', isInteger: false, words: 'CPU time' },
+  { name: 'usedMemoryKib', isInteger: false, words: 'used memory' },
+  { name: 'askedProcessors', isInteger: true, words: 'requested processors' },
+  { name: 'askedS', isInteger: false, words: 'requested time' },
+  { name: 'askedMemoryKib', isInteger: false, words: 'requested memory' },
+  { name: 'status', isInteger: true, words: 'status' },
+  { name: 'user', isInteger: true, words: 'user' },
+  { name: 'group', isInteger: true, words: 'group' },
+  { name: 'executable', isInteger: true, words: 'executable' },
+  { name: 'queue', isInteger: true, words: 'queue' },
+  { name: 'partition', isInteger: true, words: 'partition' },
+  { name: 'after', isInteger: true, words: 'preceding job' },
+  { name: 'thinkS', isInteger: false, words: 'think time' },
 ] as const
 const AFTER_PLACE = COLUMNS.findIndex(({ name }) => name === 'after')
 
@@ -107,14 +107,14 @@ function recordOf(text: string, file: string, line: number): SwfRecord {
   if (cells.length < COLUMNS.length)
     throw malformed(file, line, `${cells.length} fields; a job in Standard Workload Format has ${COLUMNS.length}`)
   const values: Record<string, unknown> = { line }
-  for (const [place, { name, isWhole, words }] of COLUMNS.entries()) {
+  for (const [place, { name, isInteger, words }] of COLUMNS.entries()) {
     if (place === AFTER_PLACE) continue
     const value = Number(cells[place]!)
-    if (!/^-?\d+(\.\d*)?$/.test(cells[place]!) || value > NUMBER_MAX || (isWhole && !Number.isInteger(value)))
+    if (!/^-?\d+(\.\d*)?$/.test(cells[place]!) || value > NUMBER_MAX || (isInteger && !Number.isInteger(value)))
       throw malformed(
         file,
         line,
-        `field ${place + 1} (${words}) is "${cells[place]}", not a ${isWhole ? 'whole ' : ''}number`,
+        `field ${place + 1} (${words}) is "${cells[place]}", not a ${isInteger ? 'whole ' : ''}number`,
       )
     if (value >= 0) values[name] = value
   }

@@ -110,7 +110,7 @@ function oddItem(value: unknown, rng: Rng): Uint8Array {
       () => Buffer.concat([head(MAJOR.tag, pick([0, 2, 24, 42, 55_799, 2n ** 64n - 1n], rng)!), emit(value)]),
       () => Uint8Array.of(0xf8, rng.below(256)),
       // A length in more bytes than it needs.
-      () => (isWhole(value) ? head(MAJOR.unsigned, value, 8) : head(MAJOR.list, 0, 4)),
+      () => (isInteger(value) ? head(MAJOR.unsigned, value, 8) : head(MAJOR.list, 0, 4)),
       // Text that is no UTF-8.
       () => Uint8Array.of(0x64, 0xc3, 0x28, 0xff, 0xed),
       // A key that is no text.
@@ -261,6 +261,6 @@ function isTable(value: unknown): value is Record<string, unknown> {
   return isContainer(value) && !Array.isArray(value)
 }
 
-function isWhole(value: unknown): value is number {
+function isInteger(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0
 }

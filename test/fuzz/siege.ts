@@ -129,8 +129,8 @@ export class Siege {
   /** Lets everybody find each other; the liars keep the rules for so long. */
   async settle(): Promise<void> {
     const { simulation } = this
-    const isWhole = await this.#allFind(LABEL, this.#honest.size)
-    simulation.require('the grid comes together', isWhole, `not within ${HEAL_MS_MAX} ms`)
+    const isConverged = await this.#allFind(LABEL, this.#honest.size)
+    simulation.require('the grid comes together', isConverged, `not within ${HEAL_MS_MAX} ms`)
     for (const { discovery } of this.#besiegers) await this.#ask(discovery, LABEL)
   }
 

@@ -37,7 +37,7 @@ export class InternetGrid {
         )
         await Promise.all(numbers.map((each) => grid.join(`n${each}`, grid.internet.publicHost(), first)))
       }
-      await until('all know all', () => grid.isWhole(), 60_000)
+      await until('all know all', () => grid.isConverged(), 60_000)
       return grid
     } catch (thrown) {
       await grid.end()
@@ -66,7 +66,7 @@ export class InternetGrid {
   }
 
   /** Whether every daemon has all of them as alive, and nobody else. */
-  async isWhole(): Promise<boolean> {
+  async isConverged(): Promise<boolean> {
     return this.agree(this.members)
   }
 

@@ -82,7 +82,7 @@ class Partition {
     internet.heal()
     const healedAtMs = performance.now()
     this.#say('healed')
-    const wholeMs = await this.#untilOf('all see all', healedAtMs, () => this.#grid.isWhole())
+    const wholeMs = await this.#untilOf('all see all', healedAtMs, () => this.#grid.isConverged())
     const answeredMs = await this.#untilOf('queries return all', healedAtMs, () => this.#grid.answersWhole())
     await this.#compareHistories()
     return {

@@ -68,8 +68,8 @@ export function changeOf(word: string): Change {
   const [, minus, isDefault, tag, member, rights] = WORD.exec(word) ?? []
   const of = tag === undefined ? undefined : TAGS[tag[0] as keyof typeof TAGS]
   const isOwner = of === 'member' && member === undefined
-  const isWhole = (minus === '') === (rights !== undefined) && (of === 'member' || member === undefined)
-  if (of === undefined || !isWhole || (minus !== '' && member === undefined))
+  const isValid = (minus === '') === (rights !== undefined) && (of === 'member' || member === undefined)
+  if (of === undefined || !isValid || (minus !== '' && member === undefined))
     throw new RoostError('USAGE', `${JSON.stringify(word)} is no entry of an access list`, {
       hint: /^-?(d\w*:)?g/.test(word)
         ? 'a file has one group, which `roost fs chgrp` gives it: write group::rw'

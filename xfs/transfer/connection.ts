@@ -58,7 +58,7 @@ export class Connection {
   async ask(requests: readonly Frame[], signal: AbortSignal): Promise<Frame[]> {
     const end = (): void => void this.#socket.destroy()
     signal.addEventListener('abort', end)
-    let isWhole = false
+    let isComplete = false
     try {
       signal.throwIfAborted()
       // Where it fails no answer comes either, or one that says why.
@@ -73,11 +73,11 @@ export class Connection {
         answers.push({ head, body })
       }
       await written
-      isWhole = true
+      isComplete = true
       return answers
     } finally {
       signal.removeEventListener('abort', end)
-      if (!isWhole) end()
+      if (!isComplete) end()
     }
   }
 

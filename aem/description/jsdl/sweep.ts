@@ -133,9 +133,9 @@ function valuesOf(assignment: Element, draft: Draft): Values {
   const [start, end, step] = [['start'], ['end'], ['step', '1']].map(([name, usual]) =>
     Number(given.attributes[name!] ?? usual ?? NaN),
   ) as [number, number, number]
-  const isWhole = given.name === 'LoopInteger'
-  const count = Math.floor((end - start) / step + (isWhole ? 0 : 1e-9)) + 1
-  if (!(count >= 1) || (isWhole && ![start, end, step].every(Number.isSafeInteger)))
+  const isInteger = given.name === 'LoopInteger'
+  const count = Math.floor((end - start) / step + (isInteger ? 0 : 1e-9)) + 1
+  if (!(count >= 1) || (isInteger && ![start, end, step].every(Number.isSafeInteger)))
     throw draft.fault(
       given.origin,
       'numbers `start`, `end` and `step` that lead from one to the other are expected here',
@@ -144,7 +144,7 @@ function valuesOf(assignment: Element, draft: Draft): Values {
   const left = new Set(
     given.children.filter((one) => one.name === 'Exception').map((one) => Number(one.attributes['value'])),
   )
-  if (isWhole && left.size === 0)
+  if (isInteger && left.size === 0)
     return { count, at: (position) => `$((${start} + ${step === 1 ? position : `${step} * (${position})`}))` }
   const values = Array.from({ length: count }, (_, index) => Number((start + step * index).toPrecision(12)))
   return listed(values.filter((value) => !left.has(value)).map(String), given, draft)

@@ -67,8 +67,8 @@ export class Images {
     const { root } = dependencies
     await mkdir(root, { recursive: true, mode: 0o700 })
     for (const name of await readdir(root)) {
-      const isWhole = !name.startsWith(UNFINISHED) && (await readRecord(join(root, name)).then(Boolean, () => false))
-      if (!isWhole) await rm(join(root, name), { recursive: true, force: true })
+      const isComplete = !name.startsWith(UNFINISHED) && (await readRecord(join(root, name)).then(Boolean, () => false))
+      if (!isComplete) await rm(join(root, name), { recursive: true, force: true })
     }
     return new Images(dependencies, { ...IMAGES_OPTIONS, ...options })
   }

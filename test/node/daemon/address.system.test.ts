@@ -34,7 +34,7 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
       return views.every(Boolean)
     }
     const isOver = async (): Promise<boolean> =>
-      (await isLearned()) && (await grid.isWhole()) && (await grid.answersWhole())
+      (await isLearned()) && (await grid.isConverged()) && (await grid.answersWhole())
     await until('all have learned them, and reach all', isOver, LEARNED_MS_MAX)
     for (const { machine, host } of movers) {
       const { state, addresses } = await machine.ask('/net/check', {})
@@ -46,7 +46,7 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
     }
 
     await grid.join('n5', internet.publicHost(), members[0]!)
-    await until('who comes later finds them too', () => grid.isWhole(), LEARNED_MS_MAX)
+    await until('who comes later finds them too', () => grid.isConverged(), LEARNED_MS_MAX)
     expect(await grid.answersWhole()).toBe(true)
   })
 })

@@ -40,7 +40,7 @@ describe.skipIf(whyNot !== undefined)('a link that comes and goes', () => {
           for (const member of members) expect(await known(member)).toEqual(names)
         }
       }
-      await until('all agree', () => grid.isWhole(), AGREE_MS_MAX)
+      await until('all agree', () => grid.isConverged(), AGREE_MS_MAX)
       expect(await grid.answersWhole()).toBe(true)
 
       const connections = (): Promise<number[]> =>

@@ -32,7 +32,7 @@ describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
     for (const { client } of awake) expect(await client.metric('roost_net_admitted_peers_count')).toBe(awake.length - 1)
 
     for (const { daemon } of [sleeper, mover]) daemon.kill('SIGCONT')
-    await until('all see all', () => grid.isWhole(), BACK_MS_MAX)
+    await until('all see all', () => grid.isConverged(), BACK_MS_MAX)
     await until('all reach all', () => grid.answersWhole(), BACK_MS_MAX)
     expect((await mover.machine.run('run', '--', 'true')).status).toBe(0)
   })

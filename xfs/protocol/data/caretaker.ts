@@ -83,10 +83,10 @@ export class Caretaker {
       if (await tendKeepers({ host, absences: this.#absences, stores }, volume)) return 0
       if (catalog.hasRemains) await this.#tidy(volume)
       const startMs = host.runtime.nowMs
-      const isWhole = await repair.round(volume, catalog)
+      const isComplete = await repair.round(volume, catalog)
       const tookMs = host.runtime.nowMs - startMs
-      if (isWhole && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
-      const isWell = isWhole && !catalog.volume?.hasSurplus
+      if (isComplete && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
+      const isWell = isComplete && !catalog.volume?.hasSurplus
       return isWell ? Math.max(TEND_MS, REST_FACTOR * tookMs) : Math.max(AGAIN_MS, tookMs)
     } catch (thrown) {
       host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'a volume could not be looked after')

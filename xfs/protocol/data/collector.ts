@@ -95,7 +95,7 @@ export class Collector {
   async #collectOf(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
     const { store, host } = this.#dependencies
     const { runtime } = host
-    if (!(await this.#isWhole(volume))) return
+    if (!(await this.#isComplete(volume))) return
     let removedCount = 0
     for await (const name of store.names(volume)) {
       const key = `${volume}/${name.hash}`
@@ -126,7 +126,7 @@ export class Collector {
   }
 
   /** Whether every object of a volume had all of its copies a moment ago. */
-  async #isWhole(volume: VolumeId): Promise<boolean> {
+  async #isComplete(volume: VolumeId): Promise<boolean> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     const [{ id, copiesCount }, { health }] = await Promise.all([
       catalog.ask('volume', { type: 'volume' }),

@@ -36,11 +36,11 @@ export async function joined(
   timeoutMs: number,
 ): Promise<void> {
   const untilMs = runtime.nowMs + timeoutMs
-  const isWhole = (): boolean => {
+  const isComplete = (): boolean => {
     const group = groups.list().find((one) => one.kind === kind && one.name === name)
     return group === undefined || group.configuration.learners.length === 0
   }
-  while (!isWhole() && runtime.nowMs < untilMs) await sleep(POLL_MS)
+  while (!isComplete() && runtime.nowMs < untilMs) await sleep(POLL_MS)
 }
 
 export interface KeepersCare {

@@ -76,14 +76,14 @@ export class Repair {
     if (!round) return true
     const work: Work = { count: 0, bytes: 0, replaced: new Set() }
     const found = await this.#pass(round, (standing) => note(work, standing))
-    const isWhole = work.count === 0
-    const health = isWhole ? found : await this.#mendAll(round, found, work)
+    const isComplete = work.count === 0
+    const health = isComplete ? found : await this.#mendAll(round, found, work)
     this.#healths.set(round.id, health)
     const { repairedCount, failedCount } = health
-    if (isWhole) this.#forgetDamaged(round.id, startMs)
+    if (isComplete) this.#forgetDamaged(round.id, startMs)
     else host.log.info({ volume: volume.name, repairedCount, failedCount }, 'copies of files were missing')
     if (round.balance) await volume.tell('done', { type: 'rebalanced', ...this.#said })
-    return isWhole
+    return isComplete
   }
 
   /** Undefined where the volume has been removed. */

@@ -37,13 +37,13 @@ export class ChangedPiece {
   }
 
   /** Nothing of it is what the file had. */
-  get isWhole(): boolean {
+  get isComplete(): boolean {
     const [first] = this.#written
     return first?.from === 0 && first.until === OBJECT_BYTES_MAX
   }
 
   get isFilled(): boolean {
-    return this.#isFilled || this.isWhole
+    return this.#isFilled || this.isComplete
   }
 
   write(at: number, bytes: Uint8Array): void {

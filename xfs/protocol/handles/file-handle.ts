@@ -145,7 +145,7 @@ export class FileHandle {
           piece.simplify()
         }
         // On its way while the next ones are written.
-        if (piece.isWhole) piece.sending = this.#send(piece.bytes!)
+        if (piece.isComplete) piece.sending = this.#send(piece.bytes!)
         await this.#makeRoom()
       }
       if (this.#changed.size >= CHANGED_COUNT_MAX) await this.#commit()
@@ -428,7 +428,7 @@ export class FileHandle {
   /** Others have changed the file, and so perhaps what lies beside that which was written here. */
   async #fit(): Promise<void> {
     for (const [number, piece] of [...this.#changed]) {
-      if (!piece.kept || piece.isWhole || piece.tag === (await this.#tagOf(number))) continue
+      if (!piece.kept || piece.isComplete || piece.tag === (await this.#tagOf(number))) continue
       piece.load(await this.#fetch(piece.kept), { isSame: false })
       this.#unnamed.delete(number)
       this.#buffered.add(number)
