@@ -164,7 +164,8 @@ class Lexer {
     const hexadecimal = this.#match(HEXADECIMAL)
     const digits = hexadecimal ?? this.#match(DECIMAL)!
     const isInteger = hexadecimal !== undefined || /^[0-9]+$/.test(digits)
-    if (isInteger && digits.length > INTEGER_DIGITS_MAX) throw this.#fail(offset, 'more digits', 'an integer of 64 bits')
+    if (isInteger && digits.length > INTEGER_DIGITS_MAX)
+      throw this.#fail(offset, 'more digits', 'an integer of 64 bits')
     const following = this.#text[this.#at]
     if (
       following === '.' ||

@@ -1,7 +1,6 @@
 import type { PeerId } from '../env/index.ts'
-import type { AskOptions, ChangeOptions } from './client.ts'
-import type { GroupConfiguration } from './entry.ts'
-import type { AnyService } from './service.ts'
+import type { AskOptions, ChangeOptions } from './client/index.ts'
+import type { AnyService, GroupConfiguration } from './model/index.ts'
 
 /**
  * Replica groups: a state that a few nodes keep together, for as long as most of them do. A plugin registers what a kind of group keeps

@@ -6,38 +6,52 @@ export {
   type GroupClientDependencies,
   type GroupClientOptions,
   type GroupEnv,
-} from './client.ts'
+} from './client/index.ts'
 export {
+  CHUNK_WEIGHT_MAX,
   COMMAND_WEIGHT_MAX,
+  GROUP_CHARS_MAX,
+  GROUP_COUNT_MAX,
   LEARNERS_MAX,
   readEntry,
   readHardState,
   readSnapshotMeta,
+  REPLICA_DEFAULTS,
+  replicaCallWire,
+  replicaWire,
+  SERVICE_CHUNK_WEIGHT_MAX,
   VOTERS_MAX,
+  weigh,
+  type AnyService,
+  type ApplyContext,
+  type ChunkOutcome,
+  type DefinedValue,
   type Entry,
   type GroupConfiguration,
   type HardState,
-  type SnapshotMeta,
-  type Voter,
-} from './entry.ts'
-export { weigh } from './plain.ts'
-export type { GroupAsker, Groups, GroupState } from './groups.ts'
-export type { ReplicaEvent, ReplicaTimer } from './events.ts'
-export { MemoryDisk, type DiskTime } from './memory-storage.ts'
-export { CHUNK_WEIGHT_MAX, GROUP_CHARS_MAX, GROUP_COUNT_MAX, replicaWire, type ReplicaMessage } from './messages.ts'
-export { REPLICA_DEFAULTS, type ReplicaOptions } from './options.ts'
-export type { ReplicaStatus } from './replica.ts'
-export { Replicas, type ReplicaParts, type ReplicasDependencies } from './replicas.ts'
-export { replicaCallWire, type ReplicaReply, type ReplicaRequest } from './requests.ts'
-export {
-  SERVICE_CHUNK_WEIGHT_MAX,
-  type AnyService,
-  type ApplyContext,
-  type DefinedValue,
+  type ReplicaEvent,
+  type ReplicaMessage,
+  type ReplicaOptions,
+  type ReplicaReply,
+  type ReplicaRequest,
+  type ReplicaStorage,
   type ReplicatedService,
-} from './service.ts'
-export { SESSION_COUNT_MAX, SESSION_MS, SESSION_WINDOW } from './sessions.ts'
-export { ROW_WEIGHT_MAX } from './row-chunks.ts'
-export { SnapshotTable } from './snapshot-table.ts'
-export { SortedTable } from './sorted-table.ts'
-export type { ChunkOutcome, ReplicaStorage, StagedSnapshot, StorageWrite, StoredReplica } from './storage.ts'
+  type ReplicaTimer,
+  type SnapshotMeta,
+  type StagedSnapshot,
+  type StorageWrite,
+  type StoredReplica,
+  type Voter,
+} from './model/index.ts'
+export type { GroupAsker, Groups, GroupState } from './groups.ts'
+export { MemoryDisk, type DiskTime } from './memory-storage.ts'
+export type { ReplicaStatus } from './raft/index.ts'
+export { Replicas, type ReplicaParts, type ReplicasDependencies } from './replicas.ts'
+export {
+  ROW_WEIGHT_MAX,
+  SESSION_COUNT_MAX,
+  SESSION_MS,
+  SESSION_WINDOW,
+  SnapshotTable,
+  SortedTable,
+} from './state/index.ts'

@@ -1,7 +1,15 @@
 import { RoostError } from '../error/index.ts'
-import type { Entry, HardState, SnapshotMeta } from './entry.ts'
-import type { DefinedValue } from './service.ts'
-import type { ChunkOutcome, ReplicaStorage, StagedSnapshot, StorageWrite, StoredReplica } from './storage.ts'
+import type {
+  ChunkOutcome,
+  DefinedValue,
+  Entry,
+  HardState,
+  ReplicaStorage,
+  SnapshotMeta,
+  StagedSnapshot,
+  StorageWrite,
+  StoredReplica,
+} from './model/index.ts'
 
 interface Queued {
   readonly write: StorageWrite

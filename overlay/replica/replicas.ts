@@ -1,15 +1,26 @@
 import type { PeerId, Protocol, Service } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
-import type { GroupConfiguration } from './entry.ts'
-import type { ReplicaEnv, ReplicaEvent, ReplicaTimer } from './events.ts'
-import { answerRequest } from './answering.ts'
+import {
+  GROUP_COUNT_MAX,
+  REPLICA_DEFAULTS,
+  type Ack,
+  type AnyService,
+  type Beat,
+  type GroupConfiguration,
+  type ReplicaEnv,
+  type ReplicaEvent,
+  type ReplicaMessage,
+  type ReplicaOptions,
+  type ReplicaReply,
+  type ReplicaRequest,
+  type ReplicaStorage,
+  type ReplicaTimer,
+  type StorageWrite,
+  type StoredReplica,
+} from './model/index.ts'
+import { answerRequest } from './request-handler.ts'
 import { InvitationLimit } from './invitations.ts'
-import { GROUP_COUNT_MAX, type Ack, type Beat, type ReplicaMessage } from './messages.ts'
-import { REPLICA_DEFAULTS, type ReplicaOptions } from './options.ts'
-import { Replica, type ReplicaStatus } from './replica.ts'
-import type { ReplicaReply, ReplicaRequest } from './requests.ts'
-import type { AnyService } from './service.ts'
-import type { ReplicaStorage, StorageWrite, StoredReplica } from './storage.ts'
+import { Replica, type ReplicaStatus } from './raft/index.ts'
 
 /** What a replica is made of: the state that it keeps, and the disk that it keeps it on. */
 export interface ReplicaParts {

@@ -1,7 +1,7 @@
 import type { PeerId, Plain } from '../../../overlay/index.ts'
-import { canonical } from '../../../overlay/replica/plain.ts'
+import { canonical } from '../../../overlay/replica/model/plain.ts'
 import type { Entry } from '../../../overlay/replica/index.ts'
-import type { Replica } from '../../../overlay/replica/replica.ts'
+import type { Replica } from '../../../overlay/replica/raft/replica.ts'
 
 /**
  * Raft's promises (paper, figure 3), watched over all replicas of one group and all their lives. Each is checked as soon as an event

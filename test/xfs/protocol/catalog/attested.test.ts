@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { weigh } from '../../../../overlay/replica/plain.ts'
-import { COMMAND_WEIGHT_MAX } from '../../../../overlay/replica/entry.ts'
+import { weigh } from '../../../../overlay/replica/model/plain.ts'
+import { COMMAND_WEIGHT_MAX } from '../../../../overlay/replica/model/entry.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_STORES_COUNT_MAX, COPIES_COUNT_MAX } from '../../../../xfs/protocol/catalog/index.ts'
 import { acknowledge } from '../../../../xfs/protocol/index.ts'
 import { cryptoOf, KeptCatalog, MIB, OTHER, OWNER, STORE } from './keeper.ts'

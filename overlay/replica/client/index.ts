@@ -1,0 +1,9 @@
+export {
+  GROUP_CLIENT_DEFAULTS,
+  GroupClient,
+  type AskOptions,
+  type ChangeOptions,
+  type GroupClientDependencies,
+  type GroupClientOptions,
+  type GroupEnv,
+} from './client.ts'
