@@ -1,16 +1,32 @@
-import { defineConfig } from 'vitest/config'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
-/** Test files that run at once. Many wait for daemons, so that two leave two cores idle in part; more only wait for one another. */
-const FILES_AT_ONCE = 3
+/** Catches a test that hangs. No test asserts how fast something is; that is what bench/ is for. */
+const HANG_MS = 300_000
+
+/**
+ * The tiers, in the order in which they run. They never overlap, so simulations cannot starve daemons that depend on
+ * timing. Daemon tests mostly wait, so more of them fit on two cores.
+ */
+const TIERS = [
+  { name: 'unit', include: ['test/**/*.test.ts'], exclude: ['**/*.{smoke,e2e,system}.test.ts'], maxWorkers: '100%' },
+  { name: 'smoke', include: ['test/**/*.smoke.test.ts'], maxWorkers: 1 },
+  { name: 'e2e', include: ['test/**/*.e2e.test.ts'], maxWorkers: 3 },
+  { name: 'system', include: ['test/**/*.system.test.ts'], maxWorkers: 3 },
+]
 
 export default defineConfig({
   test: {
-    include: ['test/**/*.test.ts'],
-    pool: 'forks',
-    maxWorkers: FILES_AT_ONCE,
-    // Bounds for what hangs, on a machine that others use too; nothing is asserted about time.
-    testTimeout: 180_000,
-    hookTimeout: 180_000,
     reporters: ['default', './test/count-reporter.ts'],
+    projects: TIERS.map((tier, index): TestProjectInlineConfiguration => ({
+      test: {
+        ...tier,
+        sequence: { groupOrder: index + 1 },
+        pool: 'forks',
+        setupFiles: ['test/setup.ts'],
+        testTimeout: HANG_MS,
+        hookTimeout: HANG_MS,
+        expect: { poll: { timeout: 30_000 } },
+      },
+    })),
   },
 })

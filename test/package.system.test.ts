@@ -78,7 +78,7 @@ test('demonstrates itself', () => {
   const output = npxRoost('dev', 'demo')
   expect(output).toContain(': right')
   expect(output).toContain('stopped; all of it happened')
-}, 120_000)
+})
 
 test('holds what is meant to be published and nothing else', () => {
   const listed = JSON.parse(

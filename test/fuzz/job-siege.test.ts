@@ -6,6 +6,7 @@ import { JobGrid } from '../aem/protocol/job-grid.ts'
 import { ALWAYS, FINALLY } from '../../sim/jobs/index.ts'
 import { goldenProtocols } from '../golden/examples.ts'
 import { Liar } from './liar.ts'
+import { SEED } from '../support/seed.ts'
 
 /**
  * Machines that run jobs, and a node among them that asks them for what is not its to ask: to start, stop, read and report units of
@@ -13,7 +14,6 @@ import { Liar } from './liar.ts'
  */
 
 const FIXED_SEED = 1
-const FRESH_SEED = Number(process.env['ROOST_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
 const JOBS_COUNT = 8
 const LIES_COUNT = 2_000
 const SIEGE_MS = 60_000
@@ -24,7 +24,7 @@ const PLACE_MS = OFFER_MS_MAX + OFFER_BACKOFF.lastMs
 /** It gets so many places at one node that they outlast the calm. */
 const QUEUEING_SEED = 99307293
 
-test.each([FIXED_SEED, QUEUEING_SEED, FRESH_SEED])(
+test.each([FIXED_SEED, QUEUEING_SEED, SEED])(
   'jobs end as they would have among lies about them (seed %i)',
   async (seed) => {
     const grid = new JobGrid({ seed, machineCount: 4, cores: 4 })

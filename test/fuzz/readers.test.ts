@@ -3,11 +3,11 @@ import { readCorpus } from './corpus.ts'
 import { Fuzzer, type Fault } from './fuzzer.ts'
 import { JOB_FILES } from './job-files.ts'
 import { TARGETS } from './targets.ts'
+import { SEED } from '../support/seed.ts'
 
 /** Whatever the bytes: a value or a `RoostError`, soon, and nothing else. `node scripts/fuzz.ts` goes on for as long as one likes. */
 
 const FIXED_SEED = 1
-const FRESH_SEED = Number(process.env['ROOST_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
 /** For each target and seed. Job files are long, and have parsers of others. */
 const INPUTS_COUNT = 150
 const FILES_COUNT = 40
@@ -21,7 +21,7 @@ describe.each([...TARGETS, ...JOB_FILES])('$name', (target) => {
   })
 
   const inputsCount = target.isText ? FILES_COUNT : INPUTS_COUNT
-  test.each([FIXED_SEED, FRESH_SEED])(`holds for ${inputsCount} inputs from seed %i`, (seed) => {
+  test.each([FIXED_SEED, SEED])(`holds for ${inputsCount} inputs from seed %i`, (seed) => {
     const fuzzer = new Fuzzer(target, { seed, corpus })
     for (let count = 0; count < inputsCount; count++) expectNoFault(fuzzer.step())
   })

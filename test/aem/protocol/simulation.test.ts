@@ -3,11 +3,11 @@ import { EXIT_CODES } from '../../../aem/protocol/model/outcome.ts'
 import { CALM_MS, refuseBroken, stormyGrid, weather } from './faults.ts'
 import { JobGrid, type Bugs } from './job-grid.ts'
 import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
+import { SEED } from '../../support/seed.ts'
 
 const FIXED_SEEDS = Array.from({ length: 24 }, (_, index) => 1_000 + index)
-const FRESH_SEED = Number(process.env['ROOST_SEED'] ?? Date.now() % 1_000_000_000)
 /** One, or on demand so many from there on. */
-const FRESH_SEEDS = Array.from({ length: Number(process.env['ROOST_SEEDS'] ?? 1) }, (_, index) => FRESH_SEED + index)
+const SEEDS = Array.from({ length: Number(process.env['ROOST_SEEDS'] ?? 1) }, (_, index) => SEED + index)
 
 describe.each([
   ['on the disk of one node', { boards: false }],
@@ -18,7 +18,7 @@ describe.each([
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 
-  test.each(FRESH_SEEDS)('a fresh seed keeps every promise (ROOST_SEED=%i replays it)', async (seed) => {
+  test.each(SEEDS)('a fresh seed keeps every promise (ROOST_SEED=%i replays it)', async (seed) => {
     await turmoil(seed, options)
   })
 

@@ -46,7 +46,7 @@ stage: { from: { first: "job:prepare.1/parts/part one", ./second: { url: "job:pr
   expect(await failed(other, `{ url: "${url}", sha256: ${'a'.repeat(64)} }`)).toContain('its SHA-256 is')
   expect(await failed(other, `"job:${prepare}/nothing"`)).toContain('no file "nothing"')
   expect(await failed(terminalAt(home, STRANGER), `"${url}"`)).toContain("for its owner's jobs")
-}, 60_000)
+})
 
 test('a job that uses a volume is refused by a node that has none', async () => {
   const terminal = terminalAt(await new Grid().add(0))

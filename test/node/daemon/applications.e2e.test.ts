@@ -20,7 +20,7 @@ const machines: Machine[] = []
 let grid: Member[]
 beforeAll(async () => {
   grid = await gridOf(4, machines)
-}, 120_000)
+})
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))

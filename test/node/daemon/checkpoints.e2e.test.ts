@@ -48,4 +48,4 @@ test('a program that saves itself is moved over three nodes, by a drain and by i
   expect([...new Set(steps.map((step) => step.split(' ')[1]))]).toEqual(been)
   const shown = await home.json('show', id)
   expect(shown.attempts).toMatchObject([{ outcome: 'continued' }, { outcome: 'continued' }, { outcome: 'placed' }])
-}, 240_000)
+})

@@ -14,7 +14,7 @@ let grid: [Member, Member]
 beforeAll(async () => {
   grid = (await gridOf(2, machines)) as [Member, Member]
   await grid[1].machine.run('node', 'label', 'colour=red')
-}, 120_000)
+})
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))

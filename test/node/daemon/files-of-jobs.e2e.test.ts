@@ -18,7 +18,7 @@ beforeAll(async () => {
   writeFileSync(join(home, 'words.txt'), 'one two three\n')
   await grid.command(1, (context) => makeVolume(context, 'home', { encrypted: true }))
   await grid.command(1, (context) => put(context, [join(home, 'words.txt')], 'home:/', {}))
-}, 120_000)
+})
 afterAll(async () => {
   rmSync(home, { recursive: true, force: true })
   await grid.end()

@@ -12,7 +12,7 @@ let grid: Member[]
 beforeAll(async () => {
   grid = await gridOf(2, machines)
   await grid[1]!.machine.run('node', 'label', 'colour=red')
-}, 120_000)
+})
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))

@@ -11,7 +11,7 @@ const machines: Machine[] = []
 let grid: Member[]
 beforeAll(async () => {
   grid = await gridOf(2, machines)
-}, 300_000)
+})
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))

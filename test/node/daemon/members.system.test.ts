@@ -23,7 +23,7 @@ describe.runIf(isPossible)("on another member's machine", () => {
     await here.up()
     await there.up('--join', (await here.json('invite')).ticket)
     await until('both know both', async () => (await there.ask('/status')).nodes.alive === 2)
-  }, 120_000)
+  })
   afterAll(async () => {
     await Promise.all([here.end(), there.end()])
     rmSync(place, { recursive: true, force: true })

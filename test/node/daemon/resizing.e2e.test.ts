@@ -61,7 +61,7 @@ test('a running job grows by its owner and shrinks by its own program, also when
     { missing: 1 },
     { units: [1], fromUnit: 0 },
   ])
-}, 240_000)
+})
 
 function read(path: string): string {
   return existsSync(path) ? readFileSync(path, 'utf8') : ''

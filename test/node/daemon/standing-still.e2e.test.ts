@@ -45,4 +45,4 @@ test('a daemon that stands still for a minute under jobs loses none, runs none t
   expect(Object.keys(ids).map(begunCount)).toEqual([1, 2, 1])
   expect(await still.machine.run('run', '--where', 'Name == "n1"', '--', 'true')).toMatchObject({ status: 0 })
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
-}, 300_000)
+})

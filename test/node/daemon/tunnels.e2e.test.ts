@@ -15,7 +15,7 @@ const servers: Server[] = []
 let grid: Member[]
 beforeAll(async () => {
   grid = await gridOf(3, machines)
-}, 120_000)
+})
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   for (const server of servers) server.close()

@@ -29,7 +29,7 @@ beforeAll(async () => {
   const status = await daemon.status()
   pid = status.pid
   address = status.addresses[0]
-}, 120_000)
+})
 afterEach(async () => {
   expect((await daemon.status()).pid).toBe(pid)
   expect(machine.uncaught).toEqual([])

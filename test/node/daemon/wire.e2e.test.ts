@@ -10,6 +10,7 @@ import { makeInsider } from '../../support/insider.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { WIRES } from '../../fuzz/targets.ts'
 import { frame } from '../net/outsider.ts'
+import { SEED } from '../../support/seed.ts'
 
 /** A member that keeps no rules, at a real daemon: whatever it sends is counted or refused, and the daemon goes on in bounds. */
 
@@ -140,7 +141,7 @@ test('every protocol that the daemon speaks is one that is tried here', async ()
 
 describe('a member that keeps no rules', () => {
   test('sends random and nearly right bytes to every protocol (ROOST_TEST_RUNS times)', async () => {
-    const seed = Number(process.env['ROOST_TEST_SEED'] ?? Date.now() % 1_000_000)
+    const seed = SEED
     console.info(`replay: ROOST_TEST_SEED=${seed} ROOST_TEST_RUNS=${runs} vitest run test/node/daemon/wire.e2e.test.ts`)
     const before = residentBytes()
     let connection = await connect()

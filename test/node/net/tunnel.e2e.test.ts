@@ -156,7 +156,7 @@ describe('a tunnel', () => {
     let receivedBytes = 0
     for await (const chunk of far) receivedBytes += (chunk as Uint8Array).length
     expect(receivedBytes).toBe(bytes)
-  }, 30_000)
+  })
 
   test('is given up while it is opened, and by a peer that says nothing', async () => {
     const [near, far] = await pair(() => new Promise(() => {}))

@@ -30,7 +30,7 @@ beforeAll(async () => {
   }
   for (const { machine } of grid)
     await until('all know all', async () => (await machine.ask('/status')).nodes.alive === grid.length)
-}, 180_000)
+})
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))
@@ -78,7 +78,7 @@ describe('a member whose disk is full', () => {
     await until('it says so', async () => said.includes('the disk of a replica failed') && said.includes('DISK_FULL'))
     disk.free()
     await hasAll(full, 'fills', incarnation)
-  }, 120_000)
+  })
 
   test('is not started, and comes back as who it was, with what it had', async (context) => {
     if (disk === undefined) return context.skip(NO_MOUNT)
@@ -94,7 +94,7 @@ describe('a member whose disk is full', () => {
     disk.free()
     full.daemon = await full.machine.up()
     await hasAll(full, 'starts', incarnation)
-  }, 120_000)
+  })
 })
 
 test('a group that only one node had is gone with its log, and nothing is answered in its place', async () => {
@@ -113,4 +113,4 @@ test('a group that only one node had is gone with its log, and nothing is answer
       code: 'GROUP_UNREACHABLE',
     })
   expect(await stateAt(alone, 'alone')).toBeUndefined()
-}, 120_000)
+})

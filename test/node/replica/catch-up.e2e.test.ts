@@ -9,4 +9,4 @@ test('a member that was away is sent a large state while the group serves, and h
   expect(digests[1]).toEqual(digests[0])
   expect(digests[0][1]).toBeGreaterThanOrEqual(STATE_BYTES)
   expect(meanwhileMs.length).toBeGreaterThan(0)
-}, 240_000)
+})

@@ -12,7 +12,7 @@ const machines: Machine[] = []
 let grid: Member[]
 beforeAll(async () => {
   grid = await notesGridOf(3, machines)
-}, 120_000)
+})
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   await Promise.all(machines.map((machine) => machine.end()))
@@ -101,7 +101,7 @@ describe('a group of three daemons', () => {
     await restart(leader)
     await until('it follows', async () => (await stateAt(leader, 'killed'))?.leader !== undefined)
     expect(await append(leader, 'killed', '3')).toEqual({ text: '123' })
-  }, 60_000)
+  })
 
   test('that was killed whole comes back with all that was acknowledged', async () => {
     await create(grid[0]!, 'whole')
@@ -110,7 +110,7 @@ describe('a group of three daemons', () => {
     await Promise.all(grid.map(restart))
     expect(await read(grid[1]!, 'whole')).toEqual({ text: 'abc' })
     expect(await append(grid[2]!, 'whole', 'd')).toEqual({ text: 'abcd' })
-  }, 90_000)
+  })
 
   test('takes a member whose disk has lost its log back as an empty one', async () => {
     await create(grid[0]!, 'lost')
@@ -132,7 +132,7 @@ describe('a group of three daemons', () => {
     })
     expect(readdirSync(victim.machine.dataDir).some((name) => name.startsWith('groups.damaged'))).toBe(true)
     expect(await append(victim, 'lost', 'b')).toEqual({ text: 'ab' })
-  }, 60_000)
+  })
 
   test('is handed on by a daemon that is told to end', async () => {
     await create(grid[0]!, 'handed')
@@ -142,5 +142,5 @@ describe('a group of three daemons', () => {
     expect(next).not.toBe(leader)
     expect(await append(next, 'handed', 'a')).toEqual({ text: 'a' })
     await restart(leader)
-  }, 60_000)
+  })
 })

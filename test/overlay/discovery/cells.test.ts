@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { peerKey, shuffle, type Attributes, type PeerId } from '../../../overlay/index.ts'
-import { FRESH_SEED, Grid } from './grid.ts'
+import { Grid } from './grid.ts'
+import { SEED } from '../../support/seed.ts'
 
 /** Small cells, so that a hundred nodes are as many to each other as a hundred thousand are to large ones. */
 const SELECTION = {
@@ -79,7 +80,7 @@ async function expectAllFound(grid: Grid): Promise<void> {
 }
 
 // With the second seed, half gone, all who are named first for one cell are dead.
-describe.each([[1], [519296986], [FRESH_SEED]])('a grid of many cells (seed %i)', (seed) => {
+describe.each([[1], [519296986], [SEED]])('a grid of many cells (seed %i)', (seed) => {
   test('answers exactly, keeping a part of it at each node, by a layout that all came to', async () => {
     const grid = await settledGrid(seed)
     const states = grid.up().map((discovery) => discovery.selectionState)

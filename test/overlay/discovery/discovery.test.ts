@@ -2,7 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { RoostError, type FindResult, type NodeInfo, type PeerId } from '../../../overlay/index.ts'
 import { decode, encode } from '../../../node/codec/index.ts'
 import { uniformLatency } from '../../../sim/engine/index.ts'
-import { componentSizes, FRESH_SEED, Grid } from './grid.ts'
+import { componentSizes, Grid } from './grid.ts'
+import { SEED } from '../../support/seed.ts'
 
 const LAN = uniformLatency({ minMs: 0.2, maxMs: 3 })
 const FIND = { timeoutMs: 10_000 }
@@ -365,8 +366,8 @@ describe('a few hundred nodes', () => {
   })
 })
 
-test(`any run: after crashes, restarts and loss one grid answers, and nobody wrongly (ROOST_SEED=${FRESH_SEED} npx vitest run test/overlay/discovery)`, async () => {
-  const grid = await settled({ seed: FRESH_SEED, count: 24, passage: { encode, decode } })
+test(`any run: after crashes, restarts and loss one grid answers, and nobody wrongly (ROOST_SEED=${SEED} npx vitest run test/overlay/discovery)`, async () => {
+  const grid = await settled({ seed: SEED, count: 24, passage: { encode, decode } })
   const { simulation } = grid
   for (const discovery of grid.up()) discovery.offer('test', () => ({ FreeCores: 2 }))
   simulation.network.lossShare = 0.02

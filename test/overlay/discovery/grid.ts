@@ -11,7 +11,6 @@ import {
 import { Simulation, type Disk, type SimulationOptions } from '../../../sim/engine/index.ts'
 
 /** The seed of runs that are new each time: given to replay one, or drawn. */
-export const FRESH_SEED = Number(process.env['ROOST_SEED'] ?? Math.floor(Math.random() * 2 ** 32))
 
 export interface GridOptions extends Omit<SimulationOptions, 'seed' | 'replay'> {
   readonly seed?: number

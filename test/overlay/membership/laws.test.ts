@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest'
 import { MEMBERSHIP_DEFAULTS, type PeerId } from '../../../overlay/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { addGroup } from './group.ts'
+import { SEED } from '../../support/seed.ts'
 
-const FRESH_SEED = Number(process.env['ROOST_SEED'] ?? Math.floor(Math.random() * 2 ** 32))
-const REPLAY = `ROOST_SEED=${FRESH_SEED} npx vitest run test/overlay/membership/laws.test.ts`
+const REPLAY = `ROOST_SEED=${SEED} npx vitest run test/overlay/membership/laws.test.ts`
 const COUNT = 30
 
 /** Whom any other takes for dead though it is up, and since when. */
@@ -43,7 +43,7 @@ function slandered(simulation: Simulation): { ids: readonly PeerId[]; slanders: 
 describe('who lives', () => {
   test(`law: is never dead to anybody for long, at up to 20 % loss (${REPLAY})`, async () => {
     for (const lossShare of [0.05, 0.1, 0.2]) {
-      const simulation = new Simulation({ seed: FRESH_SEED, lossShare, replay: REPLAY })
+      const simulation = new Simulation({ seed: SEED, lossShare, replay: REPLAY })
       const { slanders } = slandered(simulation)
       await simulation.run(180_000)
       slanders.end(simulation.nowMs)
@@ -54,7 +54,7 @@ describe('who lives', () => {
   })
 
   // With the first seed one node hears of a suspicion, and gossip never brings it the refutation.
-  test.each([991579049, FRESH_SEED])('is not taken for dead by nodes that are slow (seed %i)', async (seed) => {
+  test.each([991579049, SEED])('is not taken for dead by nodes that are slow (seed %i)', async (seed) => {
     const simulation = new Simulation({ seed, lossShare: 0.01, replay: REPLAY })
     const { ids, slanders } = slandered(simulation)
     const slow = ids.slice(0, 3)
@@ -67,7 +67,7 @@ describe('who lives', () => {
   test.each(['held', 'lost'] as const)(
     'is not taken for dead by nodes that stand still again and again (%s)',
     async (network) => {
-      const simulation = new Simulation({ seed: FRESH_SEED, lossShare: 0.01, replay: REPLAY })
+      const simulation = new Simulation({ seed: SEED, lossShare: 0.01, replay: REPLAY })
       const { ids, slanders } = slandered(simulation)
       const still = ids.slice(0, 3)
       for (let turn = 0; turn < 12; turn++) {
@@ -100,6 +100,6 @@ test(`law: who is killed is dead to all within the bound (${REPLAY})`, async () 
             ]),
           )
     }),
-    { numRuns: 10, seed: FRESH_SEED | 0 },
+    { numRuns: 10, seed: SEED | 0 },
   )
 })

@@ -3,12 +3,12 @@ import { RoostError } from '../../../overlay/index.ts'
 import { PROFILES } from './faults.ts'
 import { PLANTED, type PlantedBug } from './planted.ts'
 import { turmoil } from './turmoil.ts'
+import { SEED } from '../../support/seed.ts'
 
 /** About 20 ms of processor time each. `scripts/replica-seeds.ts` runs as many as one likes. */
 const SEEDS_COUNT = 1_200
 const SEEDS_AT_ONCE = 200
 const FRESH_COUNT = 60
-const FRESH_SEED = Math.floor(Date.now() / 1_000) % 1_000_000_000
 
 describe('a group under loss, doubling, crashes that tear its disks, partitions, pauses, drifting clocks and changes of members', () => {
   const firsts = Array.from({ length: SEEDS_COUNT / SEEDS_AT_ONCE }, (_, index) => index * SEEDS_AT_ONCE)
@@ -20,7 +20,7 @@ describe('a group under loss, doubling, crashes that tear its disks, partitions,
   )
 
   test('so it is for fresh seeds', async () => {
-    for (let seed = FRESH_SEED; seed < FRESH_SEED + FRESH_COUNT; seed++) await told(seed)
+    for (let seed = SEED; seed < SEED + FRESH_COUNT; seed++) await told(seed)
   })
 
   test('the same seed is the same run', async () => {

@@ -38,7 +38,7 @@ beforeAll(async () => {
   )
   await allOffer()
   await grid.command(USER, (context) => makeVolume(context, 'home', {}))
-}, 120_000)
+})
 afterAll(async () => {
   await grid.end()
   disk?.unmount()
@@ -147,7 +147,7 @@ test('a repair goes on when a store is killed in the middle of it, and ends when
     const copy = await grid.fetchOf(USER)(`/xfs/volumes/home/objects/${ids[2]}/${hash}`)
     expect(large.subarray(at * MIB, (at + 1) * MIB).equals(await copy.bytes())).toBe(true)
   }
-}, 180_000)
+})
 
 /** Something happens before the last MiBs: by then more have been taken than a writer holds, so that the first are on their stores. */
 function interrupted(bytes: Buffer, happen: () => unknown): ReadableStream<Uint8Array> {

@@ -45,7 +45,7 @@ beforeAll(async () => {
   writeFileSync(join(home, 'tree/below/empty'), '')
   writeFileSync(join(home, 'tree/below/zeros'), Buffer.alloc(3_000_000))
   symlinkSync('below/zeros', join(home, 'tree/link'))
-}, 120_000)
+})
 afterAll(async () => {
   rmSync(home, { recursive: true, force: true })
   await grid.end()

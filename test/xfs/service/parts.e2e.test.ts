@@ -24,7 +24,7 @@ beforeAll(async () => {
   // Its user is known to the volume from here on.
   writeFileSync(join(home, 'empty'), '')
   await at(2, (context) => append(context, [join(home, 'empty')], 'home:/known'))
-}, 120_000)
+})
 afterAll(async () => {
   rmSync(home, { recursive: true, force: true })
   await grid.end()

@@ -5,13 +5,13 @@ import { EVENT_BYTES_MAX, TOPICS, TOPICS_COUNT, topicOf } from '../../../../node
 import type { Plain } from '../../../../overlay/index.ts'
 import { JobGrid, USER } from '../job-grid.ts'
 import { FINALLY } from '../../../../sim/jobs/index.ts'
+import { SEED } from '../../../support/seed.ts'
 
 /** As many as a busy grid has: 1,000 jobs of 10 users on 20 nodes, each of them watched by one node, over pub/sub that loses and doubles. */
 
 const NODE_COUNT = 20
 const USERS = [...'ABCDEFGHJK'].map((letter) => USER.slice(0, -1) + letter)
 const JOB_COUNT = 1_000
-const SEED = Number(process.env['ROOST_SEED'] ?? 20_261)
 
 /** What gossipsub keeps for a peer, by its own count: the length of each topic and so much beside it (17.1.1). */
 const TOPIC_BYTES_MAX = 1_048_576

@@ -26,7 +26,7 @@ beforeAll(async () => {
   grid = await LiveGrid.start(1, () => {})
   await grid.command(1, (context) => makeVolume(context, 'home', {}))
   await grid.fetchOf(1)('/xfs/files/home/large', { method: 'PUT', body: large })
-}, 120_000)
+})
 afterAll(async () => {
   vi.unstubAllEnvs()
   await grid.end()

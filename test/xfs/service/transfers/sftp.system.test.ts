@@ -20,7 +20,7 @@ describe.skipIf(!hasSshd)('another host, by sftp (needs sshd)', () => {
     host = await startSshd()
     process.env['PATH'] = `${host.path}:${path}`
     site = new SftpSite(accountOf(new URL(host.url)))
-  }, 30_000)
+  })
   afterAll(() => {
     process.env['PATH'] = path
     site.close()

@@ -36,7 +36,7 @@ beforeAll(async () => {
   await command((context) => makeVolume(context, 'home', {}))
   await command((context) => makeVolume(context, 'other', {}))
   await command((context) => put(context, [join(home, 'large'), join(home, 'tree')], 'home:/', { recursive: true }))
-}, 120_000)
+})
 afterAll(async () => {
   process.env['PATH'] = path
   await grid.end()
