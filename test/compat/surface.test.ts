@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest'
+import { readRecording, removedEntries } from './recording.ts'
+import { CURRENT } from './release.ts'
+import { STATIC_SURFACE } from './static-surface.ts'
+import { listTypeEdges, removedTypePaths } from './type-graph.ts'
+
+test.each(Object.entries(STATIC_SURFACE))('keeps every released entry of %s', async (name, list) => {
+  expect(removedEntries(name, await list(CURRENT))).toEqual([])
+})
+
+test('keeps the released exports and every member that they lead to', () => {
+  expect(removedTypePaths(readRecording('exports'), listTypeEdges(CURRENT))).toEqual([])
+})
+
+test('still exports the released values of roost-grid/client at run time', async () => {
+  const names = readRecording('exports').flatMap((edge) => /roost-grid\/client value (\w+)/.exec(edge)?.[1] ?? [])
+  expect(names).toContain('connect')
+  expect(Object.keys(await import('../../client.ts'))).toEqual(expect.arrayContaining(names))
+})
