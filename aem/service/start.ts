@@ -164,8 +164,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   checkpoints.tend(env).catch(() => {})
 
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
-  const stopOffering = host.nodes.offer('aem', () => ({
-    ...offerOf(service, launcher),
+  const stopOffering = host.nodes.offer('aem', (measured = {}) => ({
+    ...offerOf(service, launcher, measured),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))
   offerMetrics(host, service, growth)
@@ -300,11 +300,17 @@ function capacityOf({ config }: Host, launcher: BackEnd): Capacity {
   }
 }
 
-/** What is free has neither been promised by this node nor taken by others, where these use the same cluster. */
-function offerOf(service: JobService, launcher: BackEnd): Attributes {
+/**
+ * Returns the job plugin's dynamic attributes. A resource is free if it is neither allocated to a unit nor in use. Use is
+ * reported by the batch system if there is one, and otherwise `measured` on this machine.
+ *
+ * Searches therefore prefer nodes whose memory is really free. A node's queue admits units by allocation alone, so a job
+ * that requests all of a machine's memory still starts.
+ */
+function offerOf(service: JobService, launcher: BackEnd, measured: Attributes): Attributes {
   const promised = service.attributes()
   const given = launcher.attributes()
-  const least = (name: string): number => Math.min(promised[name]!, Number(given[name] ?? Infinity))
+  const least = (name: string): number => Math.min(promised[name]!, Number(given[name] ?? measured[name] ?? Infinity))
   const free = { FreeCores: least('FreeCores'), FreeMemory: least('FreeMemory') }
   return { ...promised, ...given, ...free, ...(free.FreeCores > 0 && { WaitTime: 0 }) }
 }

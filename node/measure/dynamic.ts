@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs'
-import { freemem, loadavg } from 'node:os'
+import { loadavg } from 'node:os'
 import type { Attributes } from '../../overlay/index.ts'
+import { measureFreeMemory } from './free-memory.ts'
 
 export interface DynamicOptions {
   /** Where sandboxes live; it exists. */
@@ -14,8 +15,7 @@ export function measureDynamic({ dataDir, production }: DynamicOptions): Attribu
   const disk = statfsSync(dataDir)
   return {
     Load: loadavg()[0]!,
-    // Within the cgroup's limit, and within what the machine has with the caches that its kernel would give up.
-    FreeMemory: Math.min(process.availableMemory(), freemem()),
+    FreeMemory: measureFreeMemory(),
     FreeDisk: disk.bavail * disk.bsize,
     Production: production,
   }

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
+import { readSystemFile } from './system-file.ts'
 
 /** Bytes of memory, and with swap, that this process may use: what its cgroup allows where that is less than the machine's. */
 export function measureMemory(): { Memory: number; VirtualMemory: number } {
@@ -9,20 +9,12 @@ export function measureMemory(): { Memory: number; VirtualMemory: number } {
 }
 
 function swapBytes(): number {
-  const match = /^SwapTotal:\s+(\d+) kB$/m.exec(readOr('', '/proc/meminfo'))
+  const match = /^SwapTotal:\s+(\d+) kB$/m.exec(readSystemFile('/proc/meminfo'))
   return match ? Number(match[1]) * 1024 : 0
 }
 
 /** cgroup v2 as a container sees its own: `max`, or bytes. */
 function cgroupSwapBytes(): number {
-  const limit = readOr('max', '/sys/fs/cgroup/memory.swap.max').trim()
+  const limit = readSystemFile('/sys/fs/cgroup/memory.swap.max').trim() || 'max'
   return limit === 'max' ? Infinity : Number(limit)
-}
-
-function readOr(otherwise: string, file: string): string {
-  try {
-    return readFileSync(file, 'utf8')
-  } catch {
-    return otherwise
-  }
 }

@@ -378,7 +378,7 @@ class MountedDiscovery implements Discovery {
     return () => void listeners.delete(own)
   }
 
-  offer(source: string, read: () => Attributes): () => void {
+  offer(source: string, read: (earlier: Attributes) => Attributes): () => void {
     const stop = this.#offers.add(source, read)
     this.#measure()
     return stop

@@ -115,7 +115,7 @@ export interface Nodes {
   watch(listener: (node: NodeInfo) => void): () => void
   /**
    * Adds dynamic attributes, asked for at each query: `offer('aem', () => ({ FreeCores: 3 }))`. Static ones, as `Cores`, take the place of what was
-   * measured. Returns how to stop.
+   * measured. `read` receives the attributes of the sources that were added before it, and overrides them. Returns how to stop.
    */
-  offer(source: string, read: () => Readonly<Record<string, AttributeValue>>): () => void
+  offer(source: string, read: (earlier?: Attributes) => Readonly<Record<string, AttributeValue>>): () => void
 }

@@ -5,7 +5,7 @@ const SOURCE_COUNT_MAX = 64
 
 interface Source {
   readonly name: string
-  readonly read: () => Attributes
+  readonly read: (earlier: Attributes) => Attributes
   /** What it gave last, with all that those before it gave. */
   last: Attributes
 }
@@ -25,7 +25,7 @@ export class Offers {
   }
 
   /** Returns how to take it back. */
-  add(name: string, read: () => Attributes): () => void {
+  add(name: string, read: (earlier: Attributes) => Attributes): () => void {
     const source = { name, read, last: NONE }
     if (this.#sources.size >= SOURCE_COUNT_MAX) this.#sources.delete(this.#sources.values().next().value!)
     this.#sources.add(source)
@@ -37,7 +37,7 @@ export class Offers {
     let all = NONE
     for (const source of this.#sources) {
       try {
-        const unchecked = { ...all, ...source.read() }
+        const unchecked = { ...all, ...source.read(all) }
         if (!equalAttributes(unchecked, source.last)) source.last = checkAttributes(unchecked)
         all = source.last
       } catch (cause) {
