@@ -2,6 +2,7 @@ import { parseDurationMs, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_WORDS } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
+import { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
 import { ask, pause } from './daemon.ts'
 import { ago, shortId } from './format.ts'
 import { Screen } from './screen.ts'
@@ -24,9 +25,8 @@ export async function list(context: CommandContext, options: ListOptions): Promi
   if (options.watch) return watchList(context, query, options)
   const reply = await ask<JobList>(context, `/jobs?${query}`)
   context.output.document(reply)
-  if (reply.jobs.length === 0) context.output.line(emptyText(options))
-  else show(context, reply.jobs)
-  tellGaps(context, reply)
+  showList(context, reply, options)
+  requireCoverage(context, reply, 'the job list')
 }
 
 async function queryOf(context: CommandContext, options: ListOptions): Promise<URLSearchParams> {
@@ -78,22 +78,27 @@ function isoMs(text: string): number {
 async function watchList(context: CommandContext, query: URLSearchParams, options: ListOptions): Promise<void> {
   const screen = new Screen(context.output)
   let before: ReadonlyMap<string, string> | undefined
+  let gapsBefore = '[]'
   for (;;) {
     const reply = await ask<JobList>(context, `/jobs?${query}`)
-    const now = new Map(reply.jobs.map((job) => [job.id, `${job.state}: ${job.reason}`]))
+    const gaps = JSON.stringify(reply.unreached)
+    // A job that is missing from a degraded list may still exist, so it keeps its last known state.
+    const now = new Map(reply.isDegraded ? before : undefined)
+    for (const job of reply.jobs) now.set(job.id, `${job.state}: ${job.reason}`)
     const changed = reply.jobs.filter((job) => before?.get(job.id) !== now.get(job.id))
     const gone = [...(before?.keys() ?? [])].filter((id) => !now.has(id))
-    if (before === undefined || changed.length > 0 || gone.length > 0) context.output.record(reply)
+    if (before === undefined || changed.length > 0 || gone.length > 0 || gaps !== gapsBefore)
+      context.output.record(reply)
     if (screen.isTerminal || before === undefined) {
       screen.begin()
-      if (reply.jobs.length === 0) context.output.line(emptyText(options))
-      else show(context, reply.jobs)
-      tellGaps(context, reply)
+      showList(context, reply, options)
     } else {
       if (changed.length > 0) screen.begin()
       if (changed.length > 0) show(context, changed)
       for (const id of gone) context.output.line(`${shortId(id)} is no longer one of these`)
     }
+    if (screen.isTerminal || gaps !== gapsBefore) warnUnreached(context, reply)
+    gapsBefore = gaps
     before = now
     await pause(WATCH_MS, context.signal)
   }
@@ -118,10 +123,10 @@ function emptyText({ all, state }: ListOptions): string {
   return all || state !== undefined ? 'no jobs' : 'no jobs wait or run; `roost ps --all` lists those that have ended'
 }
 
-function tellGaps({ output }: CommandContext, { unreached, isWhole }: JobList): void {
-  for (const { node, reason } of unreached)
-    output.progress(`node ${shortId(node)} was not asked for its jobs: ${reason}`)
-  if (!isWhole) output.progress('there are more jobs; these are the newest')
+function showList(context: CommandContext, reply: JobList, options: ListOptions): void {
+  if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
+  else show(context, reply.jobs)
+  if (!reply.isWhole) context.output.progress('there are more jobs; these are the newest')
 }
 
 /** The key id of who runs this command. Nothing is sent: the signature is thrown away. */

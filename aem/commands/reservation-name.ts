@@ -2,6 +2,7 @@ import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isJobId } from '../protocol/index.ts'
 import type { Job, JobList } from '../service/index.ts'
+import { requireCoverage } from './coverage.ts'
 import { ask, showJob } from './daemon.ts'
 import { shortId } from './format.ts'
 
@@ -36,9 +37,11 @@ export async function withReservation(context: CommandContext, raw: Plain): Prom
 /** A name stands for a reservation before the beginning of an id does. */
 async function idOf(context: CommandContext, text: string): Promise<string> {
   if (isJobId(text)) return text
-  const { jobs } = await ask<JobList>(context, '/jobs?reserved=true')
+  const { jobs, ...coverage } = await ask<JobList>(context, '/jobs?reserved=true')
   const [named, other] = jobs.filter(({ name }) => name === text)
   if (other !== undefined)
     throw new RoostError('ID_AMBIGUOUS', `several reservations are called ${text}`, { hint: 'name it by its id' })
+  if (named === undefined && !jobs.some(({ id }) => id.startsWith(text)))
+    requireCoverage(context, coverage, 'the reservation list')
   return named?.id ?? text
 }

@@ -2,6 +2,7 @@ import { parseDurationMs, RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isFinal, readDescription } from '../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../service/index.ts'
+import { reportEmpty, requireCoverage } from './coverage.ts'
 import { ask, jobEvents } from './daemon.ts'
 import { shortId } from './format.ts'
 import { findReservation } from './reservation-name.ts'
@@ -44,9 +45,9 @@ export async function createReservation(context: CommandContext, options: Reserv
 export async function listReservations(context: CommandContext, { all }: { readonly all?: true }): Promise<void> {
   const { output } = context
   const reply = await ask<JobList>(context, `/jobs?reserved=true&all=${all === true}`)
-  output.document({ reservations: reply.jobs, unreached: reply.unreached, isWhole: reply.isWhole })
-  if (reply.jobs.length === 0) return output.line('nothing is reserved')
-  const rows = reply.jobs.map((one) => ({
+  const { jobs: reservations, ...coverage } = reply
+  output.document({ reservations, ...coverage })
+  const rows = reservations.map((one) => ({
     id: shortId(one.id),
     name: one.name,
     state: stateOf(one),
@@ -55,7 +56,9 @@ export async function listReservations(context: CommandContext, { all }: { reado
     until: isoText(one.reserved!.untilMs),
     owner: shortId(one.owner),
   }))
-  output.table(rows, ['id', 'name', 'state', 'nodes', 'from', 'until', 'owner'])
+  if (rows.length === 0) reportEmpty(context, coverage, 'nothing is reserved')
+  else output.table(rows, ['id', 'name', 'state', 'nodes', 'from', 'until', 'owner'])
+  requireCoverage(context, coverage, 'the reservation list')
 }
 
 /** `roost reserve show RESERVATION` */

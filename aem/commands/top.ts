@@ -2,6 +2,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { parseDurationMs, RoostError } from '../../overlay/index.ts'
 import { cpuMsOf } from '../protocol/index.ts'
 import type { Top } from '../service/index.ts'
+import { requireCoverage, warnUnreached } from './coverage.ts'
 import { ask, linesOf } from './daemon.ts'
 import { duration, shortId, sizeText } from './format.ts'
 import { Screen } from './screen.ts'
@@ -21,7 +22,8 @@ export async function top(context: CommandContext, { every, once }: TopOptions):
   if (once || (!screen.isTerminal && every === undefined)) {
     const seen = await ask<Top>(context, '/top')
     output.document(seen)
-    return show(context, seen)
+    show(context, seen)
+    return requireCoverage(context, seen, 'the machine list')
   }
   const { body } = await context.fetch(`http://roost/aem/top/stream?everyMs=${everyMs}`, { signal: context.signal })
   for await (const line of linesOf(body)) {
@@ -29,13 +31,14 @@ export async function top(context: CommandContext, { every, once }: TopOptions):
     output.record(seen)
     screen.begin()
     show(context, seen)
+    warnUnreached(context, seen)
   }
 }
 
 const EVERY_MS = 2_000
 
 /** Units that take most of the processors come first. */
-function show({ output }: CommandContext, { nodes, unreached }: Top): void {
+function show({ output }: CommandContext, { nodes }: Top): void {
   const machines = nodes.map(({ id, name, cores, busyCores, load, memoryBytes, freeMemoryBytes, units }) => ({
     node: name || shortId(id),
     cores,
@@ -65,5 +68,4 @@ function show({ output }: CommandContext, { nodes, unreached }: Top): void {
     time: startedAtMs === undefined ? '' : duration(Date.now() - startedAtMs),
   }))
   if (rows.length > 0) output.table(rows, Object.keys(rows[0]!))
-  for (const { node, reason } of unreached) output.progress(`node ${shortId(node)} does not say how it does: ${reason}`)
 }

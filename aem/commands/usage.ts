@@ -2,6 +2,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { FORMAT_NAMES, GROUPINGS } from '../accounting/index.ts'
 import type { UsageSums } from '../service/index.ts'
+import { reportEmpty, requireCoverage } from './coverage.ts'
 import { ask, jobName, linesOf } from './daemon.ts'
 import { shortId, sizeText } from './format.ts'
 import { ownId, pastMs } from './list.ts'
@@ -25,9 +26,9 @@ export async function usage(context: CommandContext, options: UsageOptions): Pro
   const by = oneOf('--by', options.by ?? 'user', GROUPINGS)
   const sums = await ask<UsageSums>(context, `/usage?by=${by}&${query}`)
   output.document(sums)
-  if (sums.totals.length === 0) output.line('nothing that ran there has ended')
+  if (sums.totals.length === 0) reportEmpty(context, sums, 'nothing that ran there has ended')
   else show(context, by, sums.totals)
-  for (const { node, reason } of sums.unreached) tellUnreached(context, node, reason)
+  requireCoverage(context, sums, 'the usage report')
 }
 
 async function queryOf(
@@ -37,15 +38,15 @@ async function queryOf(
   const query = new URLSearchParams()
   if (user !== undefined) query.set('user', user === 'me' ? await ownId(context) : user)
   if (job !== undefined) query.set('job', decodeURIComponent(jobName(context, job)))
-  if (node !== undefined) query.set('node', await nodeId(context, node))
+  if (node !== undefined) query.set('node', (await fetchNode(context, node)).id)
   if (since !== undefined) query.set('fromMs', String(pastMs('--since', since)))
   if (until !== undefined) query.set('untilMs', String(pastMs('--until', until)))
   return query
 }
 
-async function nodeId(context: CommandContext, name: string): Promise<string> {
+async function fetchNode(context: CommandContext, name: string): Promise<{ id: string; name: string }> {
   const response = await context.fetch(`http://roost/nodes/${encodeURIComponent(name)}`)
-  return ((await response.json()) as { readonly id: string }).id
+  return (await response.json()) as { id: string; name: string }
 }
 
 function oneOf(option: string, value: string, known: readonly string[]): string {
@@ -60,8 +61,11 @@ async function writeRecords(context: CommandContext, format: string, query: URLS
   const response = await context.fetch(`http://roost/aem/usage/records?format=${format}&${query}`)
   if (output.json) for await (const line of linesOf(response.body)) output.record(JSON.parse(line))
   else for await (const bytes of response.body ?? []) output.write('stdout', bytes)
-  const unreached = response.headers.get('roost-unreached') ?? ''
-  for (const node of unreached.split(',').filter((id) => id !== '')) tellUnreached(context, node, 'it did not answer')
+  const ids = (response.headers.get('roost-unreached') ?? '').split(',').filter((id) => id !== '')
+  const unreached = await Promise.all(
+    ids.map(async (node) => ({ node, name: await nodeName(context, node), reason: 'it did not answer' })),
+  )
+  requireCoverage(context, { unreached, isDegraded: response.headers.has('roost-degraded') }, 'the usage report')
 }
 
 function show({ output }: CommandContext, by: string, totals: UsageSums['totals']): void {
@@ -93,6 +97,10 @@ function timeText(ms: number): string {
     : `${Math.floor(seconds / 3_600)}h${two((seconds / 60) % 60)}m`
 }
 
-function tellUnreached({ output }: CommandContext, node: string, reason: string): void {
-  output.progress(`node ${shortId(node)} was not asked for what it knows: ${reason}`)
+/** Returns a node's name, or its short id if the daemon no longer knows the node. */
+function nodeName(context: CommandContext, id: string): Promise<string> {
+  return fetchNode(context, id).then(
+    ({ name }) => name,
+    () => shortId(id),
+  )
 }

@@ -222,3 +222,4 @@ export {
   type UnitWait,
 } from './why/index.ts'
 export { isPassing } from './worker/index.ts'
+export { describeUnavailableLog, type JobLogStatus } from './log/index.ts'

@@ -13,3 +13,4 @@ export type {
 } from './http/index.ts'
 export type { JobApp } from './routes/index.ts'
 export { startJobs } from './start.ts'
+export type { Coverage } from './peers/index.ts'

@@ -20,6 +20,7 @@ import { elementEvents } from './element-log.ts'
 import { boardNameOf, BOARDS_KIND, type BoardHost, type ControllerHost, type GroupOfBoard } from './group.ts'
 import { BoardKeeper, type BoardReplica } from './leader-watcher.ts'
 import type { LoneJobs } from './local-store.ts'
+import { describeUnavailableLog, type JobLogStatus } from './log-status.ts'
 import { oddUpTo, OwnBoard } from './own-group.ts'
 import { boardReply, inAppends, JobBoard, type BoardHears } from './replicated-log.ts'
 
@@ -174,13 +175,35 @@ export class Boards {
     for (;;) {
       const holder = this.#holder()
       if (holder !== undefined) return holder
-      if (host.runtime.nowMs > untilMs)
-        throw new RoostError('GROUP_UNREACHABLE', 'nobody controls the jobs of this node at the moment', {
-          certain: true,
-          hint: 'most of the nodes that keep them must be there: `roost nodes` shows who is away',
-        })
+      if (host.runtime.nowMs > untilMs) throw this.#unavailableError()
       await this.#env!.sleep(POLL_MS)
     }
+  }
+
+  #unavailableError(): RoostError {
+    const { host } = this.#dependencies
+    const replicas = this.#ownBoard.group?.configuration.voters.map(({ peer }) => peer) ?? []
+    return new RoostError('GROUP_UNREACHABLE', describeUnavailableLog({ home: host.self, replicas }, host), {
+      certain: true,
+      hint: 'start the machines that are down (see `roost nodes`), then try again',
+    })
+  }
+
+  /** Returns the status of every job log that has a replica on this node. Works without a quorum. */
+  statuses(): JobLogStatus[] {
+    const { host, service } = this.#dependencies
+    return host.groups.list().flatMap(({ kind, name, configuration, leader }) => {
+      if (kind !== BOARDS_KIND) return []
+      const replicas = configuration.voters.map(({ peer }) => peer)
+      const home = this.#boards.get(name)?.head?.mandate.home ?? replicas.find((peer) => this.#nameOf(peer) === name)
+      if (home === undefined) return []
+      return {
+        home,
+        replicas,
+        hasLeader: leader !== undefined,
+        isControlled: service.tenures.some((tenure) => tenure.home === home),
+      }
+    })
   }
 
   /** Has the board made, and waits for that for a moment once. */

@@ -38,9 +38,9 @@ export async function findController(jobId: JobId, world: JobWorld, ports: Searc
     await world.sleep(LOOK_AGAIN_MS)
   } while (runtime.nowMs < untilMs)
   if (!search.isKept) throw new RoostError('JOB_NOT_FOUND', `no node that answers controls job ${jobId}`)
-  throw new RoostError('GROUP_UNREACHABLE', `job ${jobId} is there, but nobody controls it at the moment`, {
+  throw new RoostError('GROUP_UNREACHABLE', `job ${jobId} exists, but its job log has no leader`, {
     certain: true,
-    hint: 'most of the nodes that keep it must be there; try again in a moment',
+    hint: 'a majority of its replicas must be up; `roost ps` names the machines that are down',
   })
 }
 

@@ -189,7 +189,9 @@ export class Jobs {
   }
 
   async list(query: JobListQuery, { caller }: Asking): Promise<JobList> {
-    const { service, controllers, archive } = this.#dependencies
+    const { service, controllers, archive, boards } = this.#dependencies
+    await boards.takenUp()
+    const logs = boards.statuses()
     const own = service.views().filter(filterJobs(query)).map(summaryOf)
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.of(query.user)
@@ -200,7 +202,7 @@ export class Jobs {
     const mayBeArchived = !query.prefix && hasEndedOnes(query) && archive.lastEndMs >= (query.sinceMs ?? 0)
     return {
       jobs: jobs.slice(0, JOBS_LISTED_MAX),
-      unreached,
+      ...(isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)),
       isWhole: jobs.length <= JOBS_LISTED_MAX && !mayBeArchived && answers.every(({ list }) => list.isWhole),
       ...(isAsked && query.prefix && { kept: await this.#kept(query.prefix) }),
     }

@@ -1,11 +1,11 @@
 import { availableParallelism, cpus, freemem, loadavg, totalmem } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Nodes } from '../../../overlay/contract/index.ts'
-import { asRoostError, type PeerId } from '../../../overlay/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
 import { CONTROLLERS_ASKED_MAX, type JobService } from '../../protocol/index.ts'
 import { boundedJson, topSchema, type Top, type TopNode } from '../http/index.ts'
-import type { Controllers } from '../peers/index.ts'
+import { unreachedNode, type Controllers } from '../peers/index.ts'
 import type { Asking } from './jobs.ts'
 
 /** How long nodes have to say how they do: who does not, is told of as such, and asked again for the next look. */
@@ -20,7 +20,7 @@ export interface WatchDependencies {
   readonly nodes: Pick<Nodes, 'get'>
   readonly service: Pick<JobService, 'running'>
   readonly launcher: Pick<BackEnd, 'readings' | 'usageOf'>
-  readonly controllers: Pick<Controllers, 'of' | 'ask'>
+  readonly controllers: Pick<Controllers, 'of' | 'ask' | 'nodeCoverage'>
 }
 
 /** How the machines and the units on them do at this moment. */
@@ -63,10 +63,10 @@ export class Watch {
     const [own, answers] = await Promise.all([this.#own(), Promise.allSettled(asking)])
     const nodes = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
     const unreached = answers.flatMap((answer, index) =>
-      answer.status === 'rejected' ? [{ node: asked[index]!, reason: asRoostError(answer.reason).message }] : [],
+      answer.status === 'rejected' ? [unreachedNode(asked[index]!, answer.reason)] : [],
     )
     const notAsked = others.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'not asked: too many nodes' }))
-    return { nodes: [own, ...nodes], unreached: [...unreached, ...notAsked] }
+    return { nodes: [own, ...nodes], ...controllers.nodeCoverage([...unreached, ...notAsked]) }
   }
 
   async #own(): Promise<TopNode> {

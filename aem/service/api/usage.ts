@@ -1,9 +1,9 @@
-import { asRoostError, RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
+import { RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
 import { RECORD_FORMATS, recordFromJson, Totals, type FormatName, type RecordFormat } from '../../accounting/index.ts'
 import { CONTROLLERS_ASKED_MAX, isTrueRecord, type UsageRecord } from '../../protocol/index.ts'
 import type { UsageLedger } from '../../store/index.ts'
 import { boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
-import type { Controllers } from '../peers/index.ts'
+import { unreachedNode, type Controllers, type Coverage } from '../peers/index.ts'
 import type { Asking } from './jobs.ts'
 
 /** How long the other nodes have to begin with what they have, and to come to its end. */
@@ -16,7 +16,7 @@ const AT_ONCE_COUNT = 50
 
 export interface UsageDependencies {
   readonly ledger: UsageLedger
-  readonly controllers: Pick<Controllers, 'of' | 'ask'>
+  readonly controllers: Pick<Controllers, 'of' | 'ask' | 'nodeCoverage'>
   readonly crypto: Pick<Crypto, 'verify'>
   /** Fingerprint of the grid's authority. */
   readonly vo: string
@@ -39,7 +39,7 @@ export class UsageAccounts {
     const { records, unreached } = await this.#ask(query, asking)
     const totals = new Totals(by)
     for await (const record of records) totals.add(record)
-    return { totals: totals.list(), unreached }
+    return { totals: totals.list(), ...this.#dependencies.controllers.nodeCoverage(unreached) }
   }
 
   /** The records themselves, as they are read. A node that is asked by another one gives what it has itself. */
@@ -47,10 +47,12 @@ export class UsageAccounts {
     query: UsageQuery,
     format: FormatName,
     asking: Asking,
-  ): Promise<{ type: string; body: ReadableStream<Uint8Array>; unreached: Unreached }> {
+  ): Promise<{ type: string; body: ReadableStream<Uint8Array> } & Coverage> {
     const { records, unreached } = await this.#ask(query, asking)
     const written = writtenAs(wholeOf(records, unreached), RECORD_FORMATS[format], this.#dependencies.vo)
-    return { type: RECORD_FORMATS[format].type, unreached: [...unreached], body: ReadableStream.from(written) }
+    const coverage =
+      asking.caller.via === 'peer' ? { unreached: [] } : this.#dependencies.controllers.nodeCoverage(unreached)
+    return { type: RECORD_FORMATS[format].type, ...coverage, body: ReadableStream.from(written) }
   }
 
   async #ask(
@@ -64,11 +66,13 @@ export class UsageAccounts {
     const answers = await Promise.allSettled(
       asked.map((node) => this.#askNode(node, `/usage/records?${parameters}`, signal)),
     )
-    const unreached = nodes.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'not asked: too many nodes' }))
+    const unreached: Unreached = nodes
+      .slice(CONTROLLERS_ASKED_MAX)
+      .map((node) => ({ node, reason: 'not asked: too many nodes' }))
     const responses = new Map<PeerId, Response>()
     for (const [index, answer] of answers.entries())
       if (answer.status === 'fulfilled') responses.set(asked[index]!, answer.value)
-      else unreached.push({ node: asked[index]!, reason: asRoostError(answer.reason).message })
+      else unreached.push(unreachedNode(asked[index]!, answer.reason))
     return { records: this.#once(query, responses, unreached), unreached }
   }
 
@@ -105,7 +109,7 @@ export class UsageAccounts {
           yield record
         }
       } catch (thrown) {
-        unreached.push({ node, reason: asRoostError(thrown).message })
+        unreached.push(unreachedNode(node, thrown))
       }
   }
 }

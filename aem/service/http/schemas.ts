@@ -276,15 +276,34 @@ export const jobSummarySchema = z
   })
   .openapi('JobSummary')
 
+const unreachedNode = z.object({
+  node: peer,
+  name: z.string().optional(),
+  code: z
+    .string()
+    .optional()
+    .openapi({ description: 'The error code. Absent if the node was skipped or has shut down.' }),
+  reason: z.string(),
+})
+
+const isDegraded = z.boolean().optional().openapi({
+  description: 'True if at least half of the nodes are unreachable or, in a job list, if a job log has no leader.',
+})
+
 export const jobListSchema = z
   .object({
     jobs: z.array(jobSummarySchema),
-    unreached: z.array(z.object({ node: peer, reason: z.string() })).openapi({
+    isDegraded,
+    unreached: z.array(unreachedNode).openapi({
       description: 'Nodes that may control more of these jobs and could not be asked.',
     }),
     isWhole: z
       .boolean()
       .openapi({ description: 'False where there are more jobs than are listed; these are the newest.' }),
+    logs: z
+      .array(z.object({ home: peer, replicas: z.array(peer), hasLeader: z.boolean(), isControlled: z.boolean() }))
+      .optional()
+      .openapi({ description: 'Between nodes only: the job logs that the answering node replicates.' }),
     kept: z.array(jobId).optional().openapi({
       description: 'Between nodes, with a prefix: some ids that begin so, of jobs whose logs lie at who answers.',
     }),
@@ -478,7 +497,8 @@ export const usageSumsSchema = z
         writtenBytes: z.number(),
       }),
     ),
-    unreached: z.array(z.object({ node: peer, reason: z.string() })).openapi({
+    isDegraded,
+    unreached: z.array(unreachedNode).openapi({
       description: 'Nodes that may have more records and could not be asked.',
     }),
   })
@@ -517,7 +537,8 @@ export const topSchema = z
         ),
       }),
     ),
-    unreached: z.array(z.object({ node: peer, reason: z.string() })),
+    isDegraded,
+    unreached: z.array(unreachedNode),
   })
   .openapi('Top')
 

@@ -6,8 +6,10 @@ import {
   parseJobEvent,
   type JobEvent,
   type JobId,
+  type JobLogStatus,
   type JobService,
 } from '../../protocol/index.ts'
+import { jobCoverage, nodeCoverage, unreachedNode, type Coverage, type UnreachedNode } from './coverage.ts'
 import { boundedJson, boundedText, jobListSchema, type JobList, type JobListQuery } from '../http/index.ts'
 
 /** Jobs elsewhere whose controllers are remembered; beyond it the one that was found first is looked up again. */
@@ -114,7 +116,7 @@ export class Controllers {
   async list(
     query: Partial<JobListQuery>,
     nodes: readonly PeerId[],
-  ): Promise<{ answers: { node: PeerId; list: JobList }[]; unreached: { node: PeerId; reason: string }[] }> {
+  ): Promise<{ answers: { node: PeerId; list: JobList }[]; unreached: UnreachedNode[] }> {
     const parameters = new URLSearchParams()
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, String(value))
     const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
@@ -126,7 +128,7 @@ export class Controllers {
       }),
     )
     const unreached = results.flatMap((result, index) =>
-      result.status === 'rejected' ? [{ node: asked[index]!, reason: asRoostError(result.reason).message }] : [],
+      result.status === 'rejected' ? [unreachedNode(asked[index]!, result.reason)] : [],
     )
     return {
       answers: results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])),
@@ -135,6 +137,17 @@ export class Controllers {
         ...nodes.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'not asked: too many nodes' })),
       ],
     }
+  }
+
+  /** Returns what is missing from an answer that was collected from all live nodes, of which some `failed`. */
+  nodeCoverage(failed: readonly UnreachedNode[]): Coverage {
+    return nodeCoverage(failed, this.#host)
+  }
+
+  /** Returns what is missing from the result of `list`, given the job logs that this node replicates. */
+  jobCoverage({ answers, unreached }: Awaited<ReturnType<Controllers['list']>>, ownLogs: JobLogStatus[]): Coverage {
+    const reports = new Map(answers.map(({ node, list }) => [node, list.logs])).set(this.#host.self, ownLogs)
+    return jobCoverage(reports, unreached, this.#host)
   }
 
   /** The log of a job from this number on, as its controller has it; `CALL_TIMEOUT` where that takes too long. */

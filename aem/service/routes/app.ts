@@ -188,7 +188,8 @@ const routes = {
     method: 'get',
     path: '/usage/records',
     summary: 'The same record by record, each signed by the node that ran the unit',
-    description: 'Nodes that could not be asked are in the header `roost-unreached`, with commas between.',
+    description:
+      'The header `roost-unreached` lists unreachable nodes, separated by commas. `roost-degraded` is set if they are at least half of the grid.',
     request: { query: usageRecordsQuerySchema },
     responses: bytes('application/x-ndjson', 'Records, each once, in the format that was asked for'),
   }),
@@ -474,7 +475,8 @@ export function jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxC
     )
     .openapi(routes.usageRecords, async (context) => {
       const { format, ...query } = context.req.valid('query')
-      const { type, body, unreached } = await accounts.records(query, format, asking(context))
+      const { type, body, unreached, isDegraded } = await accounts.records(query, format, asking(context))
+      if (isDegraded) context.header('roost-degraded', 'true')
       context.header(UNREACHED_HEADER, unreached.map(({ node }) => node).join(','))
       return stream(context, type, body)
     })

@@ -65,6 +65,10 @@ export async function findApplications(session: Session, [where]: readonly strin
   const sorted = reply.applications.toSorted((one, other) => (one.name < other.name ? -1 : 1))
   const own = session.output.json || insideJob(session) !== undefined ? undefined : await ownerHere(session)
   session.output.table(rowsOf(sorted, own), ['name', 'owner', 'node', 'instance', 'endpoints', 'attributes'])
+  if (sorted.length === 0 && !reply.isComplete)
+    throw new RoostError('PEER_UNREACHABLE', 'no application found, but part of the directory did not answer in time', {
+      hint: 'raise --timeout, or see `roost nodes` for machines that are down',
+    })
   if (sorted.length === 0) session.output.progress(nothingFound(where))
   if (!reply.isComplete) session.output.progress('there may be more: raise --count or --timeout')
 }
