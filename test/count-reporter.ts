@@ -16,7 +16,7 @@ export default class CountReporter implements Reporter {
       for (const test of module.children.allTests()) {
         const { state } = test.result()
         if (state === 'passed' || state === 'failed') counts[state]++
-        else if (!process.env['ROOST_TEST_STRICT']) counts.skipped++
+        else if (!process.env['ROOST_TEST_STRICT'] || test.meta().isOptional) counts.skipped++
         else {
           counts.failed++
           console.log(`not run: ${module.relativeModuleId} > ${test.fullName}`)

@@ -11,6 +11,7 @@ import { Confinements } from '../../../aem/execution/confinement.ts'
 import { findProcessCheckpointers, PROCESS_CHECKPOINTERS } from '../../../aem/execution/process-checkpointers.ts'
 import { orderFor, temporaryDirectory } from '../execution/fixture.ts'
 import { Grid, statusOf, terminalAt } from './grid.ts'
+import { OPTIONAL } from '../../support/optional.ts'
 
 const found = findProcessCheckpointers()
 const tools = Object.keys(PROCESS_CHECKPOINTERS)
@@ -46,6 +47,7 @@ async function counting(tool: string, before = '') {
 for (const tool of tools)
   test.runIf(found.includes(tool))(
     `by ${tool} a program that knows nothing of it goes on elsewhere with its memory`,
+    OPTIONAL,
     async () => {
       const { id, at, steps, goesOn, end } = await counting(tool)
       await migrate(at.context, id, {})
@@ -60,6 +62,7 @@ for (const tool of tools)
 
 test.runIf(found.includes('criu'))(
   'a program that cannot be saved runs on, and who asked is told at once',
+  OPTIONAL,
   async () => {
     // CRIU takes along no more than a mebibyte of a file that was removed.
     const { id, at, goesOn, end } = await counting('criu', 'seq 1000000 >large; exec 5<large; rm large;')

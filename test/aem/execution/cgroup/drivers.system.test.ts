@@ -6,6 +6,7 @@ import { reopen, type Cgroup, type CgroupDriver } from '../../../../aem/executio
 import { membersOf, readGroupFile } from '../../../../aem/execution/cgroup/group-file.ts'
 import { cgroupsV1, cgroupsV2 } from '../means.ts'
 import { stateOf, until } from '../processes.ts'
+import { OPTIONAL } from '../../../support/optional.ts'
 
 const drivers = [cgroupsV1, cgroupsV2].filter((driver) => driver !== undefined)
 let groupsCount = 0
@@ -85,7 +86,7 @@ describe.each(drivers.map((driver) => ({ version: driver.version, driver })))('c
   })
 })
 
-test.runIf(cgroupsV1)('limits of v1 are where the kernel looks for them', async () => {
+test.runIf(cgroupsV1)('limits of v1 are where the kernel looks for them', OPTIONAL, async () => {
   const group = await make(cgroupsV1!, { cores: 4, memoryBytes: 64 * 1024 * 1024, processesCount: 7 })
   const { cpu, memory, pids } = group.record.directories
   if (cpu) expect(readGroupFile(`${cpu}/cpu.shares`)).toBe('4096')
