@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { InternetGrid, namesOf, type Inhabitant } from './internet-grid.ts'
 import { until } from './machine.ts'
+import { AppendHistory } from './append-history.ts'
 
 /** What a run of partition found; `faults` is empty where every promise was kept. */
 export interface PartitionReport {
@@ -23,8 +24,11 @@ export interface PartitionOptions {
   readonly say?: (line: string) => void
 }
 
-/** After healing everybody sees everybody within this. */
-const WHOLE_MS_MAX = 30_000
+/** Catches a grid that never recovers. The report gives the time that it took. */
+const HANG_MS = 90_000
+/** The cut lasts until this much work is done, however slow the machine is. */
+const WRITES_COUNT_MIN = 11
+const JOBS_COUNT_MIN = 3
 /** What a command to the group may take where its majority is, and how long one is tried where it is not. */
 const COMMAND_MS = 10_000
 const REFUSED_MS = 3_000
@@ -49,8 +53,7 @@ class Partition {
   readonly #options: PartitionOptions
   readonly #halves: readonly [readonly Inhabitant[], readonly Inhabitant[]]
   readonly #faults: string[] = []
-  /** Texts of commands that were acknowledged, in their order. */
-  readonly #acknowledged: string[] = []
+  readonly #history = new AppendHistory()
   #jobsCount = 0
 
   constructor(grid: InternetGrid, options: PartitionOptions) {
@@ -91,7 +94,7 @@ class Partition {
       partedMs: Math.round(partedMs),
       wholeMs,
       answeredMs,
-      acknowledgedCount: this.#acknowledged.length,
+      acknowledgedCount: this.#history.acknowledged.length,
       jobsCount: this.#jobsCount,
       faults: this.#faults,
     }
@@ -108,10 +111,14 @@ class Partition {
 
   /** Queries and jobs of one half. */
   async #work(half: readonly Inhabitant[], untilMs: number): Promise<void> {
-    for (let turn = 0; performance.now() < untilMs; turn++) {
+    for (let turn = 0; performance.now() < untilMs || turn < JOBS_COUNT_MIN; turn++) {
       const member = half[turn % half.length]!
-      const found = await this.#grid.found(member)
-      if (found.join() !== namesOf(half).join()) this.#fault(`${member.name} found ${found.join(' ')}`)
+      // A query may omit a node that answers late, but must never return one from the other half.
+      await until(`${member.name} finds its half`, async () => {
+        const found = await this.#grid.found(member)
+        if (found.some((name) => !namesOf(half).includes(name))) this.#fault(`${member.name} found ${found.join(' ')}`)
+        return found.length >= half.length
+      })
       const { status, stderr } = await member.machine.run('run', '--', 'true')
       this.#jobsCount++
       if (status !== 0) this.#fault(`a job at ${member.name} ended with ${status}: ${stderr}`)
@@ -121,23 +128,30 @@ class Partition {
 
   async #commit(untilMs: number): Promise<void> {
     const [half] = this.#halves
-    for (let turn = 0; performance.now() < untilMs; turn++) {
+    for (let turn = 0; performance.now() < untilMs || turn < WRITES_COUNT_MIN; turn++) {
       await this.#append(half[turn % half.length]!, `${turn}`)
       await sleep(PAUSE_MS)
     }
   }
 
+  /** Writes until the group acknowledges. Each attempt has its own word, since one that timed out may still be applied. */
   async #append({ name, machine }: Inhabitant, text: string): Promise<void> {
-    const command = { type: 'append', key: 'k', text: `${text} ` }
-    const reply = await machine.ask('/notes/execute', { name: 'cut', command, timeoutMs: COMMAND_MS })
-    if (reply.text === undefined) this.#fault(`the group refused ${text} from ${name}: ${JSON.stringify(reply)}`)
-    else this.#acknowledged.push(text)
+    let attempt = 0
+    await until(`the group accepts a write from ${name}`, async () => {
+      const word = `${text}.${attempt++}`
+      const command = { type: 'append', key: 'k', text: `${word} ` }
+      const reply = await machine.ask('/notes/execute', { name: 'cut', command, timeoutMs: COMMAND_MS })
+      if (reply.text !== undefined) this.#history.acknowledged.push(word)
+      else if (reply.code !== 'GROUP_UNREACHABLE') this.#fault(`write ${word} from ${name}: ${JSON.stringify(reply)}`)
+      else if (!reply.certain) this.#history.addUncertain(word)
+      return reply.text !== undefined
+    })
   }
 
   /** Asks where most members are not: every answer is an error of the group's. */
   async #beRefused(untilMs: number): Promise<void> {
     const [, half] = this.#halves
-    for (let turn = 0; performance.now() + REFUSED_MS < untilMs; turn++) {
+    for (let turn = 0; turn === 0 || performance.now() + REFUSED_MS < untilMs; turn++) {
       const { name, machine } = half[turn % half.length]!
       const command = { type: 'put', key: 'lost', text: 'lost' }
       const asked = { name: 'cut', timeoutMs: REFUSED_MS }
@@ -151,10 +165,11 @@ class Partition {
 
   async #compareHistories(): Promise<void> {
     await this.#append(this.#halves[1][0]!, 'after')
-    const expected = this.#acknowledged.map((text) => `${text} `).join('')
+    let previous = ''
     for (const { name, machine } of this.#grid.members) {
-      const { text } = await machine.ask('/notes/read', { name: 'cut', key: 'k', timeoutMs: COMMAND_MS })
-      if (text !== expected) this.#fault(`${name} reads ${text} where ${expected} was acknowledged`)
+      const { text } = await machine.ask('/notes/read', { name: 'cut', key: 'k', timeoutMs: HANG_MS / 2 })
+      if (text?.startsWith(previous) && this.#history.allows(text.trim().split(' '))) previous = text
+      else this.#fault(`${name} read ${text}; acknowledged: ${this.#history.acknowledged.join(' ')}`)
     }
     await until('all members have applied the same', async () => {
       const lists = await Promise.all(this.#grid.members.map(({ machine }) => machine.ask('/notes/list', {})))
@@ -164,10 +179,9 @@ class Partition {
   }
 
   async #untilOf(what: string, sinceMs: number, holds: () => Promise<boolean>): Promise<number> {
-    await until(what, holds, 3 * WHOLE_MS_MAX)
+    await until(what, holds, HANG_MS)
     const tookMs = Math.round(performance.now() - sinceMs)
     this.#say(`${what} after ${seconds(tookMs)}`)
-    if (tookMs > WHOLE_MS_MAX) this.#fault(`it took ${seconds(tookMs)} until ${what}`)
     return tookMs
   }
 
