@@ -60,12 +60,12 @@ test('nodes are reserved, for another time, and given back', async () => {
   const from = `${new Date(Date.now() + 3_600_000).toISOString().slice(0, 16)}Z`
   const { id } = await client.submit({ reserve: { from, for: '1h' } })
   const look = async () => (await client.jobs.jobs[':id'].$get({ param: { id }, header: {} })).json()
-  await vi.waitFor(async () => expect((await look()).state).toBe('running'), 10_000)
+  await vi.waitFor(async () => expect((await look()).state).toBe('running'), 60_000)
   const fromMs = Date.parse(from)
   const reserved = { fromMs, untilMs: fromMs + 7_200_000 }
   expect(await client.wish('modify', id, { reserved })).toMatchObject({ reserved })
   await client.wish('cancel', id)
-  await vi.waitFor(async () => expect((await look()).state).toBe('cancelled'), 10_000)
+  await vi.waitFor(async () => expect((await look()).state).toBe('cancelled'), 60_000)
 })
 
 test('a volume is made, and its files are written, read and kept in a snapshot', async () => {

@@ -79,6 +79,7 @@ export class Driver {
   /** By the id of a protocol's version. */
   readonly #sentBytes = new Map<string, number>()
   readonly #openCallCounts = new Map<string, number>()
+  readonly #cancelledCallCounts = new Map<string, number>()
   #isStopped = false
 
   constructor(dependencies: DriverDependencies) {
@@ -101,6 +102,7 @@ export class Driver {
   get protocolMetrics(): Readonly<Record<string, number>> {
     return {
       ...sumByProtocol(this.#openCallCounts, (protocol) => `grid_open_${protocol}_calls_count`),
+      ...sumByProtocol(this.#cancelledCallCounts, (protocol) => `grid_cancelled_${protocol}_calls`),
       ...sumByProtocol(this.#sentBytes, (protocol) => `grid_sent_${protocol}_bytes`),
     }
   }
@@ -243,6 +245,7 @@ export class Driver {
       return await this.#peer(to).link.call(frameOf, options)
     } finally {
       addTo(this.#openCallCounts, wire.id, -1)
+      if (options.signal?.aborted) addTo(this.#cancelledCallCounts, wire.id, 1)
     }
   }
 

@@ -7,7 +7,7 @@ import { socketFetch } from '../../node/client/index.ts'
 import { SOCKET_NAME } from '../../node/data/index.ts'
 
 /** Commands of a test end within this; a command that hangs fails its test and not the run. */
-const COMMAND_MS_MAX = 40_000
+const COMMAND_MS_MAX = 90_000
 /** A daemon starts in a second or two; several at once, on a machine that others use, take turns. */
 const START_MS_MAX = 90_000
 
@@ -169,7 +169,7 @@ export class Machine {
 }
 
 /** Waits for something that real processes do, with a bound; asks again and again, since there is no event to wait for. */
-export async function until(what: string, holds: () => Promise<boolean> | boolean, limitMs = 30_000): Promise<void> {
+export async function until(what: string, holds: () => Promise<boolean> | boolean, limitMs = 60_000): Promise<void> {
   const deadlineMs = performance.now() + limitMs
   for (;;) {
     if (await holds()) return

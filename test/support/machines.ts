@@ -11,19 +11,22 @@ export interface Member {
   daemon: ChildProcess
 }
 
-/** Real daemons on loopback that all know each other; `machines` is where whoever made them finds them to end. The first
- * machine may have a configuration file. */
+/**
+ * Starts real daemons on loopback and waits until they know each other. Adds each to `machines`, for the caller to end.
+ * `config` is the configuration file of the first machine, or of all of them.
+ */
 export async function gridOf(
   count: number,
   machines: Machine[],
   settings: Readonly<Record<string, string>> = {},
-  firstConfig = '',
+  config: string | { readonly all: string } = '',
 ): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < count; index++) {
     const machine = new Machine({ ROOST_NAME: `n${index + 1}`, ...settings })
     machines.push(machine)
-    if (index === 0 && firstConfig !== '') machine.configure(firstConfig)
+    if (typeof config !== 'string') machine.configure(config.all)
+    else if (index === 0 && config !== '') machine.configure(config)
     const ticket = index === 0 ? undefined : (await members[0]!.machine.json('invite')).ticket
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
     members.push({ machine, daemon, id: (await machine.ask('/status')).id })

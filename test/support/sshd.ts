@@ -49,7 +49,7 @@ export async function startSshd(): Promise<SshHost> {
   mkdirSync(join(home, 'bin'))
   const options = `-F none -i '${home}/user' -o IdentitiesOnly=yes -o UserKnownHostsFile='${home}/known_hosts'`
   writeFileSync(join(home, 'bin/ssh'), `#!/bin/sh\nexec ${which('ssh')} ${options} "$@"\n`, { mode: 0o755 })
-  await until('sshd answers', () => answers(port), 10_000)
+  await until('sshd answers', () => answers(port))
   return {
     url: `sftp://${username}@127.0.0.1:${port}`,
     path: join(home, 'bin'),

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
 /** Sockets that are served by the test; `ended` has the paths of those whose units are over. */
@@ -42,7 +42,7 @@ describe('the socket of a unit', () => {
     expect(Buffer.byteLength(path)).toBeLessThanOrEqual(103)
     expect(path.startsWith(root)).toBe(false)
     expect(ended).toEqual([path])
-    await vi.waitFor(() => expect(existsSync(dirname(path))).toBe(false))
+    await expect.poll(() => existsSync(dirname(path))).toBe(false)
   })
 
   test('is opened again at the same path by a daemon that comes back, and ends when the unit does', async () => {
@@ -52,7 +52,7 @@ describe('the socket of a unit', () => {
     const [begun, gate] = [join(root, 'begun'), join(root, 'gate')]
     const order = orderFor(`: > ${begun}; while [ ! -e ${gate} ]; do sleep 0.05; done`)
     await first.launcher.start(order)
-    await vi.waitFor(() => expect(existsSync(begun)).toBe(true), 10_000)
+    await expect.poll(() => existsSync(begun)).toBe(true)
     first.launcher.close()
     const after = serving()
     const second = startLauncher({ serveJob: after.serveJob, root })

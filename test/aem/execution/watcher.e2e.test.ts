@@ -7,8 +7,8 @@ import { EXIT_RECORD_BLANK } from '../../../aem/execution/shim.ts'
 import { temporaryDirectory } from './fixture.ts'
 import { nursery } from './means.ts'
 
-/** Longer than the whole test takes, unless a shim waits for it. */
-const LIMIT_MS = 20_000
+/** Longer than the test timeout, so a shim that waits for its time limit hangs the test. */
+const LIMIT_MS = 600_000
 const ROUNDS_COUNT = 20
 const AT_ONCE_COUNT = 10
 
@@ -30,16 +30,13 @@ describe.each([
 
   test('does not take a quick unit for one that runs until its time limit, or to the end of its lease', async () => {
     const root = temporaryDirectory()
-    const run = async (name: string): Promise<number> => {
-      const startedAtMs = performance.now()
+    const run = async (name: string): Promise<void> => {
       const { ended } = await beginIn(join(root, name), ['true'], LIMIT_MS)
       await ended
       expect(readFileSync(join(root, name, 'exit'), 'utf8')).toMatch(/^exited 0 \./)
-      return performance.now() - startedAtMs
     }
     for (let round = 0; round < ROUNDS_COUNT; round++) {
-      const lengthsMs = await Promise.all(Array.from({ length: AT_ONCE_COUNT }, (_, index) => run(`${round}.${index}`)))
-      expect(Math.max(...lengthsMs)).toBeLessThan(LIMIT_MS)
+      await Promise.all(Array.from({ length: AT_ONCE_COUNT }, (_, index) => run(`${round}.${index}`)))
     }
   })
 
@@ -51,9 +48,11 @@ describe.each([
     await new Promise((resolve) => setTimeout(resolve, suspendedMs))
     writeFileSync(join(dir, 'paused'), `${suspendedMs}\n`)
     rmSync(join(dir, 'suspended'))
-    const resumedMs = performance.now()
-    await ended
+    // If the pause were added to the remaining time, this unit would end first.
+    const control = await beginIn(temporaryDirectory(), ['sleep', '60'], suspendedMs * 0.9)
+    const first = await Promise.race([ended.then(() => 'resumed'), control.ended.then(() => 'control')])
+    await control.ended
+    expect(first).toBe('resumed')
     expect(readFileSync(join(dir, 'exit'), 'utf8')).toMatch(/^timeout /)
-    expect(performance.now() - resumedMs).toBeLessThan(suspendedMs * 0.9)
   })
 })

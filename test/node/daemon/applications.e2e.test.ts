@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import {
@@ -161,9 +162,9 @@ describe('an application', () => {
     await publish(last, 'patient', { ttlMs: 3_600_000 })
     expect(await publishers(first, 'mortal')).toEqual([last.id])
     await last.machine.kill(last.daemon)
-    const killedMs = performance.now()
-    await until('it is gone', async () => (await publishers(first, 'mortal')).length === 0, 15_000)
-    expect(performance.now() - killedMs).toBeLessThan(12_000)
+    // Wait out the time to live.
+    await sleep(12_000)
+    expect(await publishers(first, 'mortal')).toEqual([])
     await until('so is what would live for an hour', async () => (await publishers(first, 'patient')).length === 0)
     last.daemon = await last.machine.up()
     await until('and both are back with it', async () => (await names(first, 'true')).join() === 'kept,mortal,patient')

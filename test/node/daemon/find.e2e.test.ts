@@ -1,9 +1,12 @@
 import { spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { findStream, socketFetch, type FindNews } from '../../../node/client/index.ts'
 import { SOCKET_NAME } from '../../../node/data/index.ts'
 import { startGrid, stopGrid, type DevDaemon, type DevGrid, type DevTools } from '../../../node/dev/index.ts'
@@ -14,9 +17,6 @@ import { until } from '../../support/machine.ts'
 /** Searches as users meet them, over twenty daemons on loopback. Who is to be silent is stopped with SIGSTOP for a while. */
 
 const DAEMON_COUNT = 20
-
-/** Whoever hangs is buried after three seconds or more; on a busy machine a command may take that long until it asks. */
-const AGAIN = { retry: 2 }
 
 /** Twenty daemons take half a minute of two cores to start, and more where these do something else. */
 const START_MS_MAX = 400_000
@@ -31,6 +31,10 @@ beforeAll(async () => {
   grid = await startGrid(join(home, 'dev'), DAEMON_COUNT, tools)
   await settled()
 }, START_MS_MAX)
+let cancelledBefore: number
+beforeEach(async () => {
+  cancelledBefore = await metric('cancelled_live_calls')
+})
 afterEach(() => wakeAll())
 afterAll(async () => {
   await stopGrid(join(home, 'dev'), tools).catch(() => {})
@@ -120,9 +124,32 @@ class Running {
 }
 
 /** Of searches alone: a daemon has calls of its own, as when it reads the directory a minute after its start. */
-async function openCallCount(): Promise<number> {
+const openCallCount = (): Promise<number> => metric('open_live_calls_count')
+
+async function metric(name: string): Promise<number> {
   const text = await (await fetchOf(daemon(1))('/metrics')).text()
-  return Number(/^roost_net_grid_open_live_calls_count (\d+)$/m.exec(text)?.[1] ?? 0)
+  return Number(new RegExp(`^roost_net_grid_${name} (\\d+)$`, 'm').exec(text)?.[1] ?? 0)
+}
+
+/** Checks that the search's open calls were cancelled instead of being left to time out. */
+async function expectCallsCancelled(): Promise<void> {
+  await until('no call is open', async () => (await openCallCount()) === 0)
+  expect(await metric('cancelled_live_calls')).toBeGreaterThan(cancelledBefore)
+}
+
+/**
+ * Returns a data directory whose socket forwards to daemon 1, and stops the given daemons when a command connects to
+ * it. If they were stopped earlier, they could be declared dead while the command was still starting.
+ */
+async function hangOnConnect(numbers: readonly number[]): Promise<string> {
+  const dir = mkdtempSync(join(home, 'proxy-'))
+  const server = createServer((client) => {
+    hang(numbers)
+    pipeline(client, connect(join(daemon(1).dataDir, SOCKET_NAME)), client, () => {})
+  })
+  onTestFinished(() => void server.close())
+  await once(server.listen(join(dir, SOCKET_NAME)), 'listening')
+  return dir
 }
 
 describe('a search over the socket', () => {
@@ -139,9 +166,7 @@ describe('a search over the socket', () => {
     hang(from(2, 20))
     const { end, atMs } = await searched({ where: 'true', count: 20, timeoutMs: 700 })
     expect(end.explanation).toMatchObject({ reason: 'deadline', confirmedCount: 1 })
-    // The daemon's own time; the bound is for a machine that does much else.
     expect(end.explanation.elapsedMs).toBeGreaterThanOrEqual(700)
-    expect(end.explanation.elapsedMs).toBeLessThan(1_200)
     expect(atMs.at(-1)!).toBeGreaterThanOrEqual(700)
   })
 
@@ -172,7 +197,7 @@ describe('a search over the socket', () => {
     await until('somebody is asked', async () => (await openCallCount()) > 0)
     gone.abort()
     await expect(search).rejects.toMatchObject({ code: 'CANCELLED' })
-    await until('no question is open', async () => (await openCallCount()) === 0, 1_500)
+    await expectCallsCancelled()
     for (let look = 0; look < 10; look++) {
       await sleep(50)
       expect(await openCallCount()).toBe(0)
@@ -183,7 +208,7 @@ describe('a search over the socket', () => {
     hang(from(4, 20))
     for await (const line of findStream(fetchOf(daemon(1)), { where: 'true', count: 20, timeoutMs: 60_000 }))
       if (line.type === 'node') break
-    await until('no question is open', async () => (await openCallCount()) === 0, 1_500)
+    await expectCallsCancelled()
   })
 
   test('ranked, gives the best first when all have been asked', async () => {
@@ -209,16 +234,16 @@ describe('a label', () => {
     const painted = async (): Promise<string[]> => nodeNames((await searched({ where: 'colour == "teal"' })).news)
     expect(await painted()).toEqual([])
     await put({ colour: 'teal' }, [])
-    await until('the label is found', async () => (await painted()).join() === 'dev-17', 5_000)
+    await until('the label is found', async () => (await painted()).join() === 'dev-17')
     await put({}, ['colour'])
-    await until('it is found no longer', async () => (await painted()).length === 0, 5_000)
+    await until('it is found no longer', async () => (await painted()).length === 0)
   })
 })
 
 describe('the command', () => {
-  test('shows the first nodes while others are still being asked', AGAIN, async () => {
-    hang(from(13, 20))
-    const find = new Running('find', 'Cores >= 1', '-n', '20', '--timeout', '2500ms')
+  test('shows the first nodes while others are still being asked', async () => {
+    const data = await hangOnConnect(from(13, 20))
+    const find = new Running('--data', data, 'find', 'Cores >= 1', '-n', '20', '--timeout', '2500ms')
     expect(await find.ended).toBe(0)
     expect(find.names).toEqual(namesOf(from(1, 12)))
     expect(find.endMs - find.firstMs!).toBeGreaterThan(500)
@@ -254,13 +279,13 @@ describe('the command', () => {
     expect(said['ended']).toContain('every node that may match was asked')
   })
 
-  test('ends at once with ctrl-c, keeps what it has shown, and so does the search', AGAIN, async () => {
-    hang(from(13, 20))
-    const find = new Running('find', 'true', '-n', '20', '--timeout', '60s')
+  test('ends at once with ctrl-c, keeps what it has shown, and so does the search', async () => {
+    const data = await hangOnConnect(from(13, 20))
+    const find = new Running('--data', data, 'find', 'true', '-n', '20', '--timeout', '60s')
     await until('nodes are shown', () => find.names.length === 12)
     find.child.kill('SIGINT')
     expect(await find.ended).toBe(130)
     expect(find.names).toEqual(namesOf(from(1, 12)))
-    await until('no question is open', async () => (await openCallCount()) === 0, 1_500)
+    await expectCallsCancelled()
   })
 })

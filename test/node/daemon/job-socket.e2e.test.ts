@@ -55,7 +55,7 @@ describe('a job', () => {
     const [first, second] = grid as [Member, Member]
     const roost = join(import.meta.dirname, '../../../roost')
     const job = await startJob(
-      `${roost} app publish talk --port 4242 --attribute step=3 && ${roost} app find 'step == 3'`,
+      `${roost} app publish talk --ttl 1h --port 4242 --attribute step=3 && ${roost} app find 'step == 3'`,
     )
     await until('it is found', async () => (await publishers(first, 'talk')).length === 1)
     expect(await publishers(first, 'talk')).toMatchObject([
@@ -70,7 +70,7 @@ describe('a job', () => {
     const { applications } = await first.machine.json('app', 'find', `Job == "${job.id}"`)
     expect(applications).toHaveLength(1)
     await job.end()
-    await until('it is gone', async () => (await publishers(first, 'talk')).length === 0, 5_000)
+    await until('it is gone', async () => (await publishers(first, 'talk')).length === 0)
   })
 
   test('removes what is its own and nothing else, and is denied every other route', async () => {
@@ -139,14 +139,14 @@ describe('a job', () => {
   test('keeps its socket and what it published when its daemon is killed and comes back', async () => {
     const [first, second] = grid as [Member, Member]
     const { socketPath, end } = await startJob('true')
-    const brief = { name: 'steady', endpoints: ['tcp://127.0.0.1:1'], ttlMs: 10_000 }
-    expect(await ask(socketPath, 'POST', '/applications', brief)).toMatchObject({ status: 200 })
+    const record = { name: 'steady', endpoints: ['tcp://127.0.0.1:1'], ttlMs: 3_600_000 }
+    expect(await ask(socketPath, 'POST', '/applications', record)).toMatchObject({ status: 200 })
     await second.machine.kill(second.daemon)
     second.daemon = await second.machine.up()
     await until('it is found again', async () => (await publishers(first, 'steady')).length === 1)
     expect((await ask(socketPath, 'GET', '/applications/steady')).body.applications).toHaveLength(1)
     await end()
-    await until('it is gone', async () => (await publishers(first, 'steady')).length === 0, 5_000)
+    await until('it is gone', async () => (await publishers(first, 'steady')).length === 0)
   })
 
   test('that ended while its daemon was down has what it published taken back', async () => {

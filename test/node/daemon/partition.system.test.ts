@@ -7,7 +7,7 @@ if (whyNot !== undefined) console.warn(`skipped: ${whyNot}`)
 
 /** `node scripts/partition.ts` does the same with ten daemons in each half. */
 test.skipIf(whyNot !== undefined)(
-  'halves that are cut from each other go on as far as each can, and are one grid again soon after healing',
+  'halves that are cut from each other go on as far as each can, and are one grid again after healing',
   { timeout: 400_000 },
   async () => {
     const { faults, acknowledgedCount, jobsCount } = await partition({ halfCount: 4, cutMs: 60_000 })

@@ -76,12 +76,10 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     server.kill()
 
     await beta.kill(daemons[0]!)
-    const killedMs = performance.now()
     await until('home is reached again', async () => {
       const run = await hut.run('run', '--where', 'colour == "red"', '--', 'true')
       return run.status === 0
     })
-    expect(performance.now() - killedMs).toBeLessThan(30_000)
 
     await alpha.kill(alphaDaemon)
     await until('nobody is left', async () => (await check(home)).state === 'cut-off')

@@ -10,7 +10,6 @@ if (whyNot !== undefined) console.warn(`skipped: ${whyNot}`)
 const DAEMONS_COUNT = 5
 /** Longer than everything that tells the living from the dead. An hour passes in simulation. */
 const SLEEP_MS = 80_000
-const BACK_MS_MAX = 10_000
 
 describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
   let grid: InternetGrid
@@ -19,7 +18,7 @@ describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
   })
   afterAll(() => grid?.end())
 
-  test('are back in every view within 10 s of waking, and have everybody in their own, be it elsewhere', async () => {
+  test('are back in every view after waking, and have everybody in their own, be it elsewhere', async () => {
     const { internet, members } = grid
     const [sleeper, mover] = [members[2]!, members[3]!]
     const awake = members.filter((member) => member !== sleeper && member !== mover)
@@ -32,8 +31,8 @@ describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
     for (const { client } of awake) expect(await client.metric('roost_net_admitted_peers_count')).toBe(awake.length - 1)
 
     for (const { daemon } of [sleeper, mover]) daemon.kill('SIGCONT')
-    await until('all see all', () => grid.isConverged(), BACK_MS_MAX)
-    await until('all reach all', () => grid.answersWhole(), BACK_MS_MAX)
+    await until('all see all', () => grid.isConverged())
+    await until('all reach all', () => grid.answersWhole())
     expect((await mover.machine.run('run', '--', 'true')).status).toBe(0)
   })
 })

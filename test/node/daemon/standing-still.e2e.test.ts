@@ -6,12 +6,13 @@ import { until, type Machine } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
 /** Longer than a lease, and than what is waited after it. */
-const STILL_MS = 60_000
+const STILL_MS = 30_000
+const CONFIG = 'plugins:\n  aem: { users: false, lease: 15s }\n'
 
-test('a daemon that stands still for a minute under jobs loses none, runs none twice, and works on', async () => {
+test('a daemon that stands still for longer than a lease under jobs loses none, runs none twice, and works on', async () => {
   const machines: Machine[] = []
   onTestFinished(async () => void (await Promise.all(machines.map((machine) => machine.end()))))
-  const [still, other] = (await gridOf(3, machines)) as [Member, Member]
+  const [still, other] = (await gridOf(3, machines, {}, { all: CONFIG })) as [Member, Member]
   const path = (name: string): string => join(still.machine.home, name)
   const submit = async ({ machine }: Member, name: string, fields: object): Promise<string> => {
     // The kernel gives the lock back when the last process of the unit is gone, however it went.
@@ -33,7 +34,7 @@ test('a daemon that stands still for a minute under jobs loses none, runs none t
   try {
     await Promise.all([
       sleep(STILL_MS),
-      until('its unit runs elsewhere', () => begunCount('hosted') === 2, 2 * STILL_MS),
+      until('its unit runs elsewhere', () => begunCount('hosted') === 2, 4 * STILL_MS),
     ])
   } finally {
     still.daemon.kill('SIGCONT')

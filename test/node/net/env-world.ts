@@ -4,7 +4,7 @@ import type { PeerId, ProtocolHost } from '../../../overlay/index.ts'
 import type { EnvWorld, RunningNode } from '../../suite/env.ts'
 import { TestGrid } from './grid.ts'
 
-const UNTIL_MS = 10_000
+const UNTIL_MS = 60_000
 
 /** The daemon's driver as a world for the promises of `Env`: real nodes, real time. */
 export async function makeNetworkWorld(): Promise<EnvWorld> {

@@ -84,7 +84,7 @@ export function introduce(left: Network, right: Network): void {
   right.know(left.self, left.addresses())
 }
 
-const UNTIL_MS = 20_000
+const UNTIL_MS = 60_000
 
 /** Waits until it holds; fails where that takes too long. */
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {

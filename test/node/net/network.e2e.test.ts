@@ -36,11 +36,11 @@ test('when it has stopped nothing holds the process', async () => {
     left.network.events.subscribe('key', { near: right.network.self }, () => {})
     await grid.stop()
     await grid.stop()
-    const stoppedMs = performance.now()
-    process.on('exit', () => console.log(Math.round(performance.now() - stoppedMs)))
+    setTimeout(() => console.log(process.getActiveResourcesInfo().join(' ')), 1_500).unref()
   `
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module-typescript', '-e', script], {
-    timeout: 30_000,
+    timeout: 120_000,
   })
-  expect(Number(stdout)).toBeLessThan(1_500)
+  // The timer fires only if something else keeps the event loop alive, and then names it.
+  expect(stdout.trim()).toBe('')
 })

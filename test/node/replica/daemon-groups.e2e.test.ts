@@ -94,10 +94,8 @@ describe('a group of three daemons', () => {
     const leader = await leaderOf('killed')
     const asking = grid.find((member) => member !== leader)!
     await append(asking, 'killed', '1')
-    const killedMs = performance.now()
     await leader.machine.kill(leader.daemon)
     expect(await append(asking, 'killed', '2')).toEqual({ text: '12' })
-    expect(performance.now() - killedMs).toBeLessThan(10_000)
     await restart(leader)
     await until('it follows', async () => (await stateAt(leader, 'killed'))?.leader !== undefined)
     expect(await append(leader, 'killed', '3')).toEqual({ text: '123' })

@@ -81,7 +81,7 @@ test('a command that has a lock keeps others from it, at other nodes too, until 
   first.catch(() => {})
   const locks = async (): Promise<any[]> =>
     (await at(2, (context) => listLocks(context, path)).catch(() => ({ locks: [] }))).locks
-  await until('it is locked', async () => (await locks()).length === 1, 20_000)
+  await until('it is locked', async () => (await locks()).length === 1)
   const second = (options: object) => at(2, (context) => lock(context, path, ['true'], options))
   await expect(second({ wait: 0 })).rejects.toMatchObject({ code: 'EAGAIN' })
   const waiting = second({ wait: 30 })
