@@ -1,4 +1,6 @@
+import { parseDocument } from 'yaml'
 import type { Draft, Fields, Origin } from './draft.ts'
+import { keepTypedText } from './typed-text.ts'
 
 /** The namespace of roost's own element in JSDL, and its attribute in JDL. */
 export const BEYOND_NAMESPACE = 'urn:roost:job'
@@ -17,7 +19,7 @@ export function readBeyond(text: string, draft: Draft, origin: Origin): void {
 
 function parsed(text: string): unknown {
   try {
-    return JSON.parse(text)
+    return keepTypedText(JSON.parse(text), parseDocument(text))
   } catch {
     return undefined
   }

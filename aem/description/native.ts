@@ -3,6 +3,7 @@ import { asRoostError, RoostError, type Plain } from '../../overlay/index.ts'
 import { malformedJob, readDescription, type FieldPath } from '../protocol/index.ts'
 import { where, type JobText } from './job-text.ts'
 import { positionIn, positionOf, type Position } from './position.ts'
+import { keepTypedText } from './typed-text.ts'
 
 /** How often aliases may be followed: enough for shared blocks, too few for a bomb. */
 const ALIAS_COUNT_MAX = 32
@@ -28,8 +29,15 @@ export function parseFields(text: string, file: string): PlacedFields {
     throw placed(malformedJob([], 'one table of fields is expected, and another begins here'), [], another.source)
   const isTable = typeof raw === 'object' && raw !== null && !Array.isArray(raw)
   if (isTable && Object.hasOwn(raw, 'run')) throw placed(malformedJob(['run'], 'what is run is the script'), [], source)
-  readJob(isTable ? { run: 'true', ...raw } : raw, [], source)
+  readJob(isTable ? withPlaceholders(raw as PlacedFields['fields']) : raw, [], source)
   return { fields: raw as PlacedFields['fields'], positionOf: (path) => positionOf(source, path) }
+}
+
+/** Fills in what the rest of a script may supply, so that its `#ROOST` fields can be validated on their own. */
+function withPlaceholders(fields: PlacedFields['fields']): Plain {
+  const { stage } = fields
+  const hasDestination = typeof stage === 'object' && stage !== null && 'to' in stage
+  return { run: 'true', ...fields, ...(hasDestination && { stage: { out: ['*'], ...stage } }) }
 }
 
 interface Parsed {
@@ -107,7 +115,7 @@ const YAML_OPTIONS = {
 
 function toPlain(document: Document.Parsed, source: { file: string; text: string }): Plain {
   try {
-    return document.toJS({ maxAliasCount: ALIAS_COUNT_MAX }) as Plain
+    return keepTypedText(document.toJS({ maxAliasCount: ALIAS_COUNT_MAX }) as Plain, document)
   } catch (fault) {
     const message = fault instanceof Error ? fault.message : String(fault)
     throw malformed(message, undefined, { ...source, fault })
