@@ -1,3 +1,5 @@
+import { posix } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { asRoostError, parseExpression, RoostError, type ErrorCode, type Plain } from '../../overlay/index.ts'
 import { readDescription, type FieldPath } from '../protocol/index.ts'
 import { where, type JobText } from './job-text.ts'
@@ -24,9 +26,12 @@ export class Draft {
   readonly #origins = new Map<string, Origin>()
   readonly #conditions: string[] = []
   readonly #notes: string[] = []
+  readonly #notesOverrides: boolean
   #fields: Fields = {}
 
-  constructor(source: { readonly file: string; readonly text: string }) {
+  /** With `notesOverrides`, a directive that replaces the value of another one adds a note. */
+  constructor(source: { readonly file: string; readonly text: string }, { notesOverrides = false } = {}) {
+    this.#notesOverrides = notesOverrides
     this.#file = source.file
     this.#text = source.text
   }
@@ -35,8 +40,20 @@ export class Draft {
     return Object.hasOwn(this.#fields, name)
   }
 
-  /** Sets a field, or one of a table: `['limits', 'time']`. What stood there before is gone. */
+  get(path: DraftPath): Plain | undefined {
+    return fieldAt(this.#fields, path)
+  }
+
+  /** Sets a value that directives may replace without a note. */
+  setDefault(path: DraftPath, value: Plain): void {
+    this.#fields = withField(this.#fields, path, value)
+  }
+
+  /** Sets a field such as `['limits', 'time']`, replacing any earlier value. */
   set(path: DraftPath, value: Plain, origin: Origin): void {
+    const earlier = this.#origins.get(keyOf(path))
+    if (this.#notesOverrides && earlier && earlier !== origin && !isDeepStrictEqual(this.get(path), value))
+      this.note(origin, `overrides ${earlier.name} on line ${earlier.line}`)
     this.#fields = withField(this.#fields, path, value)
     this.#origins.set(keyOf(path), origin)
   }
@@ -44,7 +61,7 @@ export class Draft {
   /** Puts something at the end of a list, once. */
   append(path: DraftPath, item: Plain, origin: Origin): void {
     const list = (fieldAt(this.#fields, path) ?? []) as readonly Plain[]
-    if (list.includes(item)) return
+    if (list.some((other) => identityOf(other) === identityOf(item))) return
     if (list.length === LIST_COUNT_MAX) throw this.fault(origin, `at most ${LIST_COUNT_MAX} are possible here`)
     this.set(path, [...list, item], this.#origins.get(keyOf(path)) ?? origin)
     this.#origins.set(keyOf([...path, list.length]), origin)
@@ -69,16 +86,34 @@ export class Draft {
     if (!this.#origins.has('where')) this.#origins.set('where', origin)
   }
 
-  /** Fields of the native format: they replace what other words said, but for `where`, which adds to it, and tables, field by field. */
+  /**
+   * Merges native fields into the job. `where`, `after` and staged files add to what is there, tables are merged field
+   * by field, and other values replace earlier ones. A null value counts as absent.
+   */
   merge(fields: Fields, originOf: (path: readonly string[]) => Origin): void {
     for (const [name, value] of Object.entries(fields)) {
-      const isTable = typeof value === 'object' && value !== null && !Array.isArray(value) && name !== 'isolate'
+      if (value === null) continue
       if (name === 'where') this.require(String(value), originOf([name]))
-      else if (isTable)
-        for (const [inner, item] of Object.entries(value as Fields))
-          this.set([name, inner], item, originOf([name, inner]))
-      else this.set([name], value, originOf([name]))
+      else if (isTable(value) && name !== 'isolate' && name !== 'after' && Object.keys(value).length > 0)
+        for (const [inner, item] of Object.entries(value)) this.#mergeField([name, inner], item, originOf([name, inner]))
+      else if (!isTable(value) || name === 'after' || !this.has(name)) this.#mergeField([name], value, originOf([name]))
     }
+  }
+
+  #mergeField(path: DraftPath, value: Plain, origin: Origin): void {
+    const earlier = this.get(path)
+    if (earlier === undefined || !CUMULATIVE_FIELDS.includes(path.join('.'))) return this.set(path, value, origin)
+    if (value === null) return
+    this.#origins.set(keyOf(path), origin)
+    if (Array.isArray(earlier)) {
+      const added: readonly Plain[] = Array.isArray(value) ? value : [value]
+      const known = new Set(added.map(identityOf))
+      this.set(path, [...added, ...earlier.filter((item: Plain) => !known.has(identityOf(item)))], origin)
+    } else if (isTable(value)) {
+      const known = new Set(Object.keys(value).map(identityOf))
+      const kept = Object.entries(earlier as Fields).filter(([name]) => !known.has(identityOf(name)))
+      this.set(path, { ...value, ...Object.fromEntries(kept) }, origin)
+    } else this.set(path, value, origin)
   }
 
   /** What is asked for and not done, or done otherwise. */
@@ -131,8 +166,20 @@ export class Draft {
 
 type DraftPath = readonly [string, ...string[]]
 
+const CUMULATIVE_FIELDS: readonly string[] = ['after', 'stage.in', 'stage.out', 'stage.from']
+
+function isTable(value: Plain): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** Returns a key that is equal for two spellings of the same path or the same dependency. */
+function identityOf(item: Plain): string {
+  if (typeof item === 'string') return posix.normalize(item)
+  return isTable(item) && (item['on'] ?? 'done') === 'done' ? identityOf(item['job'] ?? null) : JSON.stringify(item)
+}
+
 function fieldAt(fields: Fields, [name, ...inner]: DraftPath): Plain | undefined {
-  const value = fields[name]
+  const value = Object.hasOwn(fields, name) ? (fields[name] ?? undefined) : undefined
   return value === undefined || !isLonger(inner) ? value : fieldAt(value as Fields, inner)
 }
 

@@ -1,3 +1,5 @@
+import { posix } from 'node:path'
+
 /** Texts for `/bin/sh`: what formats that redirect and fill in names become, since a native `run` is one. */
 
 /** A text of which parts are known only where it runs: `['out-', { variable: 'ROOST_JOB' }]`. */
@@ -31,11 +33,26 @@ export interface Streams {
 /** What stands behind a command, with a space in front. */
 export function redirections({ input, output, error, isJoined = false, isAppended = false }: Streams): string {
   const arrow = isAppended ? '>>' : '>'
+  const isSameFile = output && (error ? normalised(output) === normalised(error) : isJoined)
+  // If the two names turn out equal at run time, only append mode keeps the streams from overwriting each other.
+  const reopens = output && error && !isSameFile && !isAppended && mayCoincide(output, error)
   return [
     ...(input ? [` <${shellWord(input)}`] : []),
     ...(output ? [` ${arrow}${shellWord(output)}`] : []),
-    ...(error ? [` 2${arrow}${shellWord(error)}`] : isJoined && output ? [' 2>&1'] : []),
+    ...(isSameFile ? [' 2>&1'] : error ? [` 2${arrow}${shellWord(error)}`] : []),
+    ...(reopens ? [` >>${shellWord(output)} 2>>${shellWord(error)}`] : []),
   ].join('')
+}
+
+/** Returns a path in a form that can be compared, with its variables between NUL characters. */
+function normalised(file: Template): string {
+  return posix.normalize(file.map((part) => (typeof part === 'string' ? part : `\0${part.variable}\0`)).join(''))
+}
+
+/** Checks whether two different templates could name the same file, judging by their fixed endings. */
+function mayCoincide(one: Template, other: Template): boolean {
+  const ending = (file: Template): string => posix.basename(normalised(file)).split('\0').at(-1) ?? ''
+  return ending(one).endsWith(ending(other)) || ending(other).endsWith(ending(one))
 }
 
 /** Makes the directories of what is written into, or nothing: a sandbox has none yet. */

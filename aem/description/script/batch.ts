@@ -1,19 +1,47 @@
+import { posix } from 'node:path'
 import type { Draft, Origin } from '../draft.ts'
-import { patternOf, type Streams, type Template } from '../shell.ts'
+import { patternOf, type Streams } from '../shell.ts'
 
 /** What a batch system's directives ask for beside fields of a description. */
 export interface Batch {
   readonly streams: Streams
+  /** The directive that named each redirected stream. */
+  readonly origins: Readonly<Partial<Record<(typeof STREAM_NAMES)[number], Origin | undefined>>>
   /** Shell commands that come before the script, in its environment. */
   readonly before: readonly string[]
 }
 
-export const NOTHING: Batch = { streams: {}, before: [] }
+export const NOTHING: Batch = { streams: {}, origins: {}, before: [] }
 
-/** What the script writes into a file can be fetched, like the files of `stage.out`. */
-export function keepOutput(draft: Draft, file: Template, origin: Origin, workdir: string | undefined): void {
-  if (file[0] === DISCARDED) return
-  draft.append(['stage', 'out'], `${workdir === undefined ? '' : `${workdir}/`}${patternOf(file)}`, origin)
+const STREAM_NAMES = ['input', 'output', 'error'] as const
+
+/** Combines the directives of two batch systems. If both redirect a stream, `later` wins. */
+export function combine(earlier: Batch, later: Batch, draft: Draft): Batch {
+  const origins = { ...earlier.origins }
+  for (const stream of STREAM_NAMES) {
+    const [replaced, origin] = [earlier.origins[stream], later.origins[stream]]
+    if (replaced && origin) draft.note(origin, `overrides ${replaced.name} on line ${replaced.line}`)
+    origins[stream] = origin ?? replaced
+  }
+  return { streams: { ...earlier.streams, ...later.streams }, origins, before: [...earlier.before, ...later.before] }
+}
+
+/** Stages the files of redirected streams. Call it last: their paths depend on the job's final working directory. */
+export function stageStreams({ streams, origins }: Batch, draft: Draft): void {
+  const workdir = draft.get(['workdir']) as string | undefined
+  const inSandbox = (path: string): string => (workdir === undefined ? path : posix.join(workdir, path))
+  for (const stream of STREAM_NAMES) {
+    const [file, origin] = [streams[stream], origins[stream]]
+    if (!file || !origin || file[0] === DISCARDED) continue
+    const isAbsolute = patternOf(file).startsWith('/')
+    if (stream === 'input') {
+      // An absolute name, or one with variables, refers to a file on the node.
+      if (!isAbsolute && file.every((part) => typeof part === 'string'))
+        draft.append(['stage', 'in'], inSandbox(file.join('')), origin)
+    } else if (isAbsolute && workdir !== undefined)
+      draft.note(origin, 'the file is outside the sandbox, so `roost get` cannot fetch it')
+    else draft.append(['stage', 'out'], inSandbox(patternOf(file)), origin)
+  }
 }
 
 const DISCARDED = '/dev/null'

@@ -1,6 +1,6 @@
 import type { Draft } from '../draft.ts'
 import type { Template } from '../shell.ts'
-import { exports, keepOutput, NOTHING, type Batch } from './batch.ts'
+import { exports, NOTHING, type Batch } from './batch.ts'
 import type { Directive } from './directives.ts'
 import { readMail } from './mail.ts'
 import { readOptions, type GivenOption } from './sbatch-options.ts'
@@ -10,7 +10,7 @@ import { slurmSeconds } from './time.ts'
  * The options of `#SBATCH` lines. Slurm runs the script on the first node and leaves the others to `srun`; here it runs on each, with the
  * cores of all tasks of that node, and finds `SLURM_...` as if that node were all.
  */
-export function readSbatch(directives: readonly Directive[], draft: Draft): Batch {
+export function readSbatch(directives: readonly Directive[], draft: Draft, hasRoostArray: boolean): Batch {
   if (directives.length === 0) return NOTHING
   const options = new Options(readOptions(directives, draft), draft)
   const tasks = readTasks(options, draft)
@@ -21,7 +21,9 @@ export function readSbatch(directives: readonly Directive[], draft: Draft): Batc
   options.with('comment', ({ value, origin }) => draft.set(['labels', 'comment'], value, origin))
   readMail(draft, { of: options.get('mail-type'), to: options.get('mail-user') })
   readExport(options, draft)
-  return { streams: readStreams(options, draft), before: [environmentOf(options, tasks)] }
+  const [input, output, error] = ['input', 'output', 'error'].map((name) => options.get(name)?.origin)
+  const before = [environmentOf(tasks, hasRoostArray || draft.has('array'))]
+  return { streams: readStreams(options, draft), origins: { input, output, error }, before }
 }
 
 class Options {
@@ -150,16 +152,9 @@ function readStreams(options: Options, draft: Draft): Batch['streams'] {
   if (chdir) draft.set(['workdir'], chdir.value, chdir.origin)
   const file = (name: 'output' | 'error'): Template | undefined => {
     const option = options.get(name)
-    if (!option) return undefined
-    const template = templateOf(option, draft)
-    keepOutput(draft, template, option.origin, chdir?.value)
-    return template
+    return option && templateOf(option, draft)
   }
   const input = options.get('input')
-  const [read, ...filled] = input ? templateOf(input, draft) : []
-  // Beside the script as beside where sbatch is called; a name that is filled in, or begins at the root, is the node's.
-  if (input && typeof read === 'string' && filled.length === 0 && !read.startsWith('/'))
-    draft.append(['stage', 'in'], chdir === undefined ? read : `${chdir.value}/${read}`, input.origin)
   const mode = options.get('open-mode')
   if (mode && !['append', 'truncate'].includes(mode.value))
     throw draft.fault(mode.origin, '`append` or `truncate` is expected here')
@@ -193,14 +188,14 @@ function templateOf({ value, origin }: GivenOption, draft: Draft): Template {
       const letter = /^%\d*([A-Za-z%])$/.exec(part)?.[1]
       if (letter === undefined || letter === '%') return letter ?? part
       if (!Object.hasOwn(FILLED, letter)) throw draft.unsupported(origin, `\`%${letter}\` is not filled in`)
+      if (part.length > 2) draft.note(origin, `the zero padding in \`${part}\` is ignored`)
       return { variable: FILLED[letter]! }
     })
 }
 
-function environmentOf(options: Options, { count, perNode, cpusEach }: Tasks): string {
+function environmentOf({ count, perNode, cpusEach }: Tasks, isArray: boolean): string {
   const job = '"$ROOST_JOB"'
   const machine = '"$(uname -n)"'
-  const isArray = options.get('array') !== undefined
   return exports({
     SLURM_JOB_ID: job,
     SLURM_JOBID: job,

@@ -1,7 +1,7 @@
 import { nearest } from '../../../overlay/index.ts'
 import type { Draft, Origin } from '../draft.ts'
 import { quote, type Template } from '../shell.ts'
-import { exports, keepOutput, NOTHING, type Batch } from './batch.ts'
+import { exports, NOTHING, type Batch } from './batch.ts'
 import type { Directive } from './directives.ts'
 import { readMail } from './mail.ts'
 import { vishnuSeconds } from './time.ts'
@@ -36,12 +36,12 @@ export function readVishnu(directives: readonly Directive[], draft: Draft): Batc
   readRoom(lines, draft)
   const file = (which: 'output' | 'error'): Template | undefined => {
     const line = lines.get(which)
-    if (line) keepOutput(draft, [line.value], line.origin, workdir?.value)
     return line && [line.value]
   }
   const [output, error] = [file('output'), file('error')]
   return {
     streams: { ...(output && { output }), ...(error && { error }) },
+    origins: { output: lines.get('output')?.origin, error: lines.get('error')?.origin },
     before: [ENVIRONMENT, ...cpuLimit(lines, draft)],
   }
 }
