@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { diskError, resolveWithin } from '../../disk/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import type { Isolator } from '../isolation/index.ts'
+import { Remover } from '../remover.ts'
 import { unusable, type Image } from './image.ts'
 import { readLayers, readTree, type Layers } from './layers.ts'
 import { Shelf } from './shelf.ts'
@@ -35,6 +36,8 @@ export const IMAGES_OPTIONS: ImagesOptions = {
   recentMs: 60_000,
 }
 
+/** Part of each cache key. Trees unpacked by version 1 may lack files, so they are not reused and age out. */
+const CACHE_VERSION = 2
 const UNFINISHED = '.new-'
 const RECORD = 'image.json'
 
@@ -68,7 +71,7 @@ export class Images {
     await mkdir(root, { recursive: true, mode: 0o700 })
     for (const name of await readdir(root)) {
       const isComplete = !name.startsWith(UNFINISHED) && (await readRecord(join(root, name)).then(Boolean, () => false))
-      if (!isComplete) await rm(join(root, name), { recursive: true, force: true })
+      if (!isComplete) await new Remover().remove(join(root, name))
     }
     return new Images(dependencies, { ...IMAGES_OPTIONS, ...options })
   }
@@ -99,7 +102,7 @@ export class Images {
     if (!isDirectory && !found.isFile()) throw unusable(name, 'it is neither a file nor a directory')
     const layers = isDirectory ? await readLayers(path, name) : undefined
     if (isDirectory && layers === undefined) return readTree(path, name)
-    const key = await (layers ? this.#keyOf(layers) : this.#shelf.sha256Of(path))
+    const key = await this.#keyOf(layers ?? { files: [path] })
     const image = (await this.#recall(key)) ?? (await this.#unpackOnce(key, { name, path, layers }))
     this.#makingRoom ??= this.#makeRoom(new Set([...seen(), image.root])).finally(() => (this.#makingRoom = undefined))
     await this.#makingRoom
@@ -107,10 +110,10 @@ export class Images {
   }
 
   /** By the bytes that are there: a manifest may say anything of them, and so may a job whose sandbox was saved. */
-  async #keyOf({ files, env }: Layers): Promise<string> {
+  async #keyOf({ files, env, diffIds }: Pick<Layers, 'files'> & Partial<Layers>): Promise<string> {
     const hashes: string[] = []
     for (const file of files) hashes.push(await this.#shelf.sha256Of(file))
-    return hash('sha256', JSON.stringify([hashes, env]))
+    return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds]))
   }
 
   /** Its record says by the time of its last change when the image was last asked for. */
@@ -140,10 +143,10 @@ export class Images {
     const place = await mkdtemp(join(home, UNFINISHED))
     try {
       const unpacking = { place, isolator, bytesMax, image: name, signal: AbortSignal.timeout(unpackMs) }
-      let unpacked = await unpack(layers?.files ?? [path], unpacking)
+      let unpacked = await unpack(layers ?? { files: [path] }, unpacking)
       // An archive may hold a whole root, the layers of one, or a bundle.
       const within = layers ? undefined : await readLayers(unpacked.root, name)
-      if (within) unpacked = await unpack(within.files, { ...unpacking, place: join(place, 'layers') })
+      if (within) unpacked = await unpack(within, { ...unpacking, place: join(place, 'layers') })
       const { root = unpacked.root, env }: Partial<Image> & Pick<Image, 'env'> =
         layers ?? within ?? (await readTree(unpacked.root, name))
       const done = join(place, 'done')
@@ -155,7 +158,7 @@ export class Images {
     } catch (thrown) {
       throw diskError(thrown, `its image ${name} could not be unpacked`, 'UNIT_FAILED')
     } finally {
-      await rm(place, { recursive: true, force: true })
+      await new Remover().remove(place)
     }
   }
 

@@ -6,6 +6,8 @@ import { unusable, type Image } from './image.ts'
 /** An image as archives that lie over each other, the lowest first. */
 export interface Layers {
   readonly files: readonly string[]
+  /** The digest of each decompressed layer, as `sha256:HEX`, if the image's configuration lists them. */
+  readonly diffIds?: readonly string[] | undefined
   readonly env: Image['env']
 }
 
@@ -18,12 +20,12 @@ const INDEX_DEPTH_MAX = 3
 
 const descriptor = z.object({
   digest: z.string().regex(/^[a-z0-9]+:[0-9a-f]+$/),
-  platform: z.object({ os: z.string(), architecture: z.string() }).optional(),
+  platform: z.object({ os: z.string(), architecture: z.string(), variant: z.string().nullish() }).optional(),
 })
 const layers = <Item extends z.ZodType>(item: Item): z.ZodArray<Item> => z.array(item).min(1).max(LAYERS_COUNT_MAX)
 const indexSchema = z.object({ manifests: z.array(descriptor) })
 const manifestSchema = z.object({ config: descriptor, layers: layers(descriptor) })
-const configSchema = z.object({ config: z.object({ Env: z.array(z.string()).nullish() }).nullish() })
+const configSchema = z.object({ config: z.object({ Env: z.array(z.string()).nullish() }).nullish(), rootfs: z.object({ diff_ids: z.array(z.string().regex(/^sha(256|512):[0-9a-f]+$/)).nullish() }).nullish() })
 const dockerSchema = z.tuple([z.object({ Config: z.string(), Layers: layers(z.string()) })])
 const bundleSchema = z.object({
   root: z.object({ path: z.string() }).nullish(),
@@ -98,10 +100,13 @@ class ImageFiles {
   }
 
   async layers(names: { config: string; layers: readonly string[] }): Promise<Layers> {
-    const { config } = await this.read(names.config, configSchema)
+    const { config, rootfs } = await this.read(names.config, configSchema)
+    const diffIds = rootfs?.diff_ids ?? undefined
+    if (diffIds && diffIds.length !== names.layers.length)
+      throw this.unusable(`it has ${names.layers.length} layers but ${diffIds.length} diff_ids; export the image again`)
     const files: string[] = []
     for (const name of names.layers) files.push(await this.file(name))
-    return { files, env: variablesOf(config?.Env) }
+    return { files, diffIds, env: variablesOf(config?.Env) }
   }
 
   unusable(why: string): Error {
@@ -112,9 +117,10 @@ class ImageFiles {
 /** The one manifest for this machine to which an index leads. */
 async function manifestIn(files: ImageFiles, index: string, depth = 1): Promise<string> {
   const { manifests } = await files.read(index, indexSchema)
-  const [only, another] = manifests.filter(({ platform }) => isForHere(platform))
+  // The lowest variant (amd64 before amd64/v2) runs on every processor that a higher one runs on.
+  const [only, ...others] = manifests.filter(({ platform }) => isForHere(platform)).toSorted((one, other) => variantOf(one) - variantOf(other))
   if (only === undefined) throw files.unusable(`it is for other machines than this one, which is linux/${ARCHITECTURE}`)
-  if (another) throw files.unusable('it holds several images; make one of each')
+  if (others.some((other) => variantOf(other) === variantOf(only) && other.digest !== only.digest)) throw files.unusable('it holds several images; make one of each')
   const path = pathOf(only)
   const isIndex = 'manifests' in (await files.read(path, z.looseObject({})))
   return isIndex && depth < INDEX_DEPTH_MAX ? manifestIn(files, path, depth + 1) : path
@@ -122,6 +128,11 @@ async function manifestIn(files: ImageFiles, index: string, depth = 1): Promise<
 
 function pathOf({ digest }: z.infer<typeof descriptor>): string {
   return `blobs/${digest.replace(':', '/')}`
+}
+
+/** Returns the instruction set level: 2 for `v2`, and 0 if the manifest names none. */
+function variantOf({ platform }: z.infer<typeof descriptor>): number {
+  return Number(/\d+(\.\d+)?/.exec(platform?.variant ?? '')?.[0] ?? 0)
 }
 
 function isForHere(platform: z.infer<typeof descriptor>['platform']): boolean {

@@ -1,13 +1,16 @@
+import { createHash, type Hash } from 'node:crypto'
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { chown, mkdir, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Transform, type Duplex } from 'node:stream'
+import { Duplex, Transform } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { createGunzip, createZstdDecompress } from 'node:zlib'
+import { createGunzip } from 'node:zlib'
 import { RoostError } from '../../../overlay/index.ts'
 import { NOBODY, type Isolator } from '../isolation/index.ts'
 import { unusable } from './image.ts'
+import type { Layers } from './layers.ts'
+import { decompressZstd, isZstd } from './zstd.ts'
 import { spawnApart } from '../spawn-apart.ts'
 
 /**
@@ -28,7 +31,9 @@ export interface Unpacking {
 
 /** Removes what a layer hides of those below it (image specification 1.1, layer.md, "Whiteouts"), and directories that it has files in place of. */
 const HIDE = `
-tar --list --quoting-style=literal --file=- | while IFS= read -r path; do
+tar --list --quoting-style=escape --file=- | while IFS= read -r path; do
+  # Undo tar's escapes. The final dot protects a trailing newline.
+  case $path in *\\\\*) path=$(printf "./$(printf %s "$path" | sed 's/%/%%/g').") && path=\${path%.} ;; esac
   name=\${path##*/}
   directory=./\${path%"$name"}
   case $name in
@@ -39,7 +44,13 @@ tar --list --quoting-style=literal --file=- | while IFS= read -r path; do
 done
 `
 /** A unit has a `/dev` of its own, and who has no privileges can make no devices. Owners and modes tar would keep where a name space calls it root. */
-const ADD = `exec tar --extract --file=- --no-same-owner --no-same-permissions --delay-directory-restore --exclude='.wh.*' --anchored --exclude='dev/*' --exclude='./dev/*'`
+const ADD = `
+tar --extract --file=- --no-same-owner --no-same-permissions --delay-directory-restore --exclude='.wh.*' --anchored --exclude='dev/*' --exclude='./dev/*' || exit
+# tar stops at the end-of-archive marker, but checksums cover the padding too.
+cat >/dev/null
+# The next layer must be able to change read-only directories, such as /usr/bin in Red Hat images.
+find . -type d ! -perm -700 -exec chmod u+rwx {} ';'
+`
 /** Whoever runs it may read it, and we may remove it. Over the last two something is mounted where a unit has the network. */
 const FINISH = `
 chmod -R u+rwX,go+rX . || exit
@@ -54,7 +65,7 @@ const SAID_CHARS_MAX = 2_000
 
 /** Unpacks archives over each other, and gives the directory and its bytes. `UNIT_FAILED` where one cannot be read, or they are too long. */
 export async function unpack(
-  archives: readonly string[],
+  { files, diffIds }: Pick<Layers, 'files' | 'diffIds'>,
   unpacking: Unpacking,
 ): Promise<{ readonly root: string; readonly bytes: number }> {
   const { place, isolator, image, bytesMax } = unpacking
@@ -64,10 +75,14 @@ export async function unpack(
   const own = { work: root, cwd: root, tmp, root: view, user: NOBODY }
   const wrapper = isolator.wrap({ ...own, ...NOTHING_ELSE })
   let bytes = 0
-  for (const [index, archive] of archives.entries()) {
+  for (const [index, archive] of files.entries()) {
     const bytesLeft = bytesMax - bytes
     if (index > 0) await run([...wrapper, '/bin/sh', '-c', HIDE], { archive, bytesLeft }, unpacking)
-    bytes += await run([...wrapper, '/bin/sh', '-c', ADD], { archive, bytesLeft }, unpacking)
+    const [algorithm, expected] = diffIds?.[index]?.split(':') ?? []
+    const hash = algorithm === undefined ? undefined : createHash(algorithm)
+    bytes += await run([...wrapper, '/bin/sh', '-c', ADD], { archive, bytesLeft, hash }, unpacking)
+    if (hash?.digest('hex') !== expected)
+      throw unusable(image, `layer ${index + 1} does not match its checksum in diff_ids; export the image again`)
   }
   await run([...wrapper, '/bin/sh', '-c', FINISH], undefined, unpacking)
   if (bytes === 0) throw unusable(image, 'it is empty')
@@ -84,6 +99,8 @@ const NOTHING_ELSE = {
 interface Input {
   readonly archive: string
   readonly bytesLeft: number
+  /** Receives the decompressed bytes. */
+  readonly hash?: Hash | undefined
 }
 
 /** What a stream fails with whose reader has gone. */
@@ -103,6 +120,7 @@ async function run(
   const count = new Transform({
     transform(chunk: Buffer, _, done) {
       bytes += chunk.length
+      input?.hash?.update(chunk)
       if (bytes <= input!.bytesLeft) done(null, chunk)
       else done(unusable(image, `it has more than ${bytesMax} bytes when it is unpacked`))
     },
@@ -130,7 +148,7 @@ async function decompressorFor(file: string, image: string): Promise<Duplex | un
   const { buffer } = await handle.read(Buffer.alloc(4), 0, 4, 0).finally(() => handle.close())
   const start = buffer.toString('hex')
   if (start.startsWith('1f8b')) return createGunzip()
-  if (start === '28b52ffd') return createZstdDecompress()
+  if (isZstd(buffer)) return Duplex.from(decompressZstd)
   if (start === 'fd377a58' || start.startsWith('425a68'))
     throw unusable(image, 'it is compressed by xz or bzip2; take gzip or zstd')
   return undefined
