@@ -112,6 +112,15 @@ export class JobAd {
     return expression === undefined ? [] : expression.kind === 'list' ? expression.items : [expression]
   }
 
+  /** Returns the source text of each item in a list of literals and names. */
+  spellings(name: string): readonly string[] {
+    const expression = this.#take(name)
+    const text = this.#source.text.slice(expression && this.#source.offsets.get(expression))
+    const tokens = text.match(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\/\*[^]*?\*\/|(?:\/\/|#).*|[\w.+-]+/g) ?? []
+    // The first token is the attribute's name.
+    return tokens.filter((token) => !/^[/#]/.test(token)).slice(1, 1 + this.items(name).length)
+  }
+
   /**
    * An expression about nodes, as text that means the same without this ad: attributes of the job that it names are brought along in an ad of
    * its own.

@@ -38,10 +38,11 @@ export class Parameters {
       const values = Array.from({ length: count }, (_, index) => String(start + index * step))
       return new Parameters(values, 'ROOST_ARRAY_INDEX', [])
     }
-    const values = items.map((item) => {
+    const spellings = ad.spellings('Parameters')
+    const values = items.map((item, index) => {
       if (item.kind === 'attribute') return item.name
       if (item.kind === 'literal' && ['string', 'bigint', 'number'].includes(typeof item.value))
-        return String(item.value)
+        return typeof item.value === 'string' ? item.value : (spellings[index] ?? String(item.value))
       throw draft.fault(origin, 'texts, names and numbers are expected in this list')
     })
     draft.set(['array'], `0-${values.length - 1}`, origin)

@@ -42,3 +42,9 @@ test.each(JOB_FORMATS)('the spelling survives conversion to %s', (format) => {
   const job = parseJobText('{ "run": "date", "env": { "A": 3.10 }, "labels": { "b": 1e3 } }', 'job')
   expect(read(formatJobs([job], format).text)).toMatchObject({ env: { A: '3.10' }, labels: { b: '1e3' } })
 })
+
+test('the parameters of a JDL job keep their spelling', () => {
+  const { stage } = read(`[ JobType = "Parametric"; Executable = "/bin/true"; InputSandbox = "in-_PARAM_";
+    Parameters = { 007, "a, 1", /* 2 */ 3.10, name, 1e-5 } ]`)
+  expect(stage.in).toEqual(['in-007', 'in-a, 1', 'in-3.10', 'in-name', 'in-1e-5'])
+})
