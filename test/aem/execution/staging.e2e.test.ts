@@ -1,0 +1,66 @@
+import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Machine, until } from '../../support/machine.ts'
+import { writeTree } from './layout.ts'
+import { ODD_NAMES } from './odd-names.ts'
+
+const [here, there] = [new Machine({ ROOST_NAME: 'here' }), new Machine({ ROOST_NAME: 'there' })]
+beforeAll(async () => {
+  await here.up()
+  await there.up('--join', (await here.json('invite')).ticket)
+  await until('both machines are up', async () => (await here.ask('/status')).nodes.alive === 2)
+  await here.json('fs', 'mk', 'home')
+})
+afterAll(() => Promise.all([here.end(), there.end()]))
+
+/** Runs a job, by default on the other machine, and returns its id. */
+async function runJob(fields: object, status = 0): Promise<string> {
+  writeFileSync(join(here.home, 'job.json'), JSON.stringify({ where: 'Name == "there"', ...fields }))
+  const { id } = await here.json('submit', 'job.json')
+  const outcome = await here.run('wait', id)
+  expect(outcome.status, outcome.stdout + outcome.stderr).toBe(status)
+  return id
+}
+
+const read = (...path: string[]): string => readFileSync(join(here.home, ...path), 'utf8')
+
+test('odd names survive stage.in, stage.to, stage.from and roost get, for small and large files', async () => {
+  const contentOf = (name: string): string => (name === '\n' ? name.repeat(1_200_000) : name)
+  writeTree(here.home, Object.fromEntries(ODD_NAMES.map((name) => [name, contentOf(name)])))
+  const first = await runJob({ run: 'true', stage: { in: ODD_NAMES, out: ['*'], to: 'home:/odd' } })
+  await here.json('get', first, '--to', 'direct')
+  const from = Object.fromEntries(ODD_NAMES.map((name) => [`sandbox/${name}`, `job:${first}/${name}`]))
+  const stage = { from: { ...from, volume: 'home:/odd' }, out: ['**'] }
+  await here.json('get', await runJob({ run: 'true', where: 'Name == "here"', stage }))
+  for (const way of ['direct', 'sandbox', 'volume']) {
+    expect(readdirSync(join(here.home, way)).toSorted(), way).toEqual(ODD_NAMES.toSorted())
+    expect(ODD_NAMES.filter((name) => read(way, name) !== contentOf(name)), way).toEqual([])
+  }
+})
+
+test('a name that is not UTF-8 fails stage.to and roost get, which still fetches the other files', async () => {
+  const run = String.raw`echo fine >good; touch "$(printf 'caf\351')"`
+  const id = await runJob({ run, stage: { out: ['*'], to: 'home:/latin' } }, 73)
+  expect(await here.run('get', id)).toMatchObject({ status: 1, stderr: expect.stringContaining('not valid UTF-8') })
+  expect(read('good')).toBe('fine\n')
+})
+
+test('roost get reports directories and missing files, and --force replaces a link instead of its target', async () => {
+  const id = await runJob({ run: 'mkdir results; echo new >link', stage: { out: ['results', 'link', 'absent'] } })
+  writeTree(here.home, { target: 'old' })
+  symlinkSync('target', join(here.home, 'link'))
+  const { status, stderr } = await here.run('get', id, '--force')
+  expect(stderr).toContain('skipped "results": it is a directory')
+  expect(stderr).toContain('output file "absent" was not found')
+  expect([status, read('link'), read('target')]).toEqual([0, 'new\n', 'old'])
+})
+
+test('roost get fails if the listing is truncated, and fetches the remaining files by name', async () => {
+  const id = await runJob({ run: 'touch $(seq 1001)', where: 'Name == "here"', stage: { out: ['*'] } })
+  expect(await here.run('get', id, '--to', 'many')).toMatchObject({ status: 1, stderr: expect.stringContaining('more than 1000') })
+  const fetched = new Set(readdirSync(join(here.home, 'many')))
+  const missing = Array.from({ length: 1_001 }, (_, at) => String(at + 1)).filter((name) => !fetched.has(name))
+  await here.json('get', id, ...missing, '--to', 'many')
+  expect(readdirSync(join(here.home, 'many'))).toHaveLength(1_001)
+})
