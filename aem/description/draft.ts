@@ -95,7 +95,8 @@ export class Draft {
       if (value === null) continue
       if (name === 'where') this.require(String(value), originOf([name]))
       else if (isTable(value) && name !== 'isolate' && name !== 'after' && Object.keys(value).length > 0)
-        for (const [inner, item] of Object.entries(value)) this.#mergeField([name, inner], item, originOf([name, inner]))
+        for (const [inner, item] of Object.entries(value))
+          this.#mergeField([name, inner], item, originOf([name, inner]))
       else if (!isTable(value) || name === 'after' || !this.has(name)) this.#mergeField([name], value, originOf([name]))
     }
   }

@@ -27,7 +27,9 @@ export function keepTypedText(value: Plain, document: Document): Plain {
       const nodes = new Map(node.items.map((pair) => [String(pair.key), pair.value]))
       const isFreeText = FREE_TEXT_TABLES.includes(path.at(-1))
       const entries = Object.entries(parsed as Readonly<Record<string, Plain>>)
-      return Object.fromEntries(entries.map(([key, item]) => [key, restore(item, nodes.get(key), [...path, key], isFreeText)]))
+      return Object.fromEntries(
+        entries.map(([key, item]) => [key, restore(item, nodes.get(key), [...path, key], isFreeText)]),
+      )
     }
     const isText = fields.some(({ length }) => length === path.length) && (parsed !== null || isNullText)
     return isText && isScalar(node) && node.source ? node.source : parsed

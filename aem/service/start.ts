@@ -35,6 +35,7 @@ import {
   withInputs,
 } from '../store/index.ts'
 import { ExecSessions, Jobs, UsageAccounts, Watch, WhyNot } from './api/index.ts'
+import { offerAttributes } from './attribute-offer.ts'
 import { openBackEnd } from './back-end.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { checkWith, Growth, homeOf, keptForm, Readers } from './http/index.ts'
@@ -164,7 +165,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   checkpoints.tend(env).catch(() => {})
 
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
-  const stopOffering = host.nodes.offer('aem', (measured = {}) => ({
+  const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
     ...offerOf(service, launcher, measured),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))

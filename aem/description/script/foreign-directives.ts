@@ -19,7 +19,8 @@ export function noteForeignDirectives(text: string, draft: Draft): void {
   for (const { name, system, pattern } of SYSTEMS) {
     const [line, ...others] = lines.flatMap((content, index) => (pattern.test(content) ? [index + 1] : []))
     if (line === undefined) continue
-    const subject = others.length === 0 ? `this ${system} directive is` : `${others.length + 1} ${system} directives are`
+    const subject =
+      others.length === 0 ? `this ${system} directive is` : `${others.length + 1} ${system} directives are`
     draft.note({ line, column: 1, name }, `${subject} ignored; use #SBATCH or #ROOST lines to set resources and limits`)
   }
 }

@@ -25,7 +25,10 @@ const descriptor = z.object({
 const layers = <Item extends z.ZodType>(item: Item): z.ZodArray<Item> => z.array(item).min(1).max(LAYERS_COUNT_MAX)
 const indexSchema = z.object({ manifests: z.array(descriptor) })
 const manifestSchema = z.object({ config: descriptor, layers: layers(descriptor) })
-const configSchema = z.object({ config: z.object({ Env: z.array(z.string()).nullish() }).nullish(), rootfs: z.object({ diff_ids: z.array(z.string().regex(/^sha(256|512):[0-9a-f]+$/)).nullish() }).nullish() })
+const configSchema = z.object({
+  config: z.object({ Env: z.array(z.string()).nullish() }).nullish(),
+  rootfs: z.object({ diff_ids: z.array(z.string().regex(/^sha(256|512):[0-9a-f]+$/)).nullish() }).nullish(),
+})
 const dockerSchema = z.tuple([z.object({ Config: z.string(), Layers: layers(z.string()) })])
 const bundleSchema = z.object({
   root: z.object({ path: z.string() }).nullish(),
@@ -118,9 +121,12 @@ class ImageFiles {
 async function manifestIn(files: ImageFiles, index: string, depth = 1): Promise<string> {
   const { manifests } = await files.read(index, indexSchema)
   // The lowest variant (amd64 before amd64/v2) runs on every processor that a higher one runs on.
-  const [only, ...others] = manifests.filter(({ platform }) => isForHere(platform)).toSorted((one, other) => variantOf(one) - variantOf(other))
+  const [only, ...others] = manifests
+    .filter(({ platform }) => isForHere(platform))
+    .toSorted((one, other) => variantOf(one) - variantOf(other))
   if (only === undefined) throw files.unusable(`it is for other machines than this one, which is linux/${ARCHITECTURE}`)
-  if (others.some((other) => variantOf(other) === variantOf(only) && other.digest !== only.digest)) throw files.unusable('it holds several images; make one of each')
+  if (others.some((other) => variantOf(other) === variantOf(only) && other.digest !== only.digest))
+    throw files.unusable('it holds several images; make one of each')
   const path = pathOf(only)
   const isIndex = 'manifests' in (await files.read(path, z.looseObject({})))
   return isIndex && depth < INDEX_DEPTH_MAX ? manifestIn(files, path, depth + 1) : path

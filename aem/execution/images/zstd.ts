@@ -25,7 +25,8 @@ export async function* decompressZstd(source: AsyncIterable<Buffer>): AsyncGener
   while (await reader.hasMore()) {
     const magic = await reader.read(4)
     if (!isZstd(magic)) throw new Error('unexpected data after a zstd frame')
-    if (magic.readUInt32LE() === FRAME_MAGIC) yield* Readable.from(readFrame(magic, reader)).compose(createZstdDecompress())
+    if (magic.readUInt32LE() === FRAME_MAGIC)
+      yield* Readable.from(readFrame(magic, reader)).compose(createZstdDecompress())
     else await reader.consume((await reader.read(4)).readUInt32LE())
   }
 }
@@ -38,7 +39,7 @@ async function* readFrame(magic: Buffer, reader: ByteReader): AsyncGenerator<Buf
   const dictionaryIdBytes = (1 << (flags & 3)) >> 1
   const contentSizeBytes = flags >> 6 === 0 ? 1 - windowBytes : 1 << (flags >> 6)
   yield Buffer.concat([magic, descriptor, await reader.read(windowBytes + dictionaryIdBytes + contentSizeBytes)])
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const header = await reader.read(3)
     const fields = header.readUIntLE(0, 3)
     isLast = (fields & 1) === 1
@@ -73,7 +74,7 @@ class ByteReader {
   }
 
   async consume(count: number, onPart?: (part: Buffer) => void): Promise<void> {
-    for (let remaining = count; remaining > 0; ) {
+    for (let remaining = count; remaining > 0;) {
       if (!(await this.hasMore())) throw new Error('unexpected end of zstd data')
       const part = this.#buffered.subarray(0, remaining)
       this.#buffered = this.#buffered.subarray(part.length)

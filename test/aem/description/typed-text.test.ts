@@ -14,8 +14,15 @@ test.each(SPELLINGS)('unquoted %s keeps its spelling in every text field', (text
     'cores: 02',
   ]
   const expected = {
-    name: text, workdir: text, container: text, reservation: text, after: [{ job: text }],
-    env: { A: text }, labels: { a: text }, stage: { in: [text], out: [text] }, cores: 2,
+    name: text,
+    workdir: text,
+    container: text,
+    reservation: text,
+    after: [{ job: text }],
+    env: { A: text },
+    labels: { a: text },
+    stage: { in: [text], out: [text] },
+    cores: 2,
   }
   expect(read([`run: [echo, ${text}]`, ...fields].join('\n'))).toMatchObject({ ...expected, run: ['echo', text] })
   expect(read(`jobs: [{ run: ${text}, ${fields.join(', ')} }]`)).toMatchObject({ ...expected, run: text })

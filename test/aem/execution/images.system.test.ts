@@ -16,8 +16,9 @@ import { join } from 'node:path'
 import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { Images } from '../../../aem/execution/images/index.ts'
-import { findIsolation } from '../../../aem/execution/isolation/index.ts'
+import { findIsolation, NOBODY } from '../../../aem/execution/isolation/index.ts'
 import { orderFor, temporaryDirectory } from './fixture.ts'
+import { isolators } from './isolators.ts'
 import { makeLayout, sha256, tarOf, writeTree } from './layout.ts'
 
 const trial = mkdtempSync(join(tmpdir(), 'roost-images-'))
@@ -36,11 +37,11 @@ interface Opened {
   readonly rootOf: (name: string, seen?: readonly string[]) => Promise<string>
 }
 
-async function open(options: Partial<typeof SMALL> = {}): Promise<Opened> {
+async function open(options: Partial<typeof SMALL> = {}, using = isolator!): Promise<Opened> {
   const place = temporaryDirectory()
   const [root, offered] = [join(place, 'images'), join(place, 'offered')]
   mkdirSync(offered)
-  const images = await Images.open({ root, offered, isolator: isolator! }, { ...SMALL, ...options })
+  const images = await Images.open({ root, offered, isolator: using }, { ...SMALL, ...options })
   const rootOf = async (container: string, seen: readonly string[] = []): Promise<string> =>
     (await images.of(orderFor('true', { container }), { sandbox: place, seen: () => new Set(seen) })).root
   return { images, place, offered, kept: () => readdirSync(root), rootOf }
@@ -99,10 +100,12 @@ describe.runIf(isolator)('an image', () => {
     writeFileSync(join(place, 'own/blobs/sha256', sha256(gzipSync(tarOf(real!)))), tarOf(planted!))
     writeFileSync(join(offered, 'whole.tar'), tarOf(real!))
     writeFileSync(join(place, 'own.tar'), tarOf(planted!))
-    for (const name of ['own', 'own.tar']) {
+    const unpackOwn = async (name: string): Promise<void> => {
       const inputs = [{ name, bytes: 1, sha256: sha256(tarOf(real!)) }]
       await images.of(orderFor('true', { container: name, inputs }), { sandbox: place, seen: () => new Set() })
     }
+    await expect(unpackOwn('own')).rejects.toThrow('diff_ids')
+    await unpackOwn('own.tar')
     for (const name of ['layered', 'whole']) expect(readFileSync(join(await rootOf(name), 'run'), 'utf8')).toBe('real')
   })
 
@@ -131,6 +134,51 @@ describe.runIf(isolator)('an image', () => {
       ['a', 'a/kept', 'a/new', 'b', 'b/new', 'was-file', 'was-file/x', 'was-tree'].toSorted(),
     )
     expect(env).toEqual({ LANG: 'de' })
+  })
+
+  test('keeps all files of a layer with several zstd frames, and is rejected if frames are missing', async () => {
+    const { place, offered, rootOf } = await open()
+    const tree = writeTree(join(place, 'tree'), { a: 'one', b: 'two', c: 'three' })
+    const skippable = Buffer.from('502a4d1800000000', 'hex')
+    // Cut between two members, where tar does not notice that the rest is missing.
+    const head = (tar: Buffer): Buffer => zstdCompressSync(tar.subarray(0, 1_536))
+    const compress = (tar: Buffer): Buffer =>
+      Buffer.concat([skippable, head(tar), zstdCompressSync(tar.subarray(1_536))])
+    makeLayout(join(offered, 'whole'), [tree], { compress })
+    makeLayout(join(offered, 'cut'), [tree], { compress: head })
+    makeLayout(join(offered, 'torn'), [tree], { compress: (tar) => compress(tar).subarray(0, -5) })
+    expect(readdirSync(await rootOf('whole'))).toEqual(['a', 'b', 'c', 'etc'])
+    await expect(rootOf('cut')).rejects.toThrow('layer 1 does not match its checksum')
+    await expect(rootOf('torn')).rejects.toThrow('unexpected end of zstd data')
+  })
+
+  test.each(isolators)('can have read-only directories that later layers change, with $name', async (using) => {
+    const { place, offered, rootOf } = await open({}, using.isolator)
+    const layers = [
+      writeTree(join(place, 'lower'), { 'usr/bin/kept': '', 'usr/bin/gone': '', 'usr/bin/é%s\n': '' }),
+      writeTree(join(place, 'upper'), { 'usr/bin/new\nusr': '', 'usr/bin/.wh.gone': '', 'usr/bin/.wh.é%s\n': '' }),
+    ]
+    const directories = layers.flatMap((layer) => [layer, join(layer, 'usr/bin')])
+    for (const directory of directories) chmodSync(directory, 0o555)
+    makeLayout(join(offered, 'ubi'), layers)
+    for (const directory of directories) chmodSync(directory, 0o755)
+    expect(readdirSync(join(await rootOf('ubi'), 'usr/bin'))).toEqual(['kept', 'new\nusr'])
+    chmodSync(place, 0o777)
+    const script = [join(import.meta.dirname, 'unpack-as-user.ts'), using.name, 'ubi']
+    const asUser = execFileSync(process.execPath, script, { ...NOBODY, cwd: place, encoding: 'utf8' })
+    expect(readdirSync(join(asUser, 'usr/bin'))).toEqual(['kept', 'new\nusr'])
+  })
+
+  test('uses the baseline variant if its index lists several', async () => {
+    const { place, offered, rootOf } = await open()
+    const index = join(offered, 'multi/index.json')
+    const manifests = ['v2', undefined, 'v3'].map((variant) => {
+      makeLayout(join(offered, 'multi'), [writeTree(join(place, 'tree'), { level: variant ?? 'baseline' })])
+      const [manifest] = JSON.parse(readFileSync(index, 'utf8')).manifests
+      return { ...manifest, platform: { ...manifest.platform, variant } }
+    })
+    writeFileSync(index, JSON.stringify({ manifests }))
+    expect(readFileSync(join(await rootOf('multi'), 'level'), 'utf8')).toBe('baseline')
   })
 
   test('may be what `docker save` or `podman save` wrote', async () => {

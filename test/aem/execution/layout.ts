@@ -22,11 +22,13 @@ export function writeTree(directory: string, files: Readonly<Record<string, stri
 export interface LayoutOptions {
   readonly env?: readonly string[]
   readonly architecture?: string
+  /** Default: gzip. */
+  readonly compress?: (tar: Buffer) => Buffer
 }
 
 /** An image layout of these directories, the lowest first, as other tools read it, too (OCI image specification 1.1). */
 export function makeLayout(directory: string, layers: readonly string[], options: LayoutOptions = {}): string {
-  const { env = [], architecture = process.arch === 'x64' ? 'amd64' : process.arch } = options
+  const { env = [], compress = gzipSync, architecture = process.arch === 'x64' ? 'amd64' : process.arch } = options
   mkdirSync(join(directory, 'blobs/sha256'), { recursive: true })
   const put = (kind: string, bytes: Buffer): Descriptor => {
     const hash = sha256(bytes)
@@ -39,7 +41,7 @@ export function makeLayout(directory: string, layers: readonly string[], options
   const manifest = {
     schemaVersion: 2,
     config: put('config.v1+json', json({ ...platform, config: { Env: env }, rootfs })),
-    layers: tars.map((tar) => put('layer.v1.tar+gzip', gzipSync(tar))),
+    layers: tars.map((tar) => put('layer.v1.tar+gzip', compress(tar))),
   }
   const manifests = [{ ...put('manifest.v1+json', json(manifest)), platform }]
   writeFileSync(join(directory, 'index.json'), json({ schemaVersion: 2, manifests }))

@@ -14,8 +14,15 @@ test('any valid path is staged in, listed and read back, by pattern and by its o
     fc.asyncProperty(fc.array(oddName, { minLength: 1, maxLength: 2 }), async (parts) => {
       const [name, sandbox] = [parts.join('/'), temporaryDirectory()]
       const bytes = Buffer.byteLength(name)
-      const order = orderFor('true', { inputs: [{ name, bytes, sha256: createHash('sha256').update(name).digest('hex') }] })
-      await fetchInputs(order, new Staging(sandbox), async () => new Blob([name]).stream(), new AbortController().signal)
+      const order = orderFor('true', {
+        inputs: [{ name, bytes, sha256: createHash('sha256').update(name).digest('hex') }],
+      })
+      await fetchInputs(
+        order,
+        new Staging(sandbox),
+        async () => new Blob([name]).stream(),
+        new AbortController().signal,
+      )
       for (const pattern of ['**', name]) {
         expect(await listOutputs(sandbox, [pattern])).toEqual({ files: [{ name, bytes }], isWhole: true })
         const handle = await openOutput(sandbox, [pattern], name)

@@ -13,5 +13,9 @@ export const oddName: fc.Arbitrary<string> = fc
 
 /** Each fragment on its own, the longest possible name, and a seeded sample of combinations. */
 export const ODD_NAMES: readonly string[] = [
-  ...new Set([...FRAGMENTS.filter((name) => name !== '.'), '\n'.repeat(255), ...fc.sample(oddName, { seed: 1, numRuns: 20 })]),
+  ...new Set([
+    ...FRAGMENTS.filter((name) => name !== '.'),
+    '\n'.repeat(255),
+    ...fc.sample(oddName, { seed: 1, numRuns: 20 }),
+  ]),
 ]

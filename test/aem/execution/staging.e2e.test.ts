@@ -35,7 +35,10 @@ test('odd names survive stage.in, stage.to, stage.from and roost get, for small 
   await here.json('get', await runJob({ run: 'true', where: 'Name == "here"', stage }))
   for (const way of ['direct', 'sandbox', 'volume']) {
     expect(readdirSync(join(here.home, way)).toSorted(), way).toEqual(ODD_NAMES.toSorted())
-    expect(ODD_NAMES.filter((name) => read(way, name) !== contentOf(name)), way).toEqual([])
+    expect(
+      ODD_NAMES.filter((name) => read(way, name) !== contentOf(name)),
+      way,
+    ).toEqual([])
   }
 })
 
@@ -58,7 +61,10 @@ test('roost get reports directories and missing files, and --force replaces a li
 
 test('roost get fails if the listing is truncated, and fetches the remaining files by name', async () => {
   const id = await runJob({ run: 'touch $(seq 1001)', where: 'Name == "here"', stage: { out: ['*'] } })
-  expect(await here.run('get', id, '--to', 'many')).toMatchObject({ status: 1, stderr: expect.stringContaining('more than 1000') })
+  expect(await here.run('get', id, '--to', 'many')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('more than 1000'),
+  })
   const fetched = new Set(readdirSync(join(here.home, 'many')))
   const missing = Array.from({ length: 1_001 }, (_, at) => String(at + 1)).filter((name) => !fetched.has(name))
   await here.json('get', id, ...missing, '--to', 'many')

@@ -51,4 +51,12 @@ describe.runIf(isPossible)("on another member's machine", () => {
     expect(stdout).toContain('no node fulfils `container: large`')
     expect(stdout).toContain('container: large: { "little" } here')
   })
+
+  test('a new image is announced without a restart or a query', async () => {
+    makeLittleRoot(join(place, 'added'))
+    await until('the other machine knows the image', async () =>
+      JSON.stringify(await here.ask('/nodes')).includes('"added"'),
+    )
+    expect(await here.run('run', '--container', 'added', '--', 'cat', '/etc/os-release')).toMatchObject({ status: 0 })
+  })
 })
