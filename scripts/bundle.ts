@@ -1,11 +1,27 @@
-// Makes what is published: our own modules joined into few files, without what none of them uses (decisions 32 and 34).
-import { hash } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { resolve } from 'node:path'
-import { build, type BuildOptions, type OutputBundle, type OutputChunk, type Plugin } from 'rolldown'
+// Bundles roost into dist/, unless dist/ already holds a build of the same sources. Node.js takes about 1 ms to load a
+// module, and unbundled a command loads hundreds and a daemon thousands. The CLI, the client and the plugin contract
+// are one build, so that they share one `RoostError` class.
+import { readdirSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { build, type BuildOptions, type OutputChunk } from 'rolldown'
+import { collectLicences } from './build/licences.ts'
+import { buildIfStale, hashFiles } from './build/stamp.ts'
+import {
+  asCachedScript,
+  builtInsAsTheyAre,
+  childProcessWhenUsed,
+  inAscii,
+  promisedFilesWhenUsed,
+  withoutBareImports,
+  withoutEmptyDoors,
+} from './build/startup-plugins.ts'
+import { buildVendor, importsFromVendor, PACKAGE_FILES, vendoredImports } from './build/vendor.ts'
 
-/** The small packages that every command needs, as they are imported. All others stay what they are. */
-const JOINED = ['commander', 'cborg', 'multiformats/bases/base58']
+/** Top-level entries that the build never reads. A change to any other entry makes the build stale. */
+const NOT_SOURCES = /^(\..*|.*\.(md|tgz)|bench|dist|docs|examples|node_modules|test)$/
+
+/** Small packages that every command needs. They go into the command chunk instead of dist/vendor/. */
+const INLINED = ['commander', 'cborg', 'multiformats/bases/base58']
 
 /** The doors that `roost run` opens one after another. With what they bring they become one file, which has most of what other commands need. */
 const COMMAND_DOORS = [
@@ -21,104 +37,10 @@ const COMMAND_DOORS = [
   'aem/commands/statement.ts',
 ]
 
-const EXPORTS = /^export \{ (.+?) \}.*$/m
-
-/** A door that is loaded late would import, for nothing, each file in which something behind it has landed: the whole daemon for a key. */
-const withoutBareImports = rewriting('without bare imports', (code) => code.replaceAll(/^import "\.\/.+\n/gm, ''))
-
-/** To import one of Node's own modules reads all that it exports, and so loads what it keeps for later: all of undici for `node:http`. */
-const builtInsAsTheyAre = rewriting('built-ins as they are', (code) =>
-  code.replaceAll(
-    /^import (?:([\w$]+),? )?(?:(\{.+\}) )?from ("node:.+");$/gm,
-    (_line, whole?: string, some?: string, id?: string) =>
-      [whole, some?.replaceAll(' as ', ': ')]
-        .flatMap((names) => (names ? `const ${names} = globalThis.process.getBuiltinModule(${id});` : []))
-        .join('\n'),
-  ),
-)
-
-/** `commander` takes it for commands that are programs of their own, of which roost has none. */
-const childProcessWhenUsed = rewriting('child_process when it is used', (code) =>
-  code
-    .replace(/^const childProcess = (.+);$/m, 'const childProcess = () => $1;')
-    .replaceAll('childProcess.spawn(', 'childProcess().spawn('),
-)
-
-/** Few commands call any of it, and it brings `readline` along. */
-const promisedFilesWhenUsed: Plugin = {
-  name: 'fs/promises when it is used',
-  generateBundle(_options, bundle) {
-    const command = chunkNamed(bundle, 'command')
-    command.code = command.code.replace(
-      /^const \{ ([\w, ]+) \} = (.+"node:fs\/promises"\));$/m,
-      (_line, names: string, all) =>
-        names
-          .split(', ')
-          .map((name) => `const ${name} = (...given) => ${all}.${name}(...given);`)
-          .join('\n'),
-    )
-  },
-}
-
-/** One other character, and the text of a file takes twice the memory, and the time to read. */
-const inAscii = rewriting('in ASCII', (code) =>
-  code.replaceAll(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`),
-)
-
-/** A door with nothing behind it but the command's file is a file all the same, and each takes a millisecond to find and to load. */
-const withoutEmptyDoors: Plugin = {
-  name: 'without empty doors',
-  generateBundle(_options, bundle) {
-    const chunks = Object.values(bundle).filter((file) => file.type === 'chunk')
-    const command = chunkNamed(bundle, 'command')
-    const localNames = new Map(namesIn(command.code).map(([local, exported]) => [exported, local]))
-    const isEmpty = new RegExp(`^export \\{.+\\} from "\\./${command.fileName}";\\s*$`)
-    for (const [number, door] of chunks.filter(({ code }) => isEmpty.test(code)).entries()) {
-      const fields = (valueOf: (exported: string) => string): string =>
-        `{ ${namesIn(door.code)
-          .map(([exported, name]) => `${name}: ${valueOf(exported)}`)
-          .join(', ')} }`
-      // At the top of the file, where no name is hidden by another.
-      command.code += `\nconst door$${number} = ${fields((exported) => localNames.get(exported)!)};`
-      const inside = `Promise.resolve(door$${number})`
-      const outside = `import("./${command.fileName}").then((all) => (${fields((exported) => `all.${exported}`)}))`
-      for (const chunk of chunks)
-        chunk.code = chunk.code.replaceAll(`import("./${door.fileName}")`, () => (chunk === command ? inside : outside))
-    }
-  },
-}
-
-/** The command's file becomes a script, which can be given what V8 has compiled of it; a small module of its name runs that, and exports the same. A daemon changes V8's flags, which would refuse what it has kept: it keeps nothing. */
-const asCachedScript: Plugin = {
-  name: 'as a cached script',
-  async generateBundle(_options, bundle) {
-    const command = chunkNamed(bundle, 'command')
-    const names = namesIn(command.code)
-    const body = command.code
-      .replace(EXPORTS, '')
-      .replaceAll(/\bimport\((?="\.\/|pathToFileURL)/g, 'importModule(')
-      .replaceAll('import.meta.url', 'moduleUrl')
-    const unfit =
-      /^import |\bimport[(.]/m.exec(body)?.[0] ?? names.find(([name]) => body.includes(`\nlet ${name}`))?.[0]
-    if (unfit !== undefined) throw new Error(`a script cannot do with \`${unfit}\` what a module does`)
-    const values = names.map(([local]) => local)
-    const source = `(function (importModule, moduleUrl) { 'use strict'; ${body}\nreturn [${values.join(', ')}];\n})`
-    const fileName = `command-${hash('sha256', source).slice(0, 16)}.script`
-    this.emitFile({ type: 'asset', fileName, source })
-    const { output } = await build({ ...OPTIONS, input: 'scripts/cached-script.ts', write: false })
-    const variables = names.map(([, exported], index) => [`value${index}`, exported])
-    command.code = `${output[0].code.replace(EXPORTS, '')}
-const run = runCached(join(import.meta.dirname, "${fileName}"), process.argv.includes("up") ? undefined : (process.argv[2] ?? ""));
-const [${variables.map(([local]) => local).join(', ')}] = run((id) => import(id), import.meta.url);
-export { ${variables.map((both) => both.join(' as ')).join(', ')} };
-`
-  },
-}
-
 const OPTIONS = {
   input: { roost: 'roost.ts', client: 'client.ts', contract: 'overlay/contract/index.ts' },
   platform: 'node',
-  external: (id, importer) => importer !== undefined && /^[^./]/.test(id) && !JOINED.includes(id),
+  external: (id, importer) => importer !== undefined && /^[^./]/.test(id) && !INLINED.includes(id),
   // No module of ours does anything by being imported: so a door brings along only what is taken from it.
   treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
   checks: { ineffectiveDynamicImport: false },
@@ -127,35 +49,23 @@ const OPTIONS = {
   output: { dir: 'dist', comments: false },
 } satisfies BuildOptions
 
-const { output: apart } = await build({ ...OPTIONS, write: false })
-const ofCommands = modulesBehind(
-  COMMAND_DOORS,
-  apart.filter((file) => file.type === 'chunk'),
-)
-const group = { name: 'command', test: (id: string) => ofCommands.has(id), includeDependenciesRecursively: false }
-await build({
-  ...OPTIONS,
-  plugins: [...OPTIONS.plugins, withoutEmptyDoors, promisedFilesWhenUsed, asCachedScript],
-  preserveEntrySignatures: 'allow-extension',
-  output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
-})
+const sources = readdirSync('.').filter((name) => !NOT_SOURCES.test(name))
+await buildIfStale('dist/.stamps/bundle', hashFiles([...sources, ...PACKAGE_FILES]), bundle)
 
-const licences = JOINED.map((id) => id.split('/')[0]!).map(
-  (name) => `${name}\n\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}`,
-)
-writeFileSync('dist/THIRD-PARTY-LICENSES', licences.join('\n\n'))
-
-function chunkNamed(bundle: OutputBundle, wanted: string): OutputChunk {
-  return Object.values(bundle).find((file): file is OutputChunk => file.type === 'chunk' && file.name === wanted)!
-}
-
-/** What a file exports: each as it is called before and after. */
-function namesIn(code: string): [string, string][] {
-  const [, names] = EXPORTS.exec(code)!
-  return names!.split(', ').map((both) => {
-    const [before, after = before] = both.split(' as ')
-    return [before!, after!]
+/** Builds twice: the first pass finds the modules that `roost run` loads, and the second puts them in one chunk. */
+async function bundle(): Promise<string[]> {
+  const chunks = (await build({ ...OPTIONS, write: false })).output.filter((file) => file.type === 'chunk')
+  const vendorFiles = await buildVendor(chunks.flatMap(({ code }) => vendoredImports(code)))
+  const commandModules = modulesBehind(COMMAND_DOORS, chunks)
+  const group = { name: 'command', test: (id: string) => commandModules.has(id), includeDependenciesRecursively: false }
+  const { output } = await build({
+    ...OPTIONS,
+    plugins: [...OPTIONS.plugins, importsFromVendor, withoutEmptyDoors, promisedFilesWhenUsed, asCachedScript],
+    preserveEntrySignatures: 'allow-extension',
+    output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
   })
+  writeFileSync('dist/THIRD-PARTY-LICENSES', collectLicences(chunks))
+  return [...output.map(({ fileName }) => join('dist', fileName)), 'dist/THIRD-PARTY-LICENSES', ...vendorFiles]
 }
 
 /** All modules that are loaded with these, as a build has shared them out. */
@@ -172,13 +82,4 @@ function modulesBehind(doors: readonly string[], chunks: readonly OutputChunk[])
   for (const { code } of loaded)
     for (const chunk of chunks) if (code.includes(` from "./${chunk.fileName}"`)) loaded.add(chunk)
   return new Set([...loaded].flatMap(({ moduleIds }) => moduleIds))
-}
-
-function rewriting(name: string, rewrite: (code: string) => string): Plugin {
-  return {
-    name,
-    generateBundle(_options, files) {
-      for (const file of Object.values(files)) if (file.type === 'chunk') file.code = rewrite(file.code)
-    },
-  }
 }

@@ -11,7 +11,7 @@ beforeEach(() => void (dir = temporaryDirectory()))
 function run(text: string, { use = 'run', status = 0 } = {}): string {
   const script = join(dir, 'words.script')
   writeFileSync(script, `(function () { return '${text}' })`)
-  const program = `import { runCached } from ${JSON.stringify(join(import.meta.dirname, '../scripts/cached-script.ts'))}
+  const program = `import { runCached } from ${JSON.stringify(join(import.meta.dirname, '../scripts/build/cached-script.ts'))}
     process.stdout.write(runCached(${JSON.stringify(script)}, ${JSON.stringify(use)})())
     process.exit(${status})`
   const env = { NODE_COMPILE_CACHE: join(dir, 'cache') }

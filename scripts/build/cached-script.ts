@@ -12,7 +12,8 @@ const RENEW_MS = 3_600_000
  * the next run of the same `use`, if it has one, where Node.js keeps its own: that is taken when a file is loaded, before any function of it was called.
  */
 export function runCached(filename: string, use: string | undefined): unknown {
-  const dir = getCompileCacheDir()
+  // Node.js 20, on which a program may import the client, has no compile cache.
+  const dir = getCompileCacheDir?.()
   const path = dir && use !== undefined && join(dir, `${basename(filename)}.${/^[a-z]+$/.test(use) ? use : ''}`)
   const cache = path ? readCache(path) : undefined
   const script = new Script(readFileSync(filename, 'latin1'), { filename, ...(cache && { cachedData: cache.bytes }) })

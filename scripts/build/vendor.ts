@@ -1,0 +1,80 @@
+// Bundles third-party packages into dist/vendor/. A daemon then loads dozens of files instead of thousands, an install
+// gets the versions in the lock file, and npm does not warn that they need a newer Node.js than the system's, which
+// roost does not use. This is a separate build because, unlike roost's modules, packages have side effects on import.
+import { writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
+import { join } from 'node:path'
+import { build, type Plugin } from 'rolldown'
+import { collectLicences } from './licences.ts'
+import { buildIfStale, hashFiles } from './stamp.ts'
+import { rewriting } from './startup-plugins.ts'
+
+/** The files that change when a package is added or updated. */
+export const PACKAGE_FILES = ['package.json', 'package-lock.json', 'node_modules/.package-lock.json']
+
+/**
+ * Packages that are loaded from node_modules: native code, WebAssembly, and Hono, whose classes plugins share with the
+ * daemon. The other `dependencies` in package.json are there because the published types refer to them.
+ */
+const UNBUNDLED = /^(level|@cedar-policy\/cedar-wasm|hono)(\/|$)/
+
+/** Matches a package specifier in a static import, a dynamic import or a `require` of generated code. */
+const SPECIFIER = /(^import (?:.+ from )?"|\bimport\("|createRequire\(import\.meta\.url\)\(")([@\w][^"]*)/gm
+
+const DIR = 'dist/vendor'
+const ENTRY_PREFIX = '\0vendor:'
+
+/** Points package imports at dist/vendor/. */
+export const importsFromVendor: Plugin = rewriting('imports from vendor', (code) =>
+  code.replaceAll(
+    SPECIFIER,
+    (_match, before: string, id: string) => before + (isExternal(id) ? id : `./vendor/${entryName(id)}.js`),
+  ),
+)
+
+/** Returns the package specifiers in generated code that need a file in dist/vendor/. */
+export function vendoredImports(code: string): string[] {
+  return [...code.matchAll(SPECIFIER)].map(([, , id]) => id!).filter((id) => !isExternal(id))
+}
+
+/** Builds one entry file per specifier, unless they are up to date. Returns the files. */
+export function buildVendor(specifiers: readonly string[]): Promise<readonly string[]> {
+  const ids = [...new Set(specifiers)].toSorted()
+  const key = [hashFiles([...PACKAGE_FILES, 'scripts/build']), ...ids].join(' ')
+  return buildIfStale('dist/.stamps/vendor', key, async () => {
+    const { output } = await build({
+      input: Object.fromEntries(ids.map((id) => [entryName(id), ENTRY_PREFIX + id])),
+      platform: 'node',
+      external: isExternal,
+      plugins: [namedExports],
+      output: { dir: DIR, comments: false, strictExecutionOrder: true, keepNames: true },
+    })
+    const licences = join(DIR, 'THIRD-PARTY-LICENSES')
+    writeFileSync(licences, collectLicences(output.filter((file) => file.type === 'chunk')))
+    return [...output.map(({ fileName }) => join(DIR, fileName)), licences]
+  })
+}
+
+/** Gives each entry the exports that Node.js finds in the package. A CommonJS entry would only have a default export. */
+const namedExports: Plugin = {
+  name: 'named exports',
+  resolveId: { filter: { id: /vendor:/ }, handler: (id) => id },
+  load: {
+    filter: { id: /vendor:/ },
+    async handler(entry) {
+      const id = entry.slice(ENTRY_PREFIX.length)
+      // @peculiar/x509 refuses to load without it.
+      await import('reflect-metadata')
+      const names = Object.keys((await import(id)) as object).filter((name) => /^[\w$]+$/.test(name))
+      return `export { ${names.join(', ')} } from '${id}'`
+    },
+  },
+}
+
+function isExternal(id: string): boolean {
+  return isBuiltin(id) || UNBUNDLED.test(id)
+}
+
+function entryName(id: string): string {
+  return id.replace('@', '').replaceAll('/', '-')
+}
