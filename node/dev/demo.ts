@@ -41,8 +41,12 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<vo
     const grid = await startGrid(dir, DAEMON_COUNT, { ...tools, progress: (text) => shell.step(text) })
     await showNodes(shell)
     await showFind(shell)
-    await showJob(shell)
-    await showDeath(shell, grid)
+    shell.step(`killing daemon ${VICTIM} with SIGKILL; the other four will run a job`)
+    await shell.roost('dev', 'kill', String(VICTIM))
+    // Failure detection takes several seconds, and the job does not have to wait for it.
+    const [detectionMs] = await Promise.all([timeFailureDetection(shell), showJob(shell)])
+    shell.step(`the grid marked daemon ${VICTIM} dead after ${(detectionMs / 1000).toFixed(1)} s`)
+    await showSurvivors(shell, grid)
     isKept = options.keep
   } finally {
     // Also after a failure: a demonstration leaves nothing behind that nobody asked for.
@@ -85,16 +89,17 @@ async function showJob(shell: DemoShell): Promise<void> {
   shell.check(/ wordcount +done /.test(jobs), 'the job is done')
 }
 
-async function showDeath(shell: DemoShell, grid: DevGrid): Promise<void> {
-  const victim = grid.daemons.find((daemon) => daemon.number === VICTIM)!
-  shell.step(`killing daemon ${VICTIM} with SIGKILL`)
-  await shell.roost('dev', 'kill', String(VICTIM))
+/** Waits until daemon 1 considers the killed daemon dead, and returns how many milliseconds that took. */
+async function timeFailureDetection(shell: DemoShell): Promise<number> {
   const killedAtMs = performance.now()
   await shell.until(DEATH_MS_MAX, `daemon ${VICTIM} dead at daemon 1`, async () => {
     const { nodes } = await shell.get<{ nodes: NodeReport[] }>('/nodes')
-    return nodes.find((node) => node.id === victim.id)?.state === 'dead'
+    return nodes.find((node) => node.name === `dev-${VICTIM}`)?.state === 'dead'
   })
-  shell.step(`the grid noticed after ${((performance.now() - killedAtMs) / 1000).toFixed(1)} s`)
+  return performance.now() - killedAtMs
+}
+
+async function showSurvivors(shell: DemoShell, grid: DevGrid): Promise<void> {
   await shell.roost('nodes')
   const found = await shell.roost('find', QUERY)
   for (const { number, name } of grid.daemons)
