@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { hc } from 'hono/client'
-import type { Job, JobApp, Wish } from './aem/index.ts'
+import { loadSubmitJob, type Job, type JobApp, type Wish } from './aem/index.ts'
 import { loadForPrograms, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
   findStream,
@@ -15,7 +15,7 @@ import { loadSettings } from './node/config/index.ts'
 import { SOCKET_NAME } from './node/data/index.ts'
 import type { CoreRoutes } from './node/surface/index.ts'
 import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
-import { LEND_ACTION, loanOf, type Loan, type Plain } from './overlay/index.ts'
+import type { Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
 export type { FindNews, FindQuery } from './node/client/index.ts'
@@ -66,29 +66,17 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   }
   const core = hc<CoreRoutes>('http://roost', { fetch })
   const node = async (): Promise<string> => (await (await core.status.$get()).json()).id
-  const { fetch: signingFetch, ...fileBytes } = (await loadForPrograms())({
-    fetch,
-    sign,
-    node,
-    keys: keyringOf(userDir, fetch),
-  })
+  const context = { fetch, sign, node, keys: keyringOf(userDir, fetch) }
+  const { fetch: signingFetch, ...fileBytes } = (await loadForPrograms())(context)
   return {
     ...fileBytes,
     core,
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     find: (query, findOptions) => findStream(fetch, query, findOptions),
-    submit: async (description, { volumes = [] } = {}) => {
-      const controller = await node()
-      const lend = async (volume: string): Promise<Loan> => loanOf(await sign(LEND_ACTION, { volume }), volume)
-      const loans = await Promise.all(volumes.map(lend))
-      const body = { controller, description, inputs: [], ...(loans.length > 0 && { loans }) }
-      const response = await fetch('http://roost/aem/jobs', {
-        method: 'POST',
-        headers: { 'content-type': 'application/cbor' },
-        body: await signed('job.submit', body),
-      })
-      return (await response.json()) as { id: string }
+    submit: async (description, { volumes } = {}) => {
+      const submitJob = await loadSubmitJob()
+      return submitJob(context, { raw: description, inputs: [], volumes })
     },
     wish: async (what, id, more = {}) => {
       const body = await signed(`job.${what}`, { jobId: id, ...more })

@@ -1,4 +1,5 @@
 import type { Plugin } from '../overlay/contract/index.ts'
+import type { submitJob } from './commands/index.ts'
 
 /** Jobs. What it runs on and what its commands do are loaded when they are asked for. */
 export const plugin: Plugin = {
@@ -40,6 +41,11 @@ export const plugin: Plugin = {
     load: async () => (await import('./commands/index.ts')).commands,
   },
   start: async (host) => (await import('./service/index.ts')).startJobs(host),
+}
+
+/** Loads the CLI's submission code for the client library. */
+export async function loadSubmitJob(): Promise<typeof submitJob> {
+  return (await import('./commands/index.ts')).submitJob
 }
 
 export type { Job, JobApp, Wish } from './service/index.ts'

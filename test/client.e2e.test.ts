@@ -90,6 +90,18 @@ test('a volume is made, and its files are written, read and kept in a snapshot',
   expect(await (await ask('a', '*')).text()).toBe('new')
 })
 
+test.each([
+  ['listed', { volumes: ['listed'] }],
+  ['unlisted', {}],
+])('submit sends the key of an encrypted volume that is %s in its options', async (volume, options) => {
+  await machine.json('fs', 'mk', volume, '--encrypted')
+  await client.write(`${volume}:/in`, new TextEncoder().encode('secret'))
+  const stage = { from: { in: `${volume}:/in` }, out: ['out'], to: `${volume}:/result` }
+  const { id } = await client.submit({ run: 'tr a-z A-Z < in > out', stage }, options)
+  expect(await machine.run('wait', id)).toMatchObject({ status: 0 })
+  expect(await (await client.read(`${volume}:/result/out`)).text()).toBe('SECRET')
+})
+
 test('a failure is a typed error with code and hint', async () => {
   await expect(client.core.nodes[':id'].$get({ param: { id: 'nobody' } })).rejects.toMatchObject({
     code: 'NODE_NOT_FOUND',

@@ -13,7 +13,11 @@ const RESUME_WITHIN_MS = 30_000
 const RESUME_DELAY_MS = 500
 
 /** JSON from the job routes of the daemon. */
-export async function ask<Reply>(context: CommandContext, path: string, init?: RequestInit): Promise<Reply> {
+export async function ask<Reply>(
+  context: Pick<CommandContext, 'fetch'>,
+  path: string,
+  init?: RequestInit,
+): Promise<Reply> {
   return (await (await context.fetch(`http://roost/aem${path}`, init)).json()) as Reply
 }
 

@@ -12,6 +12,8 @@ import type { SubmitOptions } from './submit.ts'
 import type { TopOptions } from './top.ts'
 import type { UsageOptions } from './usage.ts'
 
+export { submitJob } from './submission.ts'
+
 /** Words, arguments and options. What a command does is loaded when it is used. */
 export const commands: CommandModule = {
   register(program, context) {

@@ -23,6 +23,8 @@ interface Submittable {
   readonly inputs: readonly InputSource[]
   /** The same job under the same key is submitted once. */
   readonly key?: string
+  /** Volumes that the job may use. Default: those that its description names. */
+  readonly volumes?: readonly string[] | undefined
   /** As what `@last` stands for it; a job where it is not given. */
   readonly kind?: 'job' | 'reservation'
 }
@@ -30,10 +32,21 @@ interface Submittable {
 /** Reads the input files, signs and submits. Resolves when the job is kept. */
 export async function submitDescription(
   context: CommandContext,
-  { raw, inputs, key, kind = 'job' }: Submittable,
+  { kind = 'job', ...job }: Submittable,
+): Promise<Submitted> {
+  const submitted = await submitJob(context, job)
+  context.last.set(kind, submitted.id)
+  if (submitted.lacks !== undefined) context.output.progress(submitted.lacks)
+  return submitted
+}
+
+/** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
+export async function submitJob(
+  context: Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>,
+  { raw, inputs, key, volumes }: Omit<Submittable, 'kind'>,
 ): Promise<Submitted> {
   const files = await readInputs(inputs)
-  const loans = await lend(context, volumesOf(readDescription(raw)))
+  const loans = await lend(context, volumes ?? volumesOf(readDescription(raw)))
   const body = {
     // It will control the job, and the signature says so.
     controller: await context.node(),
@@ -43,10 +56,7 @@ export async function submitDescription(
     ...(loans.length > 0 && { loans }),
   }
   const statement = encodeStatement(await context.sign(SUBMIT_ACTION, body))
-  const submitted = await ask<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(statement, files) })
-  context.last.set(kind, submitted.id)
-  if (submitted.lacks !== undefined) context.output.progress(submitted.lacks)
-  return submitted
+  return ask<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(statement, files) })
 }
 
 /** A form only where there are files: it takes longer to write and to read than all else of a submission. */
