@@ -8,6 +8,20 @@ export const plugin: Plugin = {
   needs: [],
   uses: ['files'],
   provides: [],
+  settings: [
+    'batch',
+    'checkpoints',
+    'copies',
+    'cores',
+    'disk',
+    'images',
+    'keep',
+    'lease',
+    'mail',
+    'memoryBytes',
+    'preempt',
+    'users',
+  ],
   commands: {
     words: {
       submit: 'submit a job file, and go on',

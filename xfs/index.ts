@@ -6,6 +6,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   provides: ['files'],
+  settings: ['http', 'port', 'store'],
   commands: {
     words: { fs: 'keep files on the grid: make volumes, put, get, list, copy, move and remove' },
     load: async () => (await import('./commands/index.ts')).commands,

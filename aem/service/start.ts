@@ -34,6 +34,7 @@ import {
   withArchive,
   withInputs,
 } from '../store/index.ts'
+import { checkJobRights } from './job-rights.ts'
 import { ExecSessions, Jobs, UsageAccounts, Watch, WhyNot } from './api/index.ts'
 import { offerAttributes } from './attribute-offer.ts'
 import { openBackEnd } from './back-end.ts'
@@ -195,7 +196,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const whyNot = new WhyNot({ self, nodes, runtime, service, boards, controllers, jobs })
   return {
     routes: asRoutes(jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxCopies, sandboxFiles })),
-    checks: () => launcher.checks(),
+    checks: () => [...launcher.checks(), ...checkJobRights(host.config, process.getuid?.())],
     drain: () => service.drain(),
     async stop() {
       stopWatching()

@@ -5,6 +5,13 @@ export { requestInvite } from './invite.ts'
 export { describeProcess, isSameProcess, type ProcessIdentity } from './process-identity.ts'
 export { askStatus, signAsUser, signerFor } from './sign.ts'
 export { socketFetch, type SocketFetchOptions } from './socket-fetch.ts'
-export { DAEMON_NODE_FLAGS, makeDataDir, startDaemon, type StartedDaemon, type StartOptions } from './start-daemon.ts'
+export {
+  DAEMON_NODE_FLAGS,
+  describeFailedPlugins,
+  makeDataDir,
+  startDaemon,
+  type StartedDaemon,
+  type StartOptions,
+} from './start-daemon.ts'
 export { stopDaemon, waitUntilGone } from './stop-daemon.ts'
 export { nativeResponse } from './socket-response.ts'

@@ -82,6 +82,13 @@ export async function startDaemon(options: StartOptions): Promise<StartedDaemon>
   }
 }
 
+/** Returns one message for each plugin that failed to start. */
+export function describeFailedPlugins({ plugins }: Status): string[] {
+  return plugins
+    .filter(({ state }) => state === 'failed')
+    .map(({ name, error }) => `plugin ${name} failed to start: ${error}`)
+}
+
 /** The daemon is told to send its error over the channel that it has with us (`up` does); its log has the rest. */
 async function ready(child: ChildProcess, options: StartOptions, logFile: string): Promise<StartedDaemon> {
   let failure: RoostError | undefined

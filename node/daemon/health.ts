@@ -168,7 +168,13 @@ function checkPlugins({ plugins }: Checked): Check[] {
         ? { name: `plugin ${name}`, state: 'failed', detail: error.message, hint: error.hint }
         : { name: `plugin ${name}`, state: 'ok', detail: state },
     )
-  return [...states, ...plugins.all().flatMap(({ running }) => running.checks?.() ?? [])]
+  const hint = 'correct or remove the key in the configuration file, then restart the daemon'
+  const settings = plugins
+    .states()
+    .flatMap(({ name, warnings = [] }) =>
+      warnings.map((detail): Check => ({ name: `settings ${name}`, state: 'warning', detail, hint })),
+    )
+  return [...states, ...settings, ...plugins.all().flatMap(({ running }) => running.checks?.() ?? [])]
 }
 
 function checkSensors({ sensors }: Checked): Check[] {

@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import {
+  describeFailedPlugins,
   describeProcess,
   requestInvite,
   socketFetch,
@@ -138,6 +139,8 @@ async function start(dir: string, number: number, args: readonly string[], tools
     dataDir,
     signal: tools.signal,
   })
+  const warnings = [...status.plugins.flatMap((plugin) => plugin.warnings ?? []), ...describeFailedPlugins(status)]
+  for (const warning of warnings) tools.progress(`warning: ${name}: ${warning}`)
   const identity: ProcessIdentity = describeProcess(pid) ?? { pid, started: 'ended' }
   return { number, id: status.id, name, address: status.addresses[0] ?? '', dataDir, process: identity }
 }

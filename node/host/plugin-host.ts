@@ -1,6 +1,7 @@
 import type { Host, Log, Plugin, RunningPlugin } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { orderByNeeds } from './order.ts'
+import { describeUnknownSettings } from './unknown-settings.ts'
 
 /** How long a plugin may take to start or to stop before the daemon goes on without it. */
 export const PLUGIN_START_MS_MAX = 30_000
@@ -11,6 +12,8 @@ export interface PluginState {
   readonly version: string
   readonly state: 'running' | 'failed' | 'stopped'
   readonly error?: RoostError
+  /** One message for each configured key that the plugin does not know. */
+  readonly warnings?: string[]
 }
 
 /** A plugin's `Host`, and how to take back everything that was mounted through it. */
@@ -26,6 +29,7 @@ interface Entry {
   readonly plugin: Plugin
   state: PluginState['state']
   error?: RoostError
+  warnings?: string[]
   lease?: HostLease
   running?: RunningPlugin
 }
@@ -84,11 +88,12 @@ export class PluginHost {
   }
 
   states(): readonly PluginState[] {
-    return this.#entries.map(({ plugin, state, error }) => ({
+    return this.#entries.map(({ plugin, state, error, warnings = [] }) => ({
       name: plugin.name,
       version: plugin.version,
       state,
       ...(error && { error }),
+      ...(warnings.length > 0 && { warnings }),
     }))
   }
 
@@ -117,6 +122,8 @@ export class PluginHost {
       if (missing !== undefined)
         throw new RoostError('PLUGIN_FAILED', `${plugin.name} needs ${missing}, whose plugin did not start`)
       entry.lease = await this.#makeHost(plugin, (name) => this.#service(plugin, name))
+      entry.warnings = describeUnknownSettings(plugin, entry.lease.host.config)
+      for (const warning of entry.warnings) this.#log.warn({ plugin: plugin.name }, warning)
       const running = await startWithin(plugin, entry.lease.host)
       const unkept = plugin.provides.find((name) => !Object.hasOwn(running.services ?? {}, name))
       if (unkept !== undefined) {

@@ -90,6 +90,7 @@ export const statusSchema = z
         version: z.string(),
         state: z.enum(['running', 'failed', 'stopped']),
         error: z.string().optional(),
+        warnings: z.array(z.string()).optional(),
       }),
     ),
   })

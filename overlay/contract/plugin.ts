@@ -24,6 +24,8 @@ export interface Plugin {
   readonly uses?: readonly string[]
   /** Services that it offers to others once started. */
   readonly provides: readonly string[]
+  /** The keys that the plugin reads from `host.config`. If they are declared, the daemon warns about any other key. */
+  readonly settings?: readonly string[]
   readonly commands?: PluginCommands
   /** Starts it. When it rejects, whatever it had mounted is unmounted again and the daemon goes on without it. */
   start(host: Host): Promise<RunningPlugin>

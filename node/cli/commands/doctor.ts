@@ -19,7 +19,7 @@ export async function doctor(session: Session): Promise<void> {
   session.output.table(rows, ['state', 'check', 'detail'])
   const toDo = checks.filter((check) => check.state !== 'ok' && check.hint)
   if (toDo.length > 0) session.output.line('')
-  for (const { name, hint } of toDo) session.output.line(`${name}: ${hint}`)
+  for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
 }
 

@@ -2,7 +2,8 @@ import { parseTicket, RoostError } from '../../../overlay/index.ts'
 import type { Flags } from '../action.ts'
 import type { Session } from '../session.ts'
 import { ownDaemonStatus } from './own-daemon.ts'
-import { ownSettings, startDetached, tellOfStart } from './up.ts'
+import { reportStart } from './start-report.ts'
+import { ownSettings, startDetached } from './up.ts'
 
 /** `roost join TICKET`: redeems the ticket and leaves the daemon running: one command to be in the grid. */
 export async function join(session: Session, [ticket]: readonly string[], flags: Flags): Promise<void> {
@@ -14,6 +15,7 @@ export async function join(session: Session, [ticket]: readonly string[], flags:
       data: { grid: running.grid.name, fingerprint: running.grid.fingerprint },
       hint: '`roost status` shows it; `roost leave` leaves it, then join again',
     })
-  tellOfStart(session, await startDetached(session, settings, { ...flags, join: ticket!.trim() }))
+  const started = await startDetached(session, settings, { ...flags, join: ticket!.trim() })
+  await reportStart(session, started, { hasJoined: true })
   session.output.progress('`roost nodes` shows who else is there; `roost down` stops the daemon')
 }

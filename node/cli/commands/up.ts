@@ -1,12 +1,11 @@
 import { resolve } from 'node:path'
 import { asRoostError, EXIT, parseTicket, RoostError } from '../../../overlay/index.ts'
 import { makeDataDir, startDaemon, type StartedDaemon } from '../../client/index.ts'
-import { LOG_NAME } from '../../data/index.ts'
 import type { SettingKey, Settings } from '../../config/index.ts'
 import { QuietExit } from '../failure.ts'
 import type { Flags } from '../action.ts'
-import { tellAddresses } from '../addresses.ts'
 import { isDataExplicit, type Session } from '../session.ts'
+import { reportStart } from './start-report.ts'
 
 /** `roost up`: the daemon in the foreground until ctrl-c, or detached. */
 export async function up(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -14,7 +13,7 @@ export async function up(session: Session, _args: readonly string[], flags: Flag
   // Before anything is made or started.
   if (typeof flags['join'] === 'string') parseTicket(flags['join'])
   if (flags['detach']) {
-    tellOfStart(session, await startDetached(session, settings, flags))
+    await reportStart(session, await startDetached(session, settings, flags), { hasJoined: 'join' in flags })
     return
   }
   makeDataDir(settings.dataDir)
@@ -65,21 +64,6 @@ function given<Name extends string>(flags: Flags, names: readonly Name[]): [Name
     const text = flags[name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())]
     return typeof text === 'string' ? [[name, text]] : []
   })
-}
-
-export function tellOfStart({ output }: Session, { pid, status }: StartedDaemon): void {
-  output.document({
-    id: status.id,
-    name: status.name,
-    pid,
-    dataDir: status.dataDir,
-    addresses: status.addresses,
-    grid: status.grid,
-  })
-  output.line(`node     ${status.name} (${status.id})`)
-  output.line(`grid     ${status.grid.name} (${status.grid.fingerprint.slice(0, 16)})`)
-  tellAddresses(output, status.addresses, 9)
-  output.line(`log      ${status.dataDir}/${LOG_NAME}`)
 }
 
 /** Whoever started this process and has a channel to it learns why it failed, as data (`startDaemon` listens). */

@@ -1,0 +1,49 @@
+import { join } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import { describeFailedPlugins, socketFetch, type StartedDaemon } from '../../client/index.ts'
+import { LOG_NAME, SOCKET_NAME } from '../../data/index.ts'
+import type { DoctorReply } from '../../surface/index.ts'
+import { tellAddresses } from '../addresses.ts'
+import { get } from '../request.ts'
+import type { Session } from '../session.ts'
+
+/**
+ * Prints the identity and warnings of a daemon that was started in the background. Throws `PLUGIN_FAILED` if a plugin
+ * did not start. The daemon keeps running then, because other nodes may depend on its remaining plugins.
+ */
+export async function reportStart(
+  { output, signal }: Session,
+  { pid, status }: StartedDaemon,
+  { hasJoined }: { readonly hasJoined: boolean },
+): Promise<void> {
+  const warnings = [
+    ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
+    ...(hasJoined ? await fetchJobRightsWarnings(status.dataDir, signal) : []),
+  ]
+  output.document({
+    id: status.id,
+    name: status.name,
+    pid,
+    dataDir: status.dataDir,
+    addresses: status.addresses,
+    grid: status.grid,
+    warnings,
+  })
+  output.line(`node     ${status.name} (${status.id})`)
+  output.line(`grid     ${status.grid.name} (${status.grid.fingerprint.slice(0, 16)})`)
+  tellAddresses(output, status.addresses, 9)
+  output.line(`log      ${status.dataDir}/${LOG_NAME}`)
+  for (const warning of warnings) output.progress(`warning: ${warning}`)
+  const failures = describeFailedPlugins(status)
+  if (failures.length > 0)
+    throw new RoostError('PLUGIN_FAILED', failures.join('; '), {
+      hint: 'the rest of the daemon is running; fix the cause, then run `roost down` and `roost up --detach`',
+    })
+}
+
+/** Asks the daemon whether other members' jobs will run as its own user. The job plugin provides this check. */
+async function fetchJobRightsWarnings(dataDir: string, signal: AbortSignal): Promise<string[]> {
+  const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
+  const { checks } = await get<DoctorReply>({ fetch }, '/doctor')
+  return checks.filter(({ name }) => name === 'job rights').map(({ detail, hint }) => `${detail}; ${hint}`)
+}

@@ -1,0 +1,52 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { LOG_NAME } from '../../../node/data/index.ts'
+import { Machine, type Outcome } from '../../support/machine.ts'
+
+const MISSPELLED = 'ignoring unknown setting plugins.aem.leese; did you mean lease?'
+const UNKNOWN = 'ignoring unknown setting plugins.xfs.capacity; known settings: http, port, store'
+const JOB_RIGHTS = "other members' jobs run "
+
+const [first, second] = [new Machine(), new Machine()]
+let started: Outcome
+let joined: Outcome
+
+beforeAll(async () => {
+  first.configure('plugins: { aem: { leese: 5s, copies: many } }')
+  started = await first.run('up', '--detach')
+  second.configure('plugins: { aem: { users: false }, xfs: { capacity: 1GiB } }')
+  joined = await second.run('join', (await first.json('invite')).ticket)
+}, 120_000)
+
+afterAll(async () => {
+  for (const machine of [first, second]) {
+    await machine.run('down')
+    await machine.end()
+  }
+})
+
+test('up --detach fails if a plugin does not start, and leaves the other plugins running', async () => {
+  expect(started.stderr).toMatch(/plugin aem failed to start: .*plugins\.aem\.copies.*\(PLUGIN_FAILED\)/)
+  expect(started.status).toBe(1)
+  expect((await first.ask('/status')).plugins).toMatchObject([
+    { name: 'xfs', state: 'running' },
+    { name: 'aem', state: 'failed' },
+  ])
+})
+
+test('up --detach, the log and doctor name an unknown plugin setting', async () => {
+  expect(started.stderr).toContain(`warning: ${MISSPELLED}`)
+  expect(readFileSync(join(first.dataDir, LOG_NAME), 'utf8')).toContain(MISSPELLED)
+  expect((await first.run('doctor')).stdout).toContain(MISSPELLED)
+})
+
+test('join warns about unknown settings only, and succeeds', () => {
+  expect(joined.stderr.match(/ignoring unknown setting.*/g)).toEqual([UNKNOWN])
+  expect(joined.status).toBe(0)
+})
+
+test("join and doctor warn about the rights of other members' jobs", async () => {
+  expect(joined.stderr).toContain(`warning: ${JOB_RIGHTS}`)
+  expect((await second.run('doctor')).stdout).toMatch(new RegExp(`warning +job rights +${JOB_RIGHTS}`))
+})
