@@ -1,98 +1,210 @@
-import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, relative } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { delimiter, join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { casePath } from './sim/cases.ts'
 
-/** What people get from the registry: built, packed, installed into an empty folder, run with the Node.js that it brings. */
+// Installs roost as a new user would: with an ordinary account, an empty npm cache and the system's Node.js.
 
-const root = join(import.meta.dirname, '..')
-const INSTALL_MS_MAX = 300_000
-/** What is in a checkout beside its sources. */
-const UNTRACKED = ['.git', 'dist', 'node_modules']
-let folder: string
-/** A copy, since a build begins by removing `dist`, from which other tests run. */
-let checkout: string
+const ROOT = join(import.meta.dirname, '..')
+const INSTALL_MS_MAX = 900_000
+/** The account to use if the tests run as root. */
+const NOBODY = process.getuid!() === 0 ? { uid: 65_534, gid: 65_534 } : undefined
 
-beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'roost-package-'))
-  const run = (command: string, args: string[], cwd: string): void =>
-    void execFileSync(command, args, { cwd, stdio: ['ignore', 'ignore', 'pipe'] })
-  checkout = join(folder, 'checkout')
-  cpSync(root, checkout, { recursive: true, filter: (path) => !UNTRACKED.includes(relative(root, path)) })
-  symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'))
-  run('npm', ['pack', '--pack-destination', folder], checkout)
-  const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz'))
-  mkdirSync(join(folder, 'app'))
-  run('npm', ['init', '-y'], join(folder, 'app'))
-  run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', join(folder, tarball!)], join(folder, 'app'))
-}, INSTALL_MS_MAX)
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
+const machines = casePath('machines/grid5000-2026.csv')
+const queries = casePath('machines/range-queries-2026.jsonl')
 
-function npxRoost(...args: string[]): string {
-  return execFileSync('npx', ['--no-install', 'roost', ...args], { cwd: join(folder, 'app'), encoding: 'utf8' })
+const home = mkdtempSync(join(tmpdir(), 'roost-package-'))
+const checkout = join(home, 'checkout')
+/** The folder in which roost is installed from git. */
+const app = join(home, 'app')
+const installed = join(app, 'node_modules/roost-grid')
+const executable = join(app, 'node_modules/.bin/roost')
+
+const env = {
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(npm_|ROOST_|XDG_|GIT_|NODE(_ENV)?$)/.test(name)),
+  ),
+  PATH: process.env['PATH']!.split(delimiter)
+    .filter((dir) => !dir.includes('node_modules'))
+    .join(delimiter),
+  HOME: home,
+  TMPDIR: home,
+  ROOST_DEV_DIR: join(home, 'dev'),
+  npm_config_registry: execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim(),
+  npm_config_audit: 'false',
+  npm_config_prefer_offline: 'true',
+  npm_config_update_notifier: 'false',
 }
 
-test('says its version', () => {
-  expect(npxRoost('--version')).toMatch(/^\d+\.\d+\.\d+\n$/)
+/** Runs a command as the ordinary user. Rejects if it fails. */
+function run(cwd: string, program: string, ...args: string[]): Promise<{ stdout: string; stderr: string }> {
+  return promisify(execFile)(program, args, { cwd, env, maxBuffer: Infinity, ...NOBODY })
+}
+
+async function roost(...args: string[]): Promise<string> {
+  return (await run(app, executable, ...args)).stdout
+}
+
+/** Runs `npm install`, which may warn about the engine of one package: commander, whose types plugins need. */
+async function install(cwd: string, ...args: string[]): Promise<void> {
+  const { stderr } = await run(cwd, 'npm', 'install', ...args)
+  expect(stderr.match(/EBADENGINE +package: '(?!commander@).*/g)).toBeNull()
+}
+
+beforeAll(async () => {
+  // The repository is made from the working tree, so that uncommitted changes are tested too.
+  const files = execFileSync('git', ['ls-files', '-coz', '--exclude-standard'], { cwd: ROOT, encoding: 'utf8' })
+  for (const file of files.split('\0'))
+    if (file !== '' && existsSync(join(ROOT, file))) cpSync(join(ROOT, file), join(checkout, file))
+  for (const dir of ['app', 'local']) {
+    mkdirSync(join(home, dir))
+    writeFileSync(join(home, dir, 'package.json'), '{ "type": "module" }')
+  }
+  if (NOBODY) execFileSync('chown', ['-R', `${NOBODY.uid}:${NOBODY.gid}`, home])
+  await run(checkout, 'sh', '-ec', 'git init; git add -A; git -c user.name=test -c user.email= commit -m test')
+  await install(app, `git+file://${checkout}`)
+}, INSTALL_MS_MAX)
+afterAll(() => rmSync(home, { recursive: true, force: true }))
+
+test('prints its version through npx', async () => {
+  expect((await run(app, 'npx', '--no-install', 'roost', '--version')).stdout).toMatch(/^\d+\.\d+\.\d+\n$/)
 })
 
-test('evaluates an expression, and knows the commands of its plugins', () => {
-  expect(npxRoost('expr', '2 + 3')).toBe('5\n')
-  expect(npxRoost('help')).toContain('submit')
+test('evaluates an expression and lists the commands of its plugins', async () => {
+  expect(await roost('expr', '2 + 3')).toBe('5\n')
+  expect(await roost('help')).toContain('submit')
 })
 
-test('has the simulator', () => {
-  expect(JSON.parse(npxRoost('sim', 'run', 'smoke', '--nodes', '20', '--codec', '--json'))).toMatchObject({ nodes: 20 })
+test('includes the simulator', async () => {
+  expect(JSON.parse(await roost('sim', 'run', 'smoke', '--nodes', '20', '--codec', '--json'))).toMatchObject({
+    nodes: 20,
+  })
 })
 
-test('has a client for programs', () => {
-  const script = "import('roost-grid/client').then(({ connect }) => console.log(typeof connect))"
-  expect(
-    execFileSync('npx', ['--no-install', 'node', '--eval', script], { cwd: join(folder, 'app'), encoding: 'utf8' }),
-  ).toBe('function\n')
+test.runIf(machines && queries)("answers real queries on simulated Grid'5000 machines", () => {
+  const args = ['--nodes', '939', '--cycles', '2', '--population', machines!, '--queries', queries!, '--json']
+  // Runs as the current user, because the ordinary account may not be able to read the input files.
+  const report = execFileSync(executable, ['sim', 'run', 'selection', ...args], { cwd: app, env, encoding: 'utf8' })
+  expect(JSON.parse(report)).toMatchObject({ nodes: 939, selection: { satisfied: 1, wrong: 0 } })
 })
 
-test('starts a daemon, runs a job without loading what the daemon needs, and keeps a file', () => {
-  const env = { ...process.env, ROOST_DEV_DIR: join(folder, 'dev') }
-  const options = { cwd: join(folder, 'app'), env, encoding: 'utf8' } as const
-  const roost = (...args: string[]): string => execFileSync('npx', ['--no-install', 'roost', ...args], options)
-  roost('dev', 'up', '-n', '1')
-  try {
-    const telling = { ...options, env: { ...env, NODE_DEBUG: 'esm' }, maxBuffer: Infinity }
-    const { stdout, stderr } = spawnSync('node_modules/.bin/roost', ['run', '--', 'echo', 'built'], telling)
+test('every bundled package loads', async () => {
+  const script = 'for (const file of process.argv.slice(1)) await import(`./${file}`); console.log("loaded")'
+  const vendor = join(installed, 'dist/vendor')
+  const files = ['reflect-metadata.js', ...readdirSync(vendor).filter((name) => name.endsWith('.js'))]
+  expect((await run(vendor, join(app, 'node_modules/.bin/node'), '--eval', script, ...files)).stdout).toBe('loaded\n')
+})
+
+test('ships complete types for the client and the plugin contract', () => {
+  writeFileSync(
+    join(app, 'typed.ts'),
+    `import type { CommandModule } from 'roost-grid'
+    import { connect } from 'roost-grid/client'
+    const status = await (await (await connect()).core.status.$get()).json()
+    // @ts-expect-error: a name is a string
+    export const name: number = status.name
+    // @ts-expect-error: commander has no such method
+    export const commands: CommandModule = { register: (program) => program.missing() }`,
+  )
+  const flags = [
+    '--noEmit',
+    '--strict',
+    '--module',
+    'nodenext',
+    '--target',
+    'esnext',
+    '--types',
+    'node',
+    '--typeRoots',
+    join(ROOT, 'node_modules/@types'),
+  ]
+  const { status, stdout } = spawnSync(join(ROOT, 'node_modules/.bin/tsc'), [...flags, 'typed.ts'], {
+    cwd: app,
+    encoding: 'utf8',
+  })
+  expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
+})
+
+describe('with a daemon', () => {
+  beforeAll(() => roost('dev', 'up', '-n', '1'))
+  afterAll(() => roost('dev', 'down'))
+
+  test("runs a job without loading the daemon's packages", async () => {
+    const { stdout, stderr } = await run(app, 'env', 'NODE_DEBUG=esm', executable, 'run', '--', 'echo', 'built')
     expect(stdout).toBe('built\n')
     expect(stderr).toMatch(/roost-grid\/dist\/command-/)
+    expect(stderr).not.toContain('dist/vendor/')
     expect(new Set(stderr.match(/(?<=node_modules\/)[@\w-]+(?=\/.+\.js)/g))).toEqual(new Set(['roost-grid']))
-    roost('vo', 'policy', 'set', 'node_modules/roost-grid/examples/policy.cedar')
-    expect(() => roost('fs', 'mk', 'home')).toThrow('100 GiB at most')
-    roost('fs', 'mk', 'home', '--quota', '1GiB')
-    roost('fs', 'put', 'package.json', 'home:/')
-    expect(roost('fs', 'cat', 'home:/package.json')).toContain('roost-grid')
-  } finally {
-    roost('dev', 'down')
-  }
+  })
+
+  test('enforces a policy and stores a file', async () => {
+    await roost('vo', 'policy', 'set', 'node_modules/roost-grid/examples/policy.cedar')
+    await expect(roost('fs', 'mk', 'home')).rejects.toThrow('100 GiB at most')
+    await roost('fs', 'mk', 'home', '--quota', '1GiB')
+    await roost('fs', 'put', 'package.json', 'home:/')
+    expect(await roost('fs', 'cat', 'home:/package.json')).toContain('roost-grid')
+    await roost('vo', 'policy', 'clear')
+  })
+
+  test.each(['node', 'node_modules/.bin/node'])(
+    'a program run by %s submits a job through the client',
+    async (node) => {
+      writeFileSync(
+        join(app, 'program.js'),
+        `import 'roost-grid'
+      import { connect } from 'roost-grid/client'
+      const client = await connect({ dataDir: '../dev/1', userDir: '../dev/user' })
+      process.stdout.write((await client.submit({ run: 'echo from the client' })).id)`,
+      )
+      const { stdout: id } = await run(app, node, 'program.js')
+      expect(await roost('logs', '-f', id)).toBe('from the client\n')
+    },
+  )
+
+  test("doctor warns that other members' jobs run as this user", async () => {
+    expect(await roost('doctor')).toContain("other members' jobs run with the rights of the daemon's user")
+  })
 })
 
-test('demonstrates itself', () => {
-  const output = npxRoost('dev', 'demo')
+test('passes its demo', async () => {
+  const output = await roost('dev', 'demo')
   expect(output).toContain(': right')
   expect(output).toContain('stopped; all of it happened')
 })
 
-test('holds what is meant to be published and nothing else', () => {
-  const listed = JSON.parse(
-    execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: checkout, encoding: 'utf8' }),
-  )
-  const files = (listed[0] ?? Object.values(listed)[0]).files.map(({ path }: { path: string }) => path) as string[]
+test('installs from a tarball, locally and globally', async () => {
+  // npm made the installed copy by packing the checkout, so archiving it saves a second build.
+  await run(home, 'tar', '-czf', 'roost.tgz', '-C', join(app, 'node_modules'), 'roost-grid')
+  await install(join(home, 'local'), join(home, 'roost.tgz'))
+  await install(home, '--global', '--prefix', 'global', join(home, 'roost.tgz'))
+  for (const program of ['local/node_modules/.bin/roost', 'global/bin/roost']) {
+    await run(home, program, 'dev', 'up', '-n', '1')
+    try {
+      expect((await run(home, program, 'run', 'echo installed')).stdout).toBe('installed\n')
+    } finally {
+      await run(home, program, 'dev', 'down')
+    }
+  }
+})
+
+test('contains only the files that are meant to be published', () => {
+  const files = readdirSync(installed, { recursive: true, encoding: 'utf8' })
   expect(files).toEqual(
     expect.arrayContaining([
       'dist/roost.js',
       'dist/THIRD-PARTY-LICENSES',
+      'dist/vendor/THIRD-PARTY-LICENSES',
       'examples/wordcount.yaml',
       'examples/mariner.txt',
     ]),
   )
-  expect(files.filter((path) => /^(test|bench|scripts|\.)|tsbuild|\.test\./.test(path))).toEqual([])
-  expect(files.filter((path) => /\.ts$/.test(path) && !path.endsWith('.d.ts'))).toEqual([])
+  expect(files.filter((path) => /^(test|bench|scripts|\.)|^dist\/\.|tsbuild|\.test\./.test(path))).toEqual([])
+  expect(files.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([])
+})
+
+test('the lock file names no registry', () => {
+  expect(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')).not.toContain('"resolved"')
 })
