@@ -8,6 +8,8 @@ const WAITING_COUNT_MAX = 16
 
 /** A request's body as it comes; each chunk is gone when the next is asked for. `CONNECTION_LOST` where it breaks off. */
 export async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
+  // A body that was already consumed would otherwise look like a complete, empty one.
+  if (incoming.readableDidRead) throw new RoostError('INTERNAL', 'the request body has already been read')
   // The stream's own iterator joins chunks, and leaves the parts as garbage.
   const waiting: Buffer[] = []
   let woken = Promise.withResolvers<void>()

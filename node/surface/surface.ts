@@ -83,7 +83,8 @@ function isStream(
   { method, path }: Pick<Request, 'method'> & { readonly path: string },
   plugins: PluginRoutes,
 ): boolean {
-  const [, name, rest] = /^\/([^/]+)(\/.*)$/.exec(path) ?? []
+  // The path is already decoded, so it may contain line terminators.
+  const [, name, rest] = /^\/([^/]+)(\/.*)$/s.exec(path) ?? []
   return name !== undefined && plugins.running(name)?.routes?.isStream?.(method, rest!) === true
 }
 
