@@ -1,23 +1,33 @@
+import { isUtf8 } from 'node:buffer'
+import { randomUUID } from 'node:crypto'
 import { readFileSync, type Stats } from 'node:fs'
 import { lstat, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
-import { basename, join, posix } from 'node:path'
-import { asRoostError, disposable, RoostError } from '../../overlay/index.ts'
+import { basename, join, posix, resolve } from 'node:path'
+import { disposable, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
-import { several, SNAPSHOTS_NAME } from '../protocol/index.ts'
+import {
+  copiedDirectoryMode,
+  escapeName,
+  several,
+  SNAPSHOTS_NAME,
+  TreeWriter,
+  UndecodableNames,
+} from '../protocol/index.ts'
 import { expand } from './expand.ts'
 import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
-import { bytesIn, makeLocalDirectory, READ_BYTES, reading, STDIN, unwritten } from './local-file.ts'
+import { bytesIn, makeLocalDirectory, openStandardInput, READ_BYTES, reading, STDIN, unwritten } from './local-file.ts'
 import { Tally } from './tally.ts'
 import { asDirectory, placeOf, sayStarted, startTransfer, waitForTransfer } from './transfers.ts'
 import { treeOf } from './tree.ts'
+import { volumeDestination } from './volume-destination.ts'
 
 export interface CopyOptions {
   /** Directories too, with all that is in them. */
   readonly recursive?: true
-  /** Writes over files of this machine. */
+  /** Lets a file replace a directory that is not empty. `get` needs it to replace any local entry. */
   readonly force?: true
 }
 
@@ -30,12 +40,16 @@ export async function put(
 ): Promise<void> {
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
-  const copying = { grid, tally, options }
-  const place = placing(grid, gridPath(target), sources.length)
-  for (const source of sources)
-    if (source === STDIN) await putPiped(copying, process.stdin, await place(undefined))
-    else await putTree(copying, source, await place(basename(join(source, '.')).replace(/^\.\.$/, '.')))
+  const to = gridPath(target)
+  const undecodable = new UndecodableNames()
+  const place = placing(grid, to, sources.length)
+  for (const source of sources) {
+    const upload = { grid, tally, options, undecodable, writer: newTreeWriter(grid, to, options) }
+    if (source === STDIN) await putPiped(upload, openStandardInput(), await place(undefined))
+    else await putTree(upload, source, await place(basename(join(source, '.')).replace(/^\.\.$/, '.')))
+  }
   tally.end()
+  undecodable.requireNone()
 }
 
 /** `roost fs get VOLUME:/PATH... LOCAL`. */
@@ -60,7 +74,7 @@ export async function get(
   for (const source of things) {
     const entry = await grid.look(source)
     const path = isDirectory ? join(target, copiedName(source) || source.volume) : target
-    await getTree({ grid, tally, options }, source, entry, path)
+    await getTree({ grid, tally, options, namedPath: resolve(target) }, source, entry, path)
   }
   tally.end()
 }
@@ -108,13 +122,19 @@ async function carry(
   for (const from of things)
     if ('volume' in from && 'volume' in to && from.volume === to.volume)
       await (isMove ? moveWithin : copyWithin)(
-        { grid, tally, options },
+        { grid, tally, options, writer: newTreeWriter(grid, to, options) },
         from,
         await placing(grid, to, things.length)(copiedName(from)),
       )
     else {
       const into = things.length > 1 ? asDirectory(to) : to
-      const transfer = await startTransfer(grid, { from, to: into, isRecursive: options.recursive === true, isMove })
+      const transfer = await startTransfer(grid, {
+        from,
+        to: into,
+        isRecursive: options.recursive === true,
+        isMove,
+        isForced: options.force,
+      })
       started.push(transfer)
       if (!options.async) tally.add(await waitForTransfer(context, grid, transfer))
     }
@@ -126,6 +146,28 @@ interface Copying {
   readonly grid: GridFiles
   readonly tally: Tally
   readonly options: CopyOptions
+}
+
+interface VolumeCopy extends Copying {
+  readonly writer: TreeWriter
+}
+
+interface Upload extends VolumeCopy {
+  readonly undecodable: UndecodableNames
+}
+
+interface Download extends Copying {
+  /** The absolute path that the user gave as the destination. It may be a link to a directory. */
+  readonly namedPath: string
+}
+
+/** Returns a writer for one source. Two sources may have the same name, so they cannot share a writer. */
+function newTreeWriter(grid: GridFiles, { volume, path }: GridPath, { force }: CopyOptions): TreeWriter {
+  return new TreeWriter(volumeDestination(grid, volume), {
+    namedPath: path,
+    isForced: force === true,
+    newId: randomUUID,
+  })
 }
 
 /** As `cp` has it: of what ends in dots the content goes into a directory, which `..` would lead out of. */
@@ -148,18 +190,21 @@ function placing(grid: GridFiles, target: GridPath, count: number): (name: strin
 }
 
 /** A tree of this machine goes to the grid: its directories are made on the way, the rest several at a time. Only a link that is named is followed. */
-async function putTree(copying: Copying, source: string, target: GridPath): Promise<void> {
-  const { grid, tally, options } = copying
+async function putTree(copying: Upload, source: string, target: GridPath): Promise<void> {
+  const { tally, options, writer, undecodable } = copying
   const walk = async function* (from: string, to: GridPath): AsyncGenerator<() => Promise<void>, void, void> {
     const isNamed = from === source
     const found = await reading<Stats>(from, isNamed ? stat : lstat)
     if (found.isDirectory()) {
       requireRecursive(options, from)
-      await makeDirectory(grid, to, found)
-      for (const name of await reading(from, (path) => readdir(path))) yield* walk(join(from, name), within(to, name))
-    } else if (found.isFile() || found.isSymbolicLink()) yield () => putFile(copying, from, found, to)
+      await writer.writeDirectory(to.path, found.mode)
+      for (const name of await reading(from, (path) => readdir(path, 'buffer')))
+        if (isUtf8(name)) yield* walk(join(from, name.toString()), within(to, name.toString()))
+        else undecodable.add(join(from, escapeName(name)))
+    } else if (found.isFile()) yield () => putFile(copying, from, found, to)
+    else if (found.isSymbolicLink()) yield () => putLink(copying, from, to)
     else if (isNamed) yield async () => putPiped(copying, await bytesIn(from), to)
-    else tally.note(`${from} is passed by: it is a socket, a pipe or a device`)
+    else tally.skip(from)
   }
   await several(walk(source, target), PUT_AT_ONCE_COUNT)
 }
@@ -167,42 +212,69 @@ async function putTree(copying: Copying, source: string, target: GridPath): Prom
 /** More than of files that are read, each of which is read ahead: small ones go to their stores together. */
 const PUT_AT_ONCE_COUNT = 64
 
-async function putFile({ grid, tally }: Copying, source: string, found: Stats, target: GridPath): Promise<void> {
-  if (found.isSymbolicLink()) await makeLink(grid, target, await readlink(source))
-  else if (found.size <= READ_BYTES) {
-    const bytes = await reading(source, (path) => readFileSync(path))
-    await grid.write(target, bytes, { mode: found.mode })
-    tally.bytes(bytes.length)
-  } else {
-    tally.expect(found.size)
-    const bytes = tally.counting(await bytesIn(source))
-    await grid.write(target, disposable(bytes), { mode: found.mode, sizeBytes: found.size })
-  }
+async function putFile(
+  { grid, tally, writer }: Upload,
+  source: string,
+  { size, mode }: Stats,
+  target: GridPath,
+): Promise<void> {
+  await writer.writeFile(target.path, async (path) => {
+    if (size <= READ_BYTES) {
+      const bytes = await reading(source, () => readFileSync(source))
+      await grid.write({ ...target, path }, bytes, { mode })
+      tally.bytes(bytes.length)
+    } else {
+      tally.expect(size)
+      const bytes = tally.counting(await bytesIn(source))
+      await grid.write({ ...target, path }, disposable(bytes), { mode, sizeBytes: size })
+    }
+  })
   tally.file()
 }
 
-async function putPiped({ grid, tally }: Copying, bytes: AsyncIterable<Uint8Array>, target: GridPath): Promise<void> {
-  await grid.write(target, tally.counting(bytes))
+async function putLink({ tally, writer, undecodable }: Upload, source: string, { path }: GridPath): Promise<void> {
+  const linkTarget = await reading(source, () => readlink(source, 'buffer'))
+  if (!isUtf8(linkTarget)) return undecodable.add(source)
+  await writer.writeLink(path, linkTarget.toString())
   tally.file()
 }
 
-async function getTree(copying: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
+async function putPiped(
+  { grid, tally, writer }: Upload,
+  bytes: AsyncIterable<Uint8Array>,
+  target: GridPath,
+): Promise<void> {
+  await writer.writeFile(target.path, (path) => grid.write({ ...target, path }, tally.counting(bytes)))
+  tally.file()
+}
+
+async function getTree(copying: Download, source: GridPath, entry: FileEntry, target: string): Promise<void> {
   if (entry.type === 'directory') requireRecursive(copying.options, textOf(source))
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for await (const { place, entry: found, names } of treeOf(copying.grid, source, entry)) {
       const path = join(target, ...names)
-      if (found.type === 'directory') await makeLocalDirectory(path, copiedMode(found))
+      if (found.type === 'directory') await getDirectory(copying, found, path)
       else yield () => getFile(copying, place, found, path)
     }
   }
   await several(walk())
 }
 
+async function getDirectory({ options, namedPath }: Download, { mode }: FileEntry, target: string): Promise<void> {
+  const existing = resolve(target) === namedPath ? undefined : await lstat(target).catch(() => undefined)
+  if (existing && !existing.isDirectory()) {
+    if (!options.force) throw alreadyExists(target)
+    await rm(target).catch((thrown: unknown) => Promise.reject(unwritten(target, thrown)))
+  }
+  await makeLocalDirectory(target, copiedDirectoryMode(mode))
+}
+
 async function getFile(copying: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
   const { grid, tally, options } = copying
   const leadsTo = entry.type === 'link' ? (await grid.look(source, { isLink: true })).target! : undefined
-  const found = options.force ? undefined : await lstat(target).catch(() => undefined)
-  if (found) {
+  const found = await lstat(target).catch(() => undefined)
+  const replacesDirectory = found?.isDirectory() === true
+  if (found && !options.force) {
     // What an earlier try has brought.
     const isSame = found.isSymbolicLink()
       ? (await readlink(target)) === leadsTo
@@ -210,12 +282,12 @@ async function getFile(copying: Copying, source: GridPath, entry: FileEntry, tar
         found.isFile() &&
         found.size === entry.sizeBytes &&
         found.mtime.getTime() === entry.modifiedMs
-    if (!isSame) throw new RoostError('CONFLICT', `${target} is there already`, { hint: '--force writes over it' })
+    if (!isSame) throw alreadyExists(target)
   } else if (leadsTo !== undefined) {
-    await rm(target, { force: true })
+    await rm(target, { force: true, recursive: replacesDirectory })
       .then(() => symlink(leadsTo, target))
       .catch((thrown: unknown) => Promise.reject(unwritten(target, thrown)))
-  } else await fetchFile(copying, source, entry, target)
+  } else await fetchFile({ grid, tally, replacesDirectory }, source, entry, target)
   tally.file()
 }
 
@@ -225,7 +297,7 @@ async function moveWithin({ grid, tally }: Copying, source: GridPath, target: Gr
 }
 
 /** From one path of a volume to another. */
-async function copyWithin(copying: Copying, source: GridPath, target: GridPath): Promise<void> {
+async function copyWithin(copying: VolumeCopy, source: GridPath, target: GridPath): Promise<void> {
   const { grid } = copying
   const entry = await grid.look(source)
   if (entry.type === 'directory') requireRecursive(copying.options, textOf(source))
@@ -236,7 +308,7 @@ async function copyWithin(copying: Copying, source: GridPath, target: GridPath):
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for await (const { place, entry: found, names } of treeOf(grid, source, entry)) {
       const to = names.reduce(within, target)
-      if (found.type === 'directory') await makeDirectory(grid, to, found)
+      if (found.type === 'directory') await copying.writer.writeDirectory(to.path, found.mode)
       else yield () => copyFile(copying, place, found, to)
     }
   }
@@ -254,34 +326,19 @@ async function isBelow(grid: GridFiles, place: GridPath, directory: number): Pro
   }
 }
 
-async function copyFile({ grid, tally }: Copying, source: GridPath, entry: FileEntry, target: GridPath): Promise<void> {
-  if (entry.type === 'link') {
-    const { target: leadsTo } = await grid.look(source, { isLink: true })
-    await makeLink(grid, target, leadsTo!)
-  } else await grid.change(target.volume, { type: 'copy', from: source.path, to: target.path })
+async function copyFile(
+  { grid, tally, writer }: VolumeCopy,
+  source: GridPath,
+  entry: FileEntry,
+  target: GridPath,
+): Promise<void> {
+  if (entry.type === 'link') await writer.writeLink(target.path, (await grid.look(source, { isLink: true })).target!)
+  else await writer.writeFile(target.path, (to) => grid.change(target.volume, { type: 'copy', from: source.path, to }))
   tally.file()
 }
 
-/** One that leads there already is as good. */
-async function makeLink(grid: GridFiles, place: GridPath, target: string): Promise<void> {
-  try {
-    await grid.change(place.volume, { type: 'make-link', path: place.path, target })
-  } catch (thrown) {
-    const isThere =
-      asRoostError(thrown).code === 'EEXIST' && (await grid.look(place, { isLink: true })).target === target
-    if (!isThere) throw thrown
-  }
-}
-
-async function makeDirectory(grid: GridFiles, target: GridPath, source: { readonly mode: number }): Promise<void> {
-  const found = await grid.find(target)
-  if (found?.type === 'directory') return
-  await grid.change(target.volume, { type: 'make-directory', path: target.path, mode: copiedMode(source) })
-}
-
-/** Of a directory's copy: whoever makes it puts files into it. */
-function copiedMode({ mode }: { readonly mode: number }): number {
-  return (mode & 0o777) | 0o700
+function alreadyExists(path: string): RoostError {
+  return new RoostError('CONFLICT', `${path} is there already`, { hint: 'use --force to replace it' })
 }
 
 function requireRecursive({ recursive }: CopyOptions, path: string): void {

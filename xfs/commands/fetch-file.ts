@@ -17,6 +17,8 @@ const LOOK_MS = 200
 interface Fetching {
   readonly grid: GridFiles
   readonly tally: Tally
+  /** Whether the target is a directory, to be deleted once the download is complete. */
+  readonly replacesDirectory: boolean
 }
 
 /**
@@ -42,6 +44,7 @@ export async function fetchFile(fetching: Fetching, source: GridPath, entry: Fil
     if (isAsLookedAt) await file.utimes(new Date(), new Date(modifiedMs))
     await file.chmod(mode & 0o777)
     await file.close()
+    if (fetching.replacesDirectory) await rm(target, { recursive: true })
     await rename(part, target)
   } catch (thrown) {
     if (

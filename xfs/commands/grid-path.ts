@@ -17,6 +17,7 @@ export function parseGridPath(text: string): GridPath | undefined {
 }
 
 export function gridPath(text: string): GridPath {
+  if (!text.isWellFormed()) throw new RoostError('EINVAL', `${JSON.stringify(text)} is not valid Unicode`)
   const parsed = parseGridPath(text)
   if (parsed) return parsed
   throw new RoostError('USAGE', `${JSON.stringify(text)} is no path on the grid`, {

@@ -7,6 +7,7 @@ import { volumeName } from './grid-path.ts'
 import type { LockCommandOptions } from './lock.ts'
 import type { RightsOptions } from './owners.ts'
 import type { EndOptions } from './read.ts'
+import { requireUtf8Arguments } from './utf8-arguments.ts'
 import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
 
@@ -15,7 +16,7 @@ export { forPrograms, type FileBytes } from './for-programs.ts'
 /** Words, arguments and options. What a command does is loaded when it is used. */
 export const commands: CommandModule = {
   register(program, context) {
-    const fs = program.command('fs').description('keep files on the grid')
+    const fs = program.command('fs').description('keep files on the grid').hook('preAction', requireUtf8Arguments)
     registerVolumes(fs, context)
     registerSnapshots(fs, context)
     registerReading(fs, context)
@@ -197,6 +198,7 @@ function registerCopying(fs: Command, context: CommandContext): void {
       'files and directories of this machine, "-" for what is piped in, and where they go: VOLUME:/PATH',
     )
     .option('-r, --recursive', 'directories too, with all that is in them')
+    .option('--force', 'let a file or link replace a directory that is not empty')
     .option('--append', 'at the end of a file that is there, or of a new one')
     .option('--at <offset>', 'over what a file has there, from this byte on, counted from 0', wholeNumber)
     .action(async (paths: string[], options: CopyOptions & { append?: true; at?: number }) => {
@@ -209,7 +211,7 @@ function registerCopying(fs: Command, context: CommandContext): void {
     .description('copy files from the grid to this machine')
     .argument('<paths...>', 'VOLUME:/PATH, and where they go on this machine; here without that')
     .option('-r, --recursive', 'directories too, with all that is in them')
-    .option('--force', 'write over files that are there')
+    .option('--force', 'replace existing files, and directories that are in the way of a file')
     .action(async (paths: string[], options: CopyOptions) =>
       (await import('./copy.ts')).get(context, ...lastApart(paths, '.'), options),
     )
@@ -217,6 +219,7 @@ function registerCopying(fs: Command, context: CommandContext): void {
     .description('copy files on the grid, and between it and other places, which the daemon does')
     .argument('<paths...>', 'VOLUME:/PATH, https://..., sftp://USER@HOST/PATH or file:///PATH, and where they go')
     .option('-r, --recursive', 'directories too, with all that is in them')
+    .option('--force', 'let a file or link replace a directory that is not empty')
     .option('--async', 'give the ids of transfers, and do not wait for them')
     .action(async (paths: string[], options: TransferOptions) =>
       (await import('./copy.ts')).copy(context, ...lastApart(paths), options),
@@ -253,6 +256,7 @@ function registerChanging(fs: Command, context: CommandContext): void {
   fs.command('mv')
     .description('move files and directories: within a volume at once, else as cp copies them')
     .argument('<paths...>', 'as those of cp, and where they go')
+    .option('--force', 'when copying, let a file or link replace a directory that is not empty')
     .option('--async', 'give the ids of transfers, and do not wait for them')
     .action(async (paths: string[], options: TransferOptions) =>
       (await import('./copy.ts')).move(context, ...lastApart(paths), options),

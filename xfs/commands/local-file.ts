@@ -1,8 +1,8 @@
+import { createReadStream, fstatSync } from 'node:fs'
 import { mkdir, open, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
 import { diskFault, RoostError } from '../../overlay/index.ts'
-import { requireUtf8 } from '../protocol/index.ts'
 
 /** What commands read and write on this machine. */
 
@@ -16,7 +16,6 @@ export async function reading<Result>(path: string, read: (path: string) => Resu
   try {
     return await read(path)
   } catch (cause) {
-    requireUtf8(path)
     throw new RoostError('FILE_UNREADABLE', `${path} cannot be read: ${diskFault(cause).words}`, { cause })
   }
 }
@@ -24,6 +23,14 @@ export async function reading<Result>(path: string, read: (path: string) => Resu
 /** Opened first: a stream that fails before anybody reads it would end the process. */
 export async function bytesIn(path: string): Promise<Readable> {
   return (await reading(path, open)).createReadStream({ highWaterMark: READ_BYTES })
+}
+
+/** Opens standard input. `process.stdin` would present a directory or a block device as an empty stream. */
+export function openStandardInput(): Readable {
+  const stats = fstatSync(0)
+  if (stats.isDirectory())
+    throw new RoostError('EISDIR', 'standard input is a directory', { hint: 'use `roost fs put -r DIRECTORY`' })
+  return stats.isBlockDevice() ? createReadStream('', { fd: 0, highWaterMark: READ_BYTES }) : process.stdin
 }
 
 /** What the system has said of a path that was to be written. */

@@ -4,7 +4,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath } from './grid-path.ts'
-import { bytesIn, reading, STDIN } from './local-file.ts'
+import { bytesIn, openStandardInput, reading, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 
 /** `roost fs put --append`: files one after another, each at the end of a file on the grid, whoever else writes there. */
@@ -12,7 +12,7 @@ export async function append(context: CommandContext, sources: readonly string[]
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
   for (const source of sources) {
-    const bytes = source === STDIN ? process.stdin : (await opened(source)).bytes
+    const bytes = source === STDIN ? openStandardInput() : (await opened(source)).bytes
     await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST' })
     tally.file()
   }
@@ -28,6 +28,11 @@ export async function overwrite(
   const [source] = sources
   if (sources.length !== 1 || source === undefined || source === STDIN || !Number.isSafeInteger(offset))
     throw new RoostError('USAGE', '--at takes the number of the first byte, and one file to write there')
+  const stats = await reading(source, () => stat(source))
+  if (!stats.isFile() && !stats.isDirectory())
+    throw new RoostError('USAGE', `--at needs a regular file, but ${source} is a socket, pipe or device`, {
+      hint: 'save the data to a file first',
+    })
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
   const { bytes, sizeBytes } = await opened(source)

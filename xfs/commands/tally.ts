@@ -1,4 +1,5 @@
 import type { Output } from '../../overlay/contract/index.ts'
+import type { TransferReport } from '../service/index.ts'
 import { sizeText, wholeText } from './format.ts'
 import { barText, ProgressLine } from './progress-line.ts'
 
@@ -7,6 +8,7 @@ export class Tally {
   readonly #output: Output
   readonly #line: ProgressLine
   #filesCount = 0
+  #skippedCount = 0
   #bytes = 0
   #expectedBytes = 0
 
@@ -40,21 +42,27 @@ export class Tally {
   }
 
   /** What the daemon has copied, and whoever waited has said. */
-  add({ filesCount, bytes }: { readonly filesCount: number; readonly bytes: number }): void {
+  add({ filesCount, bytes, passed }: TransferReport): void {
+    this.#skippedCount += passed?.count ?? 0
     this.#filesCount += filesCount
     this.#bytes += bytes
   }
 
-  /** Says something that stays. */
-  note(text: string): void {
+  /** Reports a socket, pipe or device that is not copied. */
+  skip(path: string): void {
+    this.#skippedCount++
     this.#line.end()
-    this.#output.progress(text)
+    this.#output.progress(`${path} is passed by: it is a socket, a pipe or a device`)
   }
 
   /** The command is over. */
   end(): void {
     this.#line.end()
-    this.#output.document({ filesCount: this.#filesCount, bytes: this.#bytes })
+    this.#output.document({
+      filesCount: this.#filesCount,
+      bytes: this.#bytes,
+      ...(this.#skippedCount > 0 && { skippedCount: this.#skippedCount }),
+    })
   }
 
   #say(): void {

@@ -28,3 +28,5 @@ export {
 } from './objects.ts'
 export { placesFor, type StoreOffer } from './placement.ts'
 export { Batches, several } from './turns/index.ts'
+export { copiedDirectoryMode, TreeWriter, type Destination, type DestinationEntry } from './tree-writer.ts'
+export { escapeName, UndecodableNames } from './undecodable-names.ts'

@@ -26,14 +26,6 @@ export function safeName(name: string): string {
   throw new RoostError('MESSAGE_MALFORMED', `${JSON.stringify(name)} is no name for a file`)
 }
 
-/** Of a path of this machine that was listed and is not found: bytes that are no UTF-8 were read as U+FFFD. */
-export function requireUtf8(path: string): void {
-  if (path.includes('\uFFFD'))
-    throw new RoostError('EINVAL', `${path}: names on the grid are UTF-8, and this one is not`, {
-      hint: 'rename it; `convmv` does so for whole trees',
-    })
-}
-
 /** Whether a path can only mean a directory. */
 export function wantsDirectory(path: string): boolean {
   return path.endsWith('/')

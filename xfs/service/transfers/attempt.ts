@@ -3,7 +3,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { below } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import { copy, requireOrdinary, type Progress } from './copying.ts'
-import { isOpenEnded, nameOf, pathOf, toldOf, within, type TransferPlace } from './place.ts'
+import { isOpenEnded, nameOf, pathOf, schemeOf, toldOf, within, type TransferPlace } from './place.ts'
 import type { TransferRecord } from './schemas.ts'
 import { openSite, type Site } from './sites/index.ts'
 
@@ -28,12 +28,14 @@ export async function attempt(record: Readonly<TransferRecord>, means: Attempt):
   try {
     if (!record.isPlaced) await means.place(await placeIn(to, record))
     const aside = below(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
-    const { isRecursive, isMove = false, beginningsCount } = record
+    const { isRecursive, isMove = false, isForced = false, beginningsCount } = record
     const isThere = async (site: Site, place: TransferPlace) =>
       (await site.look(pathOf(place), { isLink: true })) !== undefined
     // The daemon ended between the last removal and its note of that.
     if (isMove && beginningsCount > 1 && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
-    const options = { isRecursive, isMove, aside, progress, signal }
+    // A web server has no entries to inspect or replace: a PUT is all that it takes.
+    const isNameDerived = record.isNameDerived === true && schemeOf(record.to) !== 'web'
+    const options = { isRecursive, isMove, isForced, isNameDerived, aside, progress, signal }
     try {
       await copy(spot(from, record.from), spot(to, record.to), options)
     } catch (thrown) {

@@ -1,5 +1,6 @@
+import { randomUUID } from 'node:crypto'
 import { RoostError } from '../../../overlay/index.ts'
-import { below, safeName, several } from '../../protocol/index.ts'
+import { below, safeName, several, TreeWriter, UndecodableNames } from '../../protocol/index.ts'
 import type { Site, Thing } from './sites/index.ts'
 
 /** A path, and where it is one. */
@@ -24,6 +25,10 @@ export interface CopyOptions {
   readonly isRecursive: boolean
   /** Each file is removed once its copy is whole, and at the end the directories in which nothing stays. */
   readonly isMove: boolean
+  /** Lets a file or link replace a directory that is not empty. */
+  readonly isForced: boolean
+  /** Whether the destination's name was taken from the source. If so, a link with that name is replaced. */
+  readonly isNameDerived: boolean
   /** In the place that is written. */
   readonly aside: string
   readonly progress: Progress
@@ -32,7 +37,7 @@ export interface CopyOptions {
 
 /** Copies a file; or a directory with all that is in it, each file of which is there whole or not at all. */
 export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<void> {
-  const { signal, progress, aside, isRecursive, isMove } = options
+  const { signal, progress, aside, isRecursive, isMove, isForced, isNameDerived } = options
   // Who moves a link does not mean to empty what it leads to.
   const thing = await from.site.look(from.path, { isLink: isMove })
   if (!thing) throw new RoostError('ENOENT', `${from.told} is not there`)
@@ -40,13 +45,23 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
   if (thing.type === 'directory' && !isRecursive && !isMove)
     throw new RoostError('EISDIR', `${from.told} is a directory`)
 
+  const writer = new TreeWriter(to.site, {
+    namedPath: isNameDerived ? undefined : to.path,
+    isForced,
+    newId: randomUUID,
+  })
+  const undecodable = new UndecodableNames()
   const copyFile = async (source: string, target: string, { type, mode }: Thing): Promise<void> => {
-    if (type === 'link') await to.site.makeLink(target, await from.site.readLink(source))
-    else {
-      const { sizeBytes, bytes } = await from.site.open(source, signal)
-      if (thing.type === 'file') progress.size(sizeBytes)
-      await to.site.write(target, counted(bytes, options), { mode: mode & 0o777, sizeBytes, aside, signal })
-    }
+    if (type === 'link') {
+      const linkTarget = await from.site.readLink(source)
+      if (linkTarget === undefined) return undecodable.add(source)
+      await writer.writeLink(target, linkTarget)
+    } else
+      await writer.writeFile(target, async (path) => {
+        const { sizeBytes, bytes } = await from.site.open(source, signal)
+        if (thing.type === 'file') progress.size(sizeBytes)
+        await to.site.write(path, counted(bytes, options), { mode: mode & 0o777, sizeBytes, aside, signal })
+      })
     if (isMove) await from.site.remove(source, type)
     progress.file()
   }
@@ -66,14 +81,15 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
       yield () => copyFile(source, target, found)
       return
     }
-    // Whoever copies puts files into it.
-    await to.site.makeDirectory(target, (found.mode & 0o777) | 0o700)
+    await writer.writeDirectory(target, found.mode)
     const passedBefore = passedCount
     for await (const { name, ...child } of from.site.list(source))
-      yield* walk(below(source, safeName(name)), below(target, name), child)
+      if (child.isUndecodable) undecodable.add(below(source, name))
+      else yield* walk(below(source, safeName(name)), below(target, name), child)
     if (isMove && passedCount === passedBefore) emptied.push(source)
   }
   await several(walk(from.path, to.path, thing), to.site.atOnceCount)
+  undecodable.requireNone()
   for (const directory of emptied) await from.site.remove(directory, 'directory')
 }
 

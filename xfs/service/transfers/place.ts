@@ -24,7 +24,16 @@ export function schemeOf(place: TransferPlace): Scheme {
     })
   if (scheme === 'sftp' && (hostname === '' || pathname === ''))
     throw new RoostError('USAGE', `${toldOf(place)} is not whole`, { hint: 'write it as sftp://USER@HOST/PATH' })
+  if (scheme !== 'web' && isAlteredByParsing(place.url))
+    throw new RoostError('USAGE', `${toldOf(place)}: the path contains a character that must be percent-encoded`, {
+      hint: 'write ? as %3F, # as %23, \\ as %5C, a tab as %09, a newline as %0A and a trailing space as %20',
+    })
   return scheme
+}
+
+/** Reports whether URL parsing would drop or change part of the path, so that it would name a different file. */
+function isAlteredByParsing(url: string): boolean {
+  return /[?#\t\n\r]|^file:.*\\/is.test(url) || url.slice(-1) <= ' '
 }
 
 /** What its machine calls it: the path in a volume or on a disk; on the web all of the URL. */
@@ -80,7 +89,7 @@ function decoded(place: { readonly url: string }, path: string): string {
 /** Nothing is moved by a path that is not its own name; nor between two addresses, which may lead to the same file. */
 export function requireMovable(from: TransferPlace, to: TransferPlace): void {
   if ('url' in from && 'url' in to) throw new RoostError('USAGE', 'one end of a move is in a volume')
-  if (/(^|\/)(\.\.?|~)?$/.test(pathOf(from)))
+  if (/(^|\/)\.{0,2}$/.test(pathOf(from)) || (schemeOf(from) === 'sftp' && pathOf(from) === '/~'))
     throw new RoostError('EINVAL', `${toldOf(from)} cannot be moved`, {
       hint: 'end the path with its name, and no slash',
     })

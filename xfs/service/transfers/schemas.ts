@@ -20,6 +20,10 @@ export const newTransferSchema = z.object({
   to: placeSchema.openapi({ description: 'Where a directory is there, into it.' }),
   isRecursive: z.boolean().optional().openapi({ description: 'Directories too, with all that is in them.' }),
   isMove: z.boolean().optional().openapi({ description: 'Each file is removed where it was, once its copy is whole.' }),
+  isForced: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Let a file or link replace a directory that is not empty.' }),
 })
 
 export const transferSchema = z
@@ -29,6 +33,7 @@ export const transferSchema = z
     to: placeSchema,
     isRecursive: z.boolean(),
     isMove: z.boolean().optional(),
+    isForced: z.boolean().optional(),
     state: z.enum(['waiting', 'running', 'done', 'failed', 'cancelled']),
     createdMs: count,
     startedMs: count.optional(),
@@ -52,7 +57,12 @@ export const transferParamsSchema = z.object({
 })
 
 /** A transfer as it is kept: for whom, and whether `to` names what is written itself. */
-export const recordSchema = transferSchema.extend({ member: text, isPlaced: z.boolean() })
+export const recordSchema = transferSchema.extend({
+  member: text,
+  isPlaced: z.boolean(),
+  /** Whether the last component of `to` was taken from the source rather than given by the user. */
+  isNameDerived: z.boolean().optional(),
+})
 
 export type NewTransfer = z.infer<typeof newTransferSchema>
 export type TransferReport = z.infer<typeof transferSchema>

@@ -34,7 +34,7 @@ export class Transfer {
   }
 
   get report(): TransferReport {
-    const { member: _member, isPlaced: _isPlaced, ...report } = this.#record
+    const { member: _member, isPlaced: _isPlaced, isNameDerived: _isNameDerived, ...report } = this.#record
     return { ...report, from: shown(report.from), to: shown(report.to) }
   }
 
@@ -105,7 +105,7 @@ export class Transfer {
       pass: (path) => (record.passed ??= { count: 0, firstPath: path }).count++,
     }
     const place = async (to: TransferPlace): Promise<void> => {
-      Object.assign(record, { to, isPlaced: true })
+      Object.assign(record, { to, isPlaced: true, isNameDerived: to !== record.to })
       await history.keep(record)
     }
     await attempt(record, { files, place, progress, signal: this.#ending.signal })

@@ -35,7 +35,10 @@ export class Transfers {
   }
 
   /** `BUSY` where too many wait. */
-  async start({ from, to, isRecursive = false, isMove }: NewTransfer, member: string): Promise<TransferReport> {
+  async start(
+    { from, to, isRecursive = false, isMove, isForced }: NewTransfer,
+    member: string,
+  ): Promise<TransferReport> {
     for (const place of [from, to]) schemeOf(place)
     if ('volume' in from && 'volume' in to && from.volume === to.volume)
       throw new RoostError('USAGE', 'within a volume nothing has to be transferred', {
@@ -51,6 +54,7 @@ export class Transfers {
       to,
       isRecursive,
       ...(isMove && { isMove }),
+      ...(isForced && { isForced }),
       isPlaced: false,
       state: 'waiting',
       createdMs: Math.floor(host.runtime.wallMs),

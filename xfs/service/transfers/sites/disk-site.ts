@@ -1,10 +1,11 @@
+import { isUtf8 } from 'node:buffer'
 import { createReadStream, createWriteStream, type Stats } from 'node:fs'
 import {
   chmod,
   lstat,
   mkdir,
   open,
-  opendir,
+  readdir,
   readlink,
   rename,
   rm,
@@ -16,7 +17,7 @@ import {
 import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
-import { below, requireUtf8 } from '../../../protocol/index.ts'
+import { below, escapeName } from '../../../protocol/index.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
 
 const READ_BYTES = 131_072
@@ -32,12 +33,15 @@ export class DiskSite implements Site {
   }
 
   async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
-    const directory = await opendir(path).catch(failed(path))
-    for await (const { name } of directory) {
+    for (const raw of await readdir(path, 'buffer').catch(failed(path))) {
+      if (!isUtf8(raw)) {
+        yield { name: escapeName(raw), type: 'special', mode: 0, isUndecodable: true }
+        continue
+      }
+      const name = raw.toString()
       const inner = below(path, name)
       const found = await lstat(inner).catch(unless('ENOENT', inner))
       if (found) yield { name, ...thingOf(found) }
-      else requireUtf8(inner)
     }
   }
 
@@ -64,8 +68,14 @@ export class DiskSite implements Site {
     await syncName(path).catch(failed(path))
   }
 
-  readLink(path: string): Promise<string> {
-    return readlink(path).catch(failed(path))
+  async readLink(path: string): Promise<string | undefined> {
+    const target = await readlink(path, 'buffer').catch(failed(path))
+    return isUtf8(target) ? target.toString() : undefined
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await rename(from, to).catch(failed(to))
+    await syncName(to).catch(failed(to))
   }
 
   async makeLink(path: string, target: string): Promise<void> {

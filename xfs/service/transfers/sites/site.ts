@@ -1,7 +1,9 @@
-/** What lies somewhere, as far as a copy has to know it. */
-export interface Thing {
-  /** A special file is a socket, a pipe or a device. */
-  readonly type: 'file' | 'directory' | 'link' | 'special'
+import type { Destination, DestinationEntry } from '../../../protocol/index.ts'
+
+/** The metadata that a copy needs. The type `special` covers sockets, pipes and devices. */
+export interface Thing extends DestinationEntry {
+  /** Set in a listing if the name is not valid UTF-8. The name is then escaped, and only suitable for messages. */
+  readonly isUndecodable?: true
   /** Permissions. */
   readonly mode: number
 }
@@ -24,7 +26,7 @@ export interface WriteOptions {
  * Where files can be read and written: a volume, this machine's disk, another host. Paths are its own. Whatever fails is a `RoostError` that
  * names the place.
  */
-export interface Site {
+export interface Site extends Destination {
   /** Files that it takes side by side. */
   readonly atOnceCount: number
   /** What a path leads to; undefined where nothing is. `isLink`: a symbolic link itself is meant. */
@@ -34,12 +36,6 @@ export interface Site {
   open(path: string, signal: AbortSignal): Promise<OpenedFile>
   /** The file is there with all of these bytes when it resolves, and until then as it was. */
   write(path: string, bytes: AsyncIterable<Uint8Array>, options: WriteOptions): Promise<void>
-  /** One that is there is as good. */
-  makeDirectory(path: string, mode: number): Promise<void>
-  readLink(path: string): Promise<string>
-  makeLink(path: string, target: string): Promise<void>
-  /** A directory only where it is empty. */
-  remove(path: string, type: Thing['type']): Promise<void>
   /** Removes what a write has left aside that did not come to its end. */
   discard(aside: string): Promise<void>
   close(): void

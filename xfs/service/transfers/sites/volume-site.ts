@@ -48,7 +48,6 @@ export class VolumeSite implements Site {
   }
 
   async makeDirectory(path: string, mode: number): Promise<void> {
-    if ((await this.look(path))?.type === 'directory') return
     await this.#files.change(this.#volume, { type: 'make-directory', path, mode }, this.#member)
   }
 
@@ -65,6 +64,14 @@ export class VolumeSite implements Site {
       if (there.target !== target)
         throw new RoostError('EEXIST', `${this.#volume}:${path} is there already, and no link to ${target}`)
     }
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#files.change(this.#volume, { type: 'rename', from, to }, this.#member)
+  }
+
+  async isSealed(): Promise<boolean> {
+    return (await this.#files.volume(this.#volume)).consistency === 'sealed'
   }
 
   async remove(path: string, type: Thing['type']): Promise<void> {

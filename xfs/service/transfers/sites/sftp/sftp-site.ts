@@ -1,4 +1,6 @@
+import { isUtf8 } from 'node:buffer'
 import { RoostError } from '../../../../../overlay/index.ts'
+import { escapeName } from '../../../../protocol/index.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from '../site.ts'
 import { STATUS, type Attributes } from './packets.ts'
 import { Sftp, SftpRefusal } from './sftp.ts'
@@ -24,7 +26,8 @@ export class SftpSite implements Site {
 
   async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
     for await (const { name, ...attributes } of this.#told(path, (sftp, there) => sftp.list(there)))
-      yield { name, ...thingOf(attributes) }
+      if (isUtf8(name)) yield { name: name.toString(), ...thingOf(attributes) }
+      else yield { name: escapeName(name), ...thingOf(attributes), isUndecodable: true }
   }
 
   async open(path: string): Promise<OpenedFile> {
@@ -47,7 +50,7 @@ export class SftpSite implements Site {
     })
   }
 
-  readLink(path: string): Promise<string> {
+  readLink(path: string): Promise<string | undefined> {
     return this.#on(path, (sftp, there) => sftp.readLink(there))
   }
 
@@ -55,6 +58,10 @@ export class SftpSite implements Site {
     await this.#on(path, async (sftp, there) => {
       if ((await sftp.readLink(there).catch(() => undefined)) !== target) await sftp.makeLink(there, target)
     })
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#on(to, (sftp, there) => sftp.rename(asThere(from), there))
   }
 
   async remove(path: string, type: Thing['type']): Promise<void> {

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { RoostError } from '../../../../../overlay/index.ts'
 import {
   Fields,
@@ -72,18 +73,18 @@ export class Sftp {
     return (await this.#ask(PACKET.lstat, [text(path)])).fields.attributes()
   }
 
-  async *list(path: string): AsyncGenerator<Attributes & { readonly name: string }, void, void> {
+  async *list(path: string): AsyncGenerator<Attributes & { readonly name: Buffer }, void, void> {
     const handle = await this.#handle(PACKET.opendir, [text(path)])
     try {
       for (;;) {
         const page = await this.#ask(PACKET.readdir, [text(handle)]).catch(unlessAtEnd)
         if (!page) return
         for (let count = page.fields.uint32(); count > 0; count--) {
-          const name = page.fields.text()
+          const name = page.fields.bytes()
           // As `ls -l` would show it.
           page.fields.bytes()
           const attributes = page.fields.attributes()
-          if (name !== '.' && name !== '..') yield { name, ...attributes }
+          if (!['.', '..'].includes(name.toString())) yield { name, ...attributes }
         }
       }
     } finally {
@@ -155,10 +156,12 @@ export class Sftp {
     await this.#ask(PACKET.mkdir, [text(path), permissions(mode)])
   }
 
-  async readLink(path: string): Promise<string> {
+  /** Returns the target of a symbolic link, or undefined if the target is not valid UTF-8. */
+  async readLink(path: string): Promise<string | undefined> {
     const { fields } = await this.#ask(PACKET.readlink, [text(path)])
     fields.uint32()
-    return fields.text()
+    const target = fields.bytes()
+    return isUtf8(target) ? target.toString() : undefined
   }
 
   /** The two are the other way round than in the draft, as OpenSSH and all after it have it. */

@@ -62,6 +62,10 @@ export class WebSite implements Site {
     throw noDirectories(url)
   }
 
+  async rename(url: string): Promise<void> {
+    throw noDirectories(url)
+  }
+
   async makeLink(url: string): Promise<void> {
     throw noDirectories(url)
   }
