@@ -5,6 +5,7 @@ import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { parseGridPath, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
+import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 /** `roost fs find`: paths below directories, or in all volumes, for which an expression holds, as they are found. With `--json` a record for each. */
 export async function find(context: CommandContext, paths: readonly string[], where: string): Promise<void> {
@@ -30,7 +31,8 @@ export async function find(context: CommandContext, paths: readonly string[], wh
     }
   }
   for (const directory of await expand(grid, paths)) await search(directory)
-  for (const volume of paths.length === 0 ? await grid.volumes() : [])
+  const listing = paths.length === 0 ? await grid.volumes() : { volumes: [] }
+  for (const volume of reachableVolumes(listing))
     await search({ volume, path: '/' }).catch((thrown: unknown) => {
       // By the mode of its root, or by the policy.
       if (!['EACCES', 'DENIED'].includes(asRoostError(thrown).code)) throw thrown
@@ -41,4 +43,5 @@ export async function find(context: CommandContext, paths: readonly string[], wh
     output.progress(
       `${countText(closedCount, 'directory was', 'directories were')} passed by, which this member may not list`,
     )
+  reportUnreachable(output, listing)
 }

@@ -9,6 +9,7 @@ import type {
   FileNames,
   FilePieces,
   NameChange,
+  VolumeList,
 } from '../service/index.ts'
 import { BATCH_COUNT_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../sealing/index.ts'
@@ -41,9 +42,9 @@ export class GridFiles {
     this.#context = context
   }
 
-  /** The names of all volumes. */
-  async volumes(): Promise<readonly string[]> {
-    return (await this.ask<{ volumes: readonly string[] }>('/volumes')).volumes
+  /** Lists all known volumes, including unreachable ones. */
+  volumes(): Promise<VolumeList> {
+    return this.ask('/volumes')
   }
 
   async look({ volume, path }: GridPath, { isLink = false } = {}): Promise<FileEntry> {

@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import type { VolumeHealth, VolumeReport } from '../service/index.ts'
+import { RoostError } from '../../overlay/index.ts'
+import type { VolumeHealth, VolumeList, VolumeReport } from '../service/index.ts'
 import { countText, durationText, shortId, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { ProgressLine } from './progress-line.ts'
+import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 const POLL_MS = 500
 
@@ -22,37 +24,45 @@ export async function health(
   { now }: { readonly now?: true },
 ): Promise<void> {
   const { output } = context
-  const healths = await lookAt(context, volume, now && 'tend')
-  output.document({ volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
+  const { listing, healths } = await lookAt(context, volume, now && 'tend')
+  output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
   for (const looked of healths) output.line(healthText(looked))
+  reportUnreachable(output, listing)
 }
 
 /** `roost fs repair`: makes copies that are missing now, and not when it is their turn; `roost fs rebalance` those too that had better be elsewhere. */
 export async function repair(context: CommandContext, volume: string | undefined, occasion: Occasion): Promise<void> {
   const { output } = context
-  const healths = await lookAt(context, volume, occasion)
-  output.document({ volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
+  const { listing, healths } = await lookAt(context, volume, occasion)
+  output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
   for (const looked of healths) {
     const { repairedCount = 0, failedCount = 0 } = looked.health
     const failed = failedCount === 0 ? '' : `, ${failedCount} could not be`
     output.line(`${looked.volume.name}: ${countText(repairedCount, 'copy was', 'copies were')} made${failed}`)
     output.line(healthText(looked))
   }
+  reportUnreachable(output, listing)
+  const incomplete = healths.filter((one) => (one.health.failedCount ?? 0) > 0).map((one) => one.volume.name)
+  if (incomplete.length > 0)
+    throw new RoostError('STORES_UNREACHABLE', `some copies could not be created for ${incomplete.join(', ')}`, {
+      hint: 'check for nodes that are down or full with `roost fs df`, then try again',
+    })
 }
 
 async function lookAt(
   context: CommandContext,
   volume: string | undefined,
   occasion: Occasion | undefined,
-): Promise<readonly Looked[]> {
+): Promise<{ readonly listing: VolumeList; readonly healths: readonly Looked[] }> {
   const grid = new GridFiles(context)
-  const names = volume === undefined ? await grid.volumes() : [volume]
-  return Promise.all(
-    names.map(async (name) => ({
+  const listing = volume === undefined ? await grid.volumes() : { volumes: [volume] }
+  const healths = await Promise.all(
+    reachableVolumes(listing).map(async (name) => ({
       volume: await grid.ask<VolumeReport>(`/volumes/${name}`),
       health: await (occasion ? newHealth(context, name, occasion) : grid.ask<VolumeHealth>(`/volumes/${name}/health`)),
     })),
   )
+  return { listing, healths }
 }
 
 /** Of a look that began after now. */

@@ -8,6 +8,7 @@ import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
 import { treeOf } from './tree.ts'
+import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 type Named = FileEntry & { readonly name: string }
 
@@ -20,10 +21,12 @@ export async function list(
   const grid = new GridFiles(context)
   const { output } = context
   if (path === undefined) {
-    const volumes = await grid.volumes()
-    output.document({ volumes })
-    if (volumes.length === 0) output.progress('there are no volumes yet; `roost fs mk NAME` makes one')
-    for (const name of volumes) output.line(`${name}:`)
+    const listing = await grid.volumes()
+    const reachable = reachableVolumes(listing)
+    output.document(listing)
+    for (const name of listing.volumes) output.line(reachable.includes(name) ? `${name}:` : `${name}: (unreachable)`)
+    reportUnreachable(output, listing)
+    if (listing.volumes.length === 0) output.progress('there are no volumes yet; `roost fs mk NAME` makes one')
     return
   }
   const places = await expand(grid, [path])
@@ -105,9 +108,9 @@ export async function usage(context: CommandContext, path: string): Promise<void
 export async function room(context: CommandContext): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
-  const [names, { stores }] = await Promise.all([grid.volumes(), grid.ask<StoreList>('/stores')])
-  const volumes = await Promise.all(names.map((name) => grid.ask<VolumeReport>(`/volumes/${name}`)))
-  output.document({ volumes, stores })
+  const [listing, { stores }] = await Promise.all([grid.volumes(), grid.ask<StoreList>('/stores')])
+  const volumes = await Promise.all(reachableVolumes(listing).map((name) => grid.ask<VolumeReport>(`/volumes/${name}`)))
+  output.document({ ...listing, volumes, stores })
   const volumeRows = volumes.map(({ name, usedBytes, quotaBytes, inodesCount, copiesCount, quorumCount }) => ({
     volume: name,
     used: sizeText(usedBytes),
@@ -129,6 +132,7 @@ export async function room(context: CommandContext): Promise<void> {
     stores.map(({ id, freeBytes, zone = '' }) => ({ store: shortId(id), free: sizeText(freeBytes), zone })),
     ['store', 'free', 'zone'],
   )
+  reportUnreachable(output, listing)
 }
 
 /** `roost fs where`: which nodes have the bytes of a file. */

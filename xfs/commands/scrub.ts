@@ -1,11 +1,22 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { Scrubbed, VolumeReport } from '../service/index.ts'
 import { several } from '../protocol/index.ts'
+import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 
 /** Nodes that keep files, be it that they have no room for more. */
 const STORES = { where: 'FreeStore =!= undefined', count: 1_000 }
+
+interface NamedNode {
+  readonly id: string
+  readonly name: string
+}
+
+interface FoundStores {
+  readonly nodes: readonly NamedNode[]
+  readonly rejected: { readonly silent: number }
+}
 
 interface Read {
   readonly store: string
@@ -19,7 +30,10 @@ interface Read {
 export async function scrub(context: CommandContext, name: string): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
-  const [{ id }, { nodes }] = await Promise.all([grid.ask<VolumeReport>(`/volumes/${name}`), findStores(context)])
+  const [{ id }, { nodes, rejected }] = await Promise.all([
+    grid.ask<VolumeReport>(`/volumes/${name}`),
+    findStores(context),
+  ])
   const stores: Read[] = []
   const read = async (sum: Read): Promise<void> => {
     stores.push(sum)
@@ -41,6 +55,9 @@ export async function scrub(context: CommandContext, name: string): Promise<void
       for (const node of nodes) yield () => read({ store: node.id, node: node.name, objectsCount: 0, damagedCount: 0 })
     })(),
   )
+  for (const node of await listFailedNodes(context))
+    if (!stores.some(({ store }) => store === node.id))
+      stores.push({ store: node.id, node: node.name, objectsCount: 0, damagedCount: 0, error: 'node is down' })
   output.document({ name, stores })
   output.table(
     stores.map(({ node, objectsCount, damagedCount, error = '' }) => ({
@@ -53,13 +70,24 @@ export async function scrub(context: CommandContext, name: string): Promise<void
   )
   if (stores.some(({ damagedCount }) => damagedCount > 0))
     output.progress('what is damaged is fetched from other nodes')
+  const missed = stores.filter(({ error }) => error !== undefined).map(({ node }) => node)
+  if (missed.length === 0 && rejected.silent === 0) return
+  const which = missed.join(', ') || `${countText(rejected.silent, 'node')} that did not answer`
+  throw new RoostError('STORES_UNREACHABLE', `volume ${name} was not scrubbed on ${which}`, {
+    hint: 'run the command again once `roost nodes` shows these nodes as alive',
+  })
 }
 
-async function findStores({ fetch }: CommandContext): Promise<{ nodes: { id: string; name: string }[] }> {
+async function listFailedNodes({ fetch }: CommandContext): Promise<readonly NamedNode[]> {
+  const { nodes } = (await (await fetch('http://roost/nodes')).json()) as { nodes: (NamedNode & { state: string })[] }
+  return nodes.filter(({ state }) => state === 'dead' || state === 'suspect')
+}
+
+async function findStores({ fetch }: CommandContext): Promise<FoundStores> {
   const response = await fetch('http://roost/find', {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(STORES),
   })
-  return (await response.json()) as { nodes: { id: string; name: string }[] }
+  return (await response.json()) as FoundStores
 }

@@ -26,6 +26,7 @@ import type {
   NewVolume,
   StoreList,
   VolumeHealth,
+  VolumeList,
   VolumeReport,
 } from './schemas.ts'
 
@@ -49,6 +50,7 @@ export class Files {
   }
 
   async make({ name, copiesCount, quorumCount, keyId, ...rest }: NewVolume, member: Member): Promise<VolumeReport> {
+    await this.#dependencies.volumes.requireNotLeaderless(name)
     const storesCount = (await this.#dependencies.stores.offers()).length
     const copies = copiesCount ?? Math.max(1, Math.min(COPIES_COUNT, storesCount))
     const quorum = quorumCount ?? Math.floor(copies / 2) + 1
@@ -58,8 +60,9 @@ export class Files {
     return reported(name, await this.#dependencies.volumes.make(name, member, policy))
   }
 
-  async volumes(): Promise<readonly string[]> {
-    return this.#dependencies.volumes.list()
+  async volumes(): Promise<VolumeList> {
+    const { volumes, unreachable, downNodes } = await this.#dependencies.volumes.probeAll()
+    return { volumes, ...(unreachable.length > 0 && { unreachable }), ...(downNodes.length > 0 && { downNodes }) }
   }
 
   async volume(name: string): Promise<VolumeReport> {

@@ -10,6 +10,7 @@ export type {
   NameChange,
   StoreList,
   VolumeHealth,
+  VolumeList,
   VolumeReport,
 } from './schemas.ts'
 export type { SnapshotList } from './snapshot-routes.ts'

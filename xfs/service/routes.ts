@@ -195,7 +195,7 @@ export function fileRoutes({ files, parts, members }: Answering) {
     return { volume, path: `/${names.join('/').replace(/^\/+/, '')}`, member: members.memberOf(volume, context) }
   }
   return app
-    .openapi(routes.volumes, async (context) => context.json({ volumes: [...(await files.volumes())] }, 200))
+    .openapi(routes.volumes, async (context) => context.json(await files.volumes(), 200))
     .openapi(routes.make, async (context) => {
       const volume = context.req.valid('json')
       return context.json(await files.make(volume, members.memberOf(volume.name, context)), 200)

@@ -76,7 +76,17 @@ export const newVolumeSchema = z.object({
   ...tuningFields,
 })
 
-export const volumesSchema = z.object({ volumes: z.array(text) })
+export const volumesSchema = z.object({
+  volumes: z.array(text).openapi({ description: 'All known volumes, including unreachable ones.' }),
+  unreachable: z
+    .array(z.object({ name: text, reason: text }))
+    .optional()
+    .openapi({ description: 'Volumes whose catalog did not answer. Absent if there are none.' }),
+  downNodes: z
+    .array(text)
+    .optional()
+    .openapi({ description: 'Names of nodes that are down, if any. Volumes known only to them are not listed.' }),
+})
 
 const entryFields = {
   inode: count,
@@ -245,3 +255,4 @@ export type NameChange = z.infer<typeof batchSchema>['changes'][number]
 export type FilePieces = z.infer<typeof whereSchema>
 export type VolumeHealth = z.infer<typeof healthSchema>
 export type StoreList = z.infer<typeof storesSchema>
+export type VolumeList = z.infer<typeof volumesSchema>

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Host, RunningPlugin } from '../../overlay/contract/index.ts'
 import { parseBytes, RoostError } from '../../overlay/index.ts'
 import {
+  advertiseLeaderless,
   Capabilities,
   Caretaker,
   Collector,
@@ -75,7 +76,10 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
   })
   // It ends with the node.
   new Collector({ host, store, volumes, losses }).run().catch(() => {})
-  const stopOffering = host.nodes.offer('xfs', () => offerOf(given, store, capacityBytes))
+  const stopOffering = host.nodes.offer('xfs', () => ({
+    ...offerOf(given, store, capacityBytes),
+    ...advertiseLeaderless(host, volumes.localReplicas()),
+  }))
   given.metrics.gauge('store_used_bytes', 'What this node keeps of files', () => store.usage.usedBytes)
   given.metrics.gauge('store_objects_count', 'Objects that this node keeps', () => store.usage.objectsCount)
   given.metrics.gauge(

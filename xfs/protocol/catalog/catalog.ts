@@ -238,6 +238,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.rows.volume.get('')
   }
 
+  /** The volume's name, if the volume has been removed and not created again. */
+  get removedName(): string | undefined {
+    const [id] = this.rows.removed.entriesFrom('').next().value ?? []
+    return this.volume || id === undefined ? undefined : volumeNameOf(id)
+  }
+
   /** Whether something is left of what is gone, or is to go some time, for `tidy`. */
   get hasRemains(): boolean {
     return this.rows.retired.size + this.rows.released.size > 0 || this.#retention.isWaiting

@@ -19,6 +19,7 @@ import {
   type Tuning,
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
+import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
 import { chooseKeepers, joined, KEEPERS_COUNT } from './keepers.ts'
 import { VolumeKeys } from './sealer.ts'
@@ -29,6 +30,8 @@ export const VOLUMES_KIND = 'volume'
 
 /** How long a catalog may take to answer: an election fits in. */
 const ASK_MS = 20_000
+/** How long a listing waits for each catalog before it reports the volume as unreachable. */
+const PROBE_MS = 8_000
 /** How long a volume is looked for that this node has not heard of. */
 const FIND_MS = 3_000
 /** How long it is believed what a volume is called in stores, and how many copies it wants; and how long a new word of that is waited for. */
@@ -52,6 +55,14 @@ export interface VolumePolicy extends Tuning {
   readonly quotaBytes?: number | undefined
   /** Of the key that it is to be encrypted with. */
   readonly keyId?: Uint8Array | undefined
+}
+
+export interface VolumeListing {
+  /** All known volumes, including the unreachable ones, sorted by name. */
+  readonly volumes: string[]
+  readonly unreachable: { readonly name: string; readonly reason: string }[]
+  /** A volume whose catalog replicas are all on these nodes may be missing from the listing. */
+  readonly downNodes: string[]
 }
 
 /** The volumes of the grid, each with a catalog that a few nodes keep. */
@@ -100,6 +111,40 @@ export class Volumes {
     const names = await this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS })
     const isThere = await Promise.all(names.map((name) => this.of(name).isThere()))
     return names.filter((_, at) => isThere[at])
+  }
+
+  /** Lists every volume that there is a trace of, with or without a leader, and checks whether its catalog answers. */
+  async probeAll(): Promise<VolumeListing> {
+    const found = await Promise.all([
+      this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS }),
+      findLeaderless(this.#host),
+    ])
+    const local = [...this.localReplicas(), ...[...this.#known.values()].filter(({ wasSeen }) => wasSeen)]
+    const names = [...new Set([...found.flat(), ...local.map(({ name }) => name)])].sort()
+    const probes = await Promise.all(names.map(async (name) => ({ name, error: await this.of(name).probe() })))
+    const existing = probes.filter(({ error }) => error?.code !== 'VOLUME_NOT_FOUND')
+    return {
+      volumes: existing.map(({ name }) => name),
+      // CONFLICT is an answer: the volume is still being created, or its name is ambiguous.
+      unreachable: existing.flatMap(({ name, error }) =>
+        error && error.code !== 'CONFLICT' ? [{ name, reason: error.message }] : [],
+      ),
+      downNodes: listDownNodes(this.#host),
+    }
+  }
+
+  /** Returns this node's catalog replicas, except those of removed volumes. */
+  localReplicas(): readonly GroupState[] {
+    const removed = new Set(this.#catalogs.map((catalog) => catalog.removedName))
+    return this.#host.groups.list().filter(({ kind, name }) => kind === VOLUMES_KIND && !removed.has(name))
+  }
+
+  /** Throws `EEXIST` if an unreachable volume has this name. Reusing the name would make it ambiguous later. */
+  async requireNotLeaderless(name: string): Promise<void> {
+    if ((await findLeaderless(this.#host)).includes(name))
+      throw new RoostError('EEXIST', `volume ${name} already exists but is unreachable`, {
+        hint: 'choose another name; `roost fs ls` shows which nodes are down',
+      })
   }
 
   /** `EEXIST` where there is one of this name. */
@@ -167,6 +212,7 @@ export class Volume {
   #infoMs = 0
   #renewing: Promise<VolumeInfo> | undefined
   #isFound = false
+  #wasSeen = false
 
   constructor(name: string, host: DataHost) {
     this.name = name
@@ -177,12 +223,38 @@ export class Volume {
 
   /** `VOLUME_NOT_FOUND`, and whatever the catalog refuses it with. */
   async ask<Type extends CatalogReply['type']>(type: Type, query: CatalogQuery): Promise<ReplyOf<Type>> {
-    return expected(type, await this.#found(() => this.#catalog.read(query, { timeoutMs: ASK_MS })))
+    try {
+      return expected(type, await this.#found(() => this.#catalog.read(query, { timeoutMs: ASK_MS })))
+    } catch (thrown) {
+      throw this.#explain(thrown)
+    }
   }
 
   /** The same of what changes something: applied once when it resolves. */
   async tell<Type extends CatalogReply['type']>(type: Type, command: CatalogCommand): Promise<ReplyOf<Type>> {
-    return expected(type, await this.#found(() => this.#catalog.execute(command, { timeoutMs: ASK_MS })))
+    try {
+      return expected(type, await this.#found(() => this.#catalog.execute(command, { timeoutMs: ASK_MS })))
+    } catch (thrown) {
+      throw this.#explain(thrown)
+    }
+  }
+
+  /** Checks whether the catalog answers. Returns the error if it does not. */
+  async probe(): Promise<RoostError | undefined> {
+    try {
+      await this.#catalog.read({ type: 'volume' }, { timeoutMs: PROBE_MS })
+      this.#wasSeen = true
+      return undefined
+    } catch (thrown) {
+      const error = asRoostError(this.#explain(thrown))
+      if (error.code === 'VOLUME_NOT_FOUND') this.#wasSeen = false
+      return error
+    }
+  }
+
+  /** Whether this daemon has seen the volume exist, and no listing has found it removed since. */
+  get wasSeen(): boolean {
+    return this.#wasSeen
   }
 
   /** As it is now. */
@@ -191,6 +263,7 @@ export class Volume {
     // One that was made anew under this name is another one.
     if (info.id !== this.#info?.id || info.epoch !== this.#info.epoch) this.#capabilities.clear()
     this.#info = info
+    this.#wasSeen = true
     this.#infoMs = this.#host.runtime.nowMs
     return info
   }
@@ -258,11 +331,24 @@ export class Volume {
     } catch (thrown) {
       const { code, data } = asRoostError(thrown)
       // Where the group is known its id goes along: then it is there, and nobody leads it now.
-      if (code === 'GROUP_UNREACHABLE' && data?.['group'] === undefined)
-        throw new RoostError('VOLUME_NOT_FOUND', `no volume ${this.name} was found`, { cause: thrown })
+      if (code === 'GROUP_UNREACHABLE' && data?.['group'] === undefined) throw await this.#explainMissing(thrown)
     }
     this.#isFound = true
     return ask()
+  }
+
+  /** Adds the names of the volume and its nodes to a `GROUP_UNREACHABLE` error. Returns other errors unchanged. */
+  #explain(thrown: unknown): unknown {
+    const isUnreachable = thrown instanceof RoostError && thrown.code === 'GROUP_UNREACHABLE'
+    return isUnreachable ? catalogUnreachable(this.#host, this, thrown) : thrown
+  }
+
+  /** Chooses the error for a volume that is not in the directory: it may be leaderless, or it may not exist. */
+  async #explainMissing(cause: unknown): Promise<unknown> {
+    if ((await findLeaderless(this.#host)).includes(this.name)) return cause
+    const down = listDownNodes(this.#host)
+    const caveat = down.length > 0 ? ` on the reachable nodes; ${describeDownNodes(down)}` : ''
+    return new RoostError('VOLUME_NOT_FOUND', `volume ${this.name} not found${caveat}`, { cause })
   }
 }
 
