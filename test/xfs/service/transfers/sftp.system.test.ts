@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { copy } from '../../../../xfs/service/transfers/copying.ts'
+import { makeConflictingTrees, readTree } from '../../conflicting-trees.ts'
 import { accountOf, SftpSite } from '../../../../xfs/service/transfers/sites/sftp/index.ts'
 import { hasSshd, startSshd, type SshHost } from '../../../support/sshd.ts'
 
@@ -55,6 +57,30 @@ describe.skipIf(!hasSshd)('another host, by sftp (needs sshd)', () => {
     await site.makeDirectory(join(home, 'tree'), 0o750)
     await site.makeLink(join(home, 'elsewhere'), 'tree')
     await expect(site.makeDirectory(join(home, 'elsewhere'), 0o750)).rejects.toMatchObject({ code: 'TRANSFER_FAILED' })
+  })
+
+  test('a tree copy replaces entries of every type, and reports names that are not UTF-8', async () => {
+    const [source, destination] = [join(home, 'source'), join(home, 'destination')]
+    makeConflictingTrees(source, destination)
+    writeFileSync(join(source, 'a\n\\?#%'), 'odd')
+    const expected = { ...readTree(destination), tree: readTree(source) }
+    writeFileSync(Buffer.from(join(source, 'café'), 'latin1'), '')
+    const progress = { size() {}, bytes() {}, file() {}, pass() {} }
+    const copying = copy(
+      { site, path: source, told: source },
+      { site, path: join(destination, 'tree'), told: destination },
+      {
+        isRecursive: true,
+        isMove: false,
+        isForced: false,
+        isNameDerived: true,
+        aside: join(home, '.aside'),
+        progress,
+        signal,
+      },
+    )
+    await expect(copying).rejects.toThrow(String.raw`caf\xe9`)
+    expect(readTree(destination)).toEqual(expected)
   })
 
   test('what is refused says what, where and why', async () => {
