@@ -80,7 +80,8 @@ export async function get(
       hint: 'only files that `stage: { out: [...] }` of the job names can be fetched',
     })
   if (fetched.length === 0) context.output.progress('the job has no output files')
-  else if (names.length === 0) reportUnwritten(context, job, [...fetched, ...skipped])
+  else if (names.length === 0)
+    reportUnwritten(context, await ask<Job>(context, `/jobs/${job.id}`, { headers }), [...fetched, ...skipped])
   context.output.document({ files: fetched, ...(skipped.length > 0 && { skipped }) })
 }
 
