@@ -61,6 +61,11 @@ export class Dialer {
     return before !== undefined && before.join() !== parsed.join()
   }
 
+  /** Returns the addresses last passed to `know` for a peer. */
+  addressesOf(peer: PeerId): readonly Multiaddr[] | undefined {
+    return this.#known.get(peer)
+  }
+
   /** An admitted connection. Rejects with `PEER_UNREACHABLE`, or with why the peer or we refused. */
   async connect(peer: PeerId): Promise<Connection> {
     const open = this.#gate.connectionTo(peer)

@@ -27,6 +27,7 @@ import { mendingMuxers } from './muxer-mending.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import { RPC_LIMITS } from './pubsub-guard.ts'
 import { cachePeers } from './peer-cache.ts'
+import { NO_PEER_EXPIRY } from './peer-pruner.ts'
 import { RecordStore } from './record-store.ts'
 import type { Prefer } from './record-store.ts'
 import type { ReservationStore } from './relays.ts'
@@ -75,7 +76,7 @@ const HOP_MS = 5_000
 
 /** What of kad-dht its types leave out. */
 export type Dht = KadDHT & {
-  readonly routingTable: SingleKadDHT['routingTable'] & { remove(peer: PeerId): Promise<void> }
+  readonly routingTable: SingleKadDHT['routingTable'] & { find(peer: PeerId): Promise<PeerId | undefined>; remove(peer: PeerId): Promise<void> }
 }
 
 export interface GridServices extends Record<string, unknown> {
@@ -122,6 +123,7 @@ export async function makeGridNode(
     privateKey: privateKeyFromRaw(privateKey),
     addresses: { listen: [...listen], ...(announce !== undefined && { announce: [...announce] }) },
     ...(datastore !== undefined && { datastore }),
+    peerStore: NO_PEER_EXPIRY,
     transports: [
       tcp({ dialOpts: TCP_DIAL }),
       (components) => {

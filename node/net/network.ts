@@ -29,6 +29,7 @@ import { JOIN_PROTOCOL, JoinDesk, askToJoin } from './join.ts'
 import { Judge } from './judge.ts'
 import { makeGridNode, startGridNode } from './libp2p.ts'
 import type { GridNode, GridNodeDependencies } from './libp2p.ts'
+import { PeerPruner } from './peer-pruner.ts'
 import { GossipEvents } from './pubsub.ts'
 import { guardPubsub } from './pubsub-guard.ts'
 import { DOUBTED_MS, Pulse, SHAKEN_MS } from './pulse.ts'
@@ -123,6 +124,7 @@ class Libp2pNetwork implements Network {
   readonly #closest: ClosestPeers
   readonly #joinDesk: JoinDesk
   readonly #reachability: Reachability
+  readonly #pruner: PeerPruner
   readonly #pulse: Pulse
   readonly #wakeWatch: WakeWatch
   #stopping: Promise<void> | undefined
@@ -191,6 +193,12 @@ class Libp2pNetwork implements Network {
       disconnect: (peer, reason) => this.disconnect(peer, reason),
       onMoved: () => this.#shake(),
     })
+    this.#pruner = new PeerPruner({
+      store: libp2p.peerStore,
+      log,
+      isInUse: async (peer) => libp2p.getConnections(peer).length > 0 || (await dht.routingTable.find(peer)) !== undefined,
+      currentAddresses: (peer) => this.#dialer.addressesOf(peer.toString()),
+    })
     this.#pulse = new Pulse(counters)
     this.#wakeWatch = new WakeWatch({
       nowMs: () => runtime.nowMs,
@@ -233,6 +241,7 @@ class Libp2pNetwork implements Network {
     this.#directory.start()
     this.#reachability.start()
     this.#wakeWatch.start()
+    this.#pruner.start()
     this.#pulse.start(() => libp2p.getConnections())
     this.#refreshAsPeersCome()
   }
@@ -390,6 +399,7 @@ class Libp2pNetwork implements Network {
   async #stop(): Promise<void> {
     this.#isStopped = true
     this.#wakeWatch.stop()
+    this.#pruner.stop()
     this.#pulse.stop()
     this.#reachability.stop()
     this.#driver.stop()
