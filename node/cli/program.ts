@@ -52,6 +52,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
     .addOption(setting('port', '<number>'))
+    .addOption(setting('announce', '<addresses>'))
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--detach', 'return when the daemon is ready, and leave it running')
@@ -73,6 +74,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
     .addOption(setting('port', '<number>'))
+    .addOption(setting('announce', '<addresses>'))
     .addOption(setting('api-port', '<number>'))
     .action(lazily(actions.join))
   program

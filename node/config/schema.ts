@@ -1,6 +1,7 @@
 import { isIP } from 'node:net'
 import { z } from 'zod'
 import { isAttributeName } from '../../overlay/index.ts'
+import { parseAnnounceAddress } from './announce.ts'
 import { durationMs } from './duration.ts'
 
 const port = z.int('expected a whole number').min(0, 'at least 0').max(65_535, 'at most 65535')
@@ -14,6 +15,18 @@ const duration = (min: string): z.ZodType<number, string> =>
     context.addIssue(`expected a duration of at least ${min}, such as 30s or 5m`)
     return z.NEVER
   })
+
+const announceAddress = z.string().transform((text, context) => {
+  const address = parseAnnounceAddress(text)
+  if (address !== undefined) return address
+  context.addIssue(`expected a public HOST:PORT such as grid.example.org:7667 or [2001:db8::7]:7667, got "${text}"`)
+  return z.NEVER
+})
+
+/** Half of the 8 addresses in a ticket or descriptor, which leaves room for relayed and interface addresses. */
+const ANNOUNCE_COUNT_MAX = 4
+
+const asList = (value: unknown): unknown => (typeof value === 'string' ? [value] : value)
 
 const command = z.string().min(1).max(4096)
 
@@ -37,7 +50,7 @@ export const layerSchema = z.strictObject({
   name: z.string().min(1).max(64).optional(),
   listen: z
     .preprocess(
-      (value) => (typeof value === 'string' ? [value] : value),
+      asList,
       z
         .array(z.string().refine((address) => isIP(address) !== 0, 'expected an IP address'))
         .min(1)
@@ -45,6 +58,7 @@ export const layerSchema = z.strictObject({
     )
     .optional(),
   port: port.optional(),
+  announce: z.preprocess(asList, z.array(announceAddress).max(ANNOUNCE_COUNT_MAX, `at most ${ANNOUNCE_COUNT_MAX} addresses`)).optional(),
   'api-port': port.optional(),
   plugins: z.record(z.string(), z.union([z.record(z.string(), z.unknown()), z.literal(false), z.null()])).optional(),
   labels: z

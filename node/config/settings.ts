@@ -42,6 +42,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     userName: first('user-name') ?? loginName(),
     listen: first('listen') ?? DEFAULT_LISTEN,
     port: first('port') ?? DEFAULT_PORT,
+    announce: first('announce') ?? [],
     apiPort: first('api-port') ?? 0,
     plugins: pluginsOf(layers, sources.pluginNames),
     labels: mergeByName(layers.map((layer) => layer.labels)),
@@ -95,6 +96,7 @@ function convert(key: SettingKey, text: string): unknown {
     case 'port':
     case 'api-port':
       return /^\d+$/.test(text) ? Number(text) : text
+    case 'announce':
     case 'listen':
     case 'software':
       return text.split(',').map((item) => item.trim())

@@ -40,6 +40,7 @@ export async function enterGrid(
     {
       privateKey: rawPrivateKey(nodeKey),
       listen: options.listen.map((address) => multiaddrOf(address, options.port)),
+      announce: options.announce ?? [],
       store: data.db,
     },
     { admission, runtime, vo: () => entered().fingerprint, log },

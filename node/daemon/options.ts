@@ -14,6 +14,8 @@ export interface DaemonOptions {
   /** IP addresses to listen on, and the TCP port; 0 takes any free one. */
   readonly listen: readonly string[]
   readonly port: number
+  /** Multiaddrs to advertise in tickets and descriptors, ahead of the addresses of this machine's interfaces. */
+  readonly announce?: readonly string[]
   /** The loopback port of the HTTP surface; 0 takes any free one. */
   readonly apiPort: number
   /** Join this grid first. Without it, and without credentials on disk, a new grid is made. */

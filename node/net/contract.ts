@@ -29,7 +29,7 @@ export interface NetworkOptions {
   readonly privateKey: Uint8Array
   /** Multiaddrs to listen on, for example `/ip4/0.0.0.0/tcp/4510`; port 0 takes any free one. Empty: dials only. */
   readonly listen: readonly string[]
-  /** Multiaddrs to make known in place of those it listens on. */
+  /** Multiaddrs to advertise ahead of the listen addresses, for example a forwarded port or a DNS name. */
   readonly announce?: readonly string[]
   /** Where directory records and peers are kept: a directory for a database of its own, or one that is open. Without it, in memory. */
   readonly store?: string | Level<string, Uint8Array>

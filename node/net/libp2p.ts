@@ -109,7 +109,7 @@ export interface GridNodeDependencies {
 
 /** A node that is not started yet: it has neither sockets nor timers. */
 export async function makeGridNode(
-  { privateKey, listen, announce, store, relay }: NetworkOptions,
+  { privateKey, listen, announce = [], store, relay }: NetworkOptions,
   { gate, counters, validate, prefer, isReachable, isNear }: GridNodeDependencies,
 ): Promise<GridNode> {
   const limits = { ...RELAY_LIMITS, ...relay }
@@ -121,7 +121,7 @@ export async function makeGridNode(
   const libp2p = await createLibp2p<GridServices>({
     start: false,
     privateKey: privateKeyFromRaw(privateKey),
-    addresses: { listen: [...listen], ...(announce !== undefined && { announce: [...announce] }) },
+    addresses: { listen: [...listen], appendAnnounce: [...announce] },
     ...(datastore !== undefined && { datastore }),
     peerStore: NO_PEER_EXPIRY,
     transports: [

@@ -210,7 +210,7 @@ class Libp2pNetwork implements Network {
     })
   }
 
-  async start({ listen }: NetworkOptions): Promise<void> {
+  async start({ listen, announce = [] }: NetworkOptions): Promise<void> {
     const { libp2p } = this.#node
     await this.#gate.attach(libp2p)
     const streams = (count: number) => ({
@@ -239,7 +239,7 @@ class Libp2pNetwork implements Network {
     )
     await startGridNode(libp2p, listen)
     this.#directory.start()
-    this.#reachability.start()
+    this.#reachability.start(announce)
     this.#wakeWatch.start()
     this.#pruner.start()
     this.#pulse.start(() => libp2p.getConnections())

@@ -22,6 +22,11 @@ export function hostOf(address: string): string | undefined {
   return /^\/ip[46]\/([^/]+)/.exec(address)?.[1]
 }
 
+/** Returns the DNS name that a multiaddr starts with, or undefined if it starts with an IP address. */
+export function dnsNameOf(address: string): string | undefined {
+  return /^\/dns[46]?\/([^/]+)/.exec(address)?.[1]
+}
+
 export function isLoopback(address: string): boolean {
   return LOOPBACK.test(address)
 }

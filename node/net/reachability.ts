@@ -1,5 +1,7 @@
+import { isIP } from 'node:net'
 import type { Connection } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
 import type { CallEnv, PeerId, Runtime } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Reach } from './contract.ts'
@@ -11,7 +13,7 @@ import type { Driver } from './driver.ts'
 import type { Gate } from './gate.ts'
 import { KAD_PROTOCOL } from './libp2p.ts'
 import type { GridNode } from './libp2p.ts'
-import { hostOf, isRelayed, outwardAddresses } from './outward-addresses.ts'
+import { dnsNameOf, hostOf, isRelayed, outwardAddresses } from './outward-addresses.ts'
 import { ReachWatch } from './reach.ts'
 import type { DirectPeer } from './reach.ts'
 import { Relays } from './relays.ts'
@@ -49,6 +51,7 @@ export class Reachability {
   readonly #relays: Relays
   readonly #listeners = new Set<(addresses: readonly string[]) => void>()
   #calls: CallEnv<DialBackRequest, DialBackReply> | undefined
+  #announced: readonly string[] = []
   #toldAddresses = ''
   #place = ''
 
@@ -86,8 +89,10 @@ export class Reachability {
     return this.#watch.isReachable === true
   }
 
-  start(): void {
+  /** Starts the checks. The `announce` multiaddrs are always advertised first, whatever the checks find. */
+  start(announce: readonly string[]): void {
     const { gate, driver, dialer, runtime, node } = this.#parts
+    this.#announced = announce.map((address) => multiaddr(`${address}/p2p/${runtime.self}`).toString())
     const service = new DialBack({
       nowMs: () => runtime.nowMs,
       hostOf: (peer) => this.#hostOf(peer),
@@ -124,7 +129,7 @@ export class Reachability {
       .filter(({ host }) => !isOutdated(host))
       .map(({ host, port }) => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}/p2p/${self}`)
     const elsewhere = this.#watch.isReachable === false ? this.#relays.addresses() : seen
-    return outwardAddresses([...new Set([...elsewhere, ...direct])]).slice(0, ADDRESSES_COUNT_MAX)
+    return [...new Set([...this.#announced, ...outwardAddresses([...elsewhere, ...direct])])].slice(0, ADDRESSES_COUNT_MAX)
   }
 
   onAddresses(listener: (addresses: readonly string[]) => void): () => void {
@@ -193,7 +198,7 @@ export class Reachability {
   }
 
   #ports(): number[] {
-    const ports = this.#direct().flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? [])
+    const ports = [...this.#announced, ...this.#direct()].flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? [])
     return [...new Set(ports.map(Number))].slice(0, DIAL_BACK_PORTS_COUNT_MAX)
   }
 
@@ -202,7 +207,7 @@ export class Reachability {
       .connections()
       .filter((connection) => connection.direct)
       .flatMap(({ remotePeer, remoteAddr, direction, timeline }) => {
-        const host = hostOf(remoteAddr.toString())
+        const host = hostOf(remoteAddr.toString()) ?? dnsNameOf(remoteAddr.toString())
         if (host === undefined) return []
         return [
           { peer: remotePeer.toString(), host, isInbound: direction === 'inbound', ageMs: Date.now() - timeline.open },
@@ -212,7 +217,7 @@ export class Reachability {
 
   /** As a peer's own connection shows it; one that we dialed shows where it listens. */
   #hostOf(peer: PeerId): string | undefined {
-    const connections = this.#directPeers().filter((direct) => direct.peer === peer)
+    const connections = this.#directPeers().filter((direct) => direct.peer === peer && isIP(direct.host) !== 0)
     return (connections.findLast(({ isInbound }) => isInbound) ?? connections.at(-1))?.host
   }
 

@@ -127,3 +127,23 @@ describe('what cannot be understood', () => {
 test('a directory of its own stands for each key that has a flag', () => {
   for (const [key, { flag }] of Object.entries(SETTING_KEYS)) if (flag) expect(flag).toBe(`--${key}`)
 })
+
+describe('announce', () => {
+  test('accepts IP addresses and DNS names from the file, the environment and the flag', async () => {
+    write('announce: Grid.example.org:443\n')
+    expect((await settings()).announce).toEqual(['/dns/grid.example.org/tcp/443'])
+    const env = { ROOST_ANNOUNCE: '203.0.113.7:1, [2001:db8::7]:65535' }
+    expect((await settings({ env })).announce).toEqual(['/ip4/203.0.113.7/tcp/1', '/ip6/2001:db8::7/tcp/65535'])
+    expect((await settings({ env, flags: { announce: 'vm:7667' } })).announce).toEqual(['/dns/vm/tcp/7667'])
+  })
+
+  test.each(['', 'vm', 'vm:0', 'vm:65536', '0.0.0.0:1', '[::]:1', '2001:db8::7:1', '203.0.113.256:1', 'a/b:1', 'tcp://vm:1'])(
+    'rejects "%s"',
+    async (announce) => {
+      await expect(settings({ flags: { announce } })).rejects.toMatchObject({
+        code: 'CONFIG_MALFORMED',
+        message: expect.stringMatching(/--announce .*HOST:PORT/),
+      })
+    },
+  )
+})

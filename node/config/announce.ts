@@ -1,0 +1,18 @@
+import { isIPv4, isIPv6 } from 'node:net'
+
+/** The longest DNS name that leaves room for the rest of a multiaddr, relayed ones included. */
+const NAME_CHARS_MAX = 100
+const DNS_NAME = /^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.)*[a-z](?:[a-z\d-]{0,61}[a-z\d])?$/i
+
+/**
+ * Converts `203.0.113.7:7667`, `[2001:db8::7]:7667` or `grid.example.org:7667` to a multiaddr. Returns undefined for
+ * anything that a peer could not dial, including wildcard addresses and port 0.
+ */
+export function parseAnnounceAddress(text: string): string | undefined {
+  const [, ipv6, host = '', digits] = /^(?:\[([\da-f:.]+)\]|([^:]+)):(\d{1,5})$/i.exec(text) ?? []
+  const port = Number(digits)
+  if (!(port >= 1 && port <= 65_535) || /^[0:.]+$/.test(ipv6 ?? host)) return undefined
+  if (ipv6 !== undefined) return isIPv6(ipv6) ? `/ip6/${ipv6}/tcp/${port}` : undefined
+  if (isIPv4(host)) return `/ip4/${host}/tcp/${port}`
+  return host.length <= NAME_CHARS_MAX && DNS_NAME.test(host) ? `/dns/${host.toLowerCase()}/tcp/${port}` : undefined
+}
