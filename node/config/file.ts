@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { isMap, LineCounter, parseDocument, type Document, type Node, type Pair } from 'yaml'
 import { RoostError } from '../../overlay/index.ts'
 import { checkLayer } from './check.ts'
+import { toSettingValues } from './literal-text.ts'
 import type { Layer } from './schema.ts'
 
 /** A longer configuration file is refused: it is not one. */
@@ -31,7 +32,7 @@ export async function readConfigFile(
 /** The text of a configuration file, checked. */
 export function parseConfig(text: string, file: string): Layer {
   const lines = new LineCounter()
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false })
+  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true })
   const refuse = (message: string, offset: number, hint?: string): RoostError => {
     const { line, col } = lines.linePos(offset)
     return new RoostError('CONFIG_MALFORMED', `${file}:${line}:${col}: ${message}`, {
@@ -45,7 +46,7 @@ export function parseConfig(text: string, file: string): Layer {
   if (syntax) throw refuse(syntax.message.split('\n')[0]!, syntax.pos[0])
   let value: unknown
   try {
-    value = document.toJS({ maxAliasCount: 100 })
+    value = toSettingValues(document)
   } catch (cause) {
     throw refuse(cause instanceof Error ? cause.message : String(cause), 0)
   }

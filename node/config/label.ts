@@ -1,4 +1,4 @@
-import { attributeFromText, isAttributeName, RoostError, type AttributeValue } from '../../overlay/index.ts'
+import { attributeFromText, isAttributeName, knownAttribute, RoostError, type AttributeValue } from '../../overlay/index.ts'
 
 /** `gpu.driver=550` as a name and a value. `ATTRIBUTE_INVALID` where it is no label. */
 export function parseLabel(label: string): { readonly name: string; readonly value: AttributeValue } {
@@ -8,5 +8,14 @@ export function parseLabel(label: string): { readonly name: string; readonly val
     throw new RoostError('ATTRIBUTE_INVALID', `"${label}" is not a label`, {
       hint: 'write name=value; the name has letters, digits, `_` and `.`',
     })
-  return { name, value: attributeFromText(label.slice(equals + 1).trim()) }
+  const text = label.slice(equals + 1).trim()
+  const value = attributeFromText(text)
+  const looksTyped = typeof value === 'number' || typeof value === 'boolean'
+  return { name, value: looksTyped && isTextAttribute(name) ? text : value }
+}
+
+/** Returns whether a built-in attribute always holds text, as `Zone` and `OsVersion` do. */
+export function isTextAttribute(name: string): boolean {
+  const kind = knownAttribute(name)?.kind
+  return kind === 'text' || kind === 'version'
 }

@@ -147,3 +147,34 @@ describe('announce', () => {
     },
   )
 })
+
+describe('text that looks like a number', () => {
+  test.each(['007', '3.10', '1e3', '0x1F', '.inf', '12345678901234567890', 'True'])('keeps %s', async (text) => {
+    write(`
+      name: &typed ${text}
+      user-name: *typed
+      software: [${text}]
+      labels: { zone: ${text}, OsVersion: ${text}, pythons: [${text}] }
+      sensors: { probe: { run: [echo, ${text}] } }
+      plugins: { aem: { batch: { partition: ${text}, account: ${text}, options: [-q, ${text}] } } }
+    `)
+    expect(await settings({ env: { ROOST_LABELS: `Site=${text}` } })).toMatchObject({
+      name: text,
+      userName: text,
+      software: [text],
+      labels: { zone: text, OsVersion: text, pythons: [text], Site: text },
+      sensors: { probe: { run: ['echo', text] } },
+      plugins: { aem: { batch: { partition: text, account: text, options: ['-q', text] } } },
+    })
+  })
+
+  test('leaves numeric settings and custom labels as numbers', async () => {
+    write('port: &port 7000\nname: *port\nlabels: { price: 0.50, fast: true }\nplugins: { aem: { cores: 2 } }\n')
+    expect(await settings()).toMatchObject({
+      port: 7000,
+      name: '7000',
+      labels: { price: 0.5, fast: true },
+      plugins: { aem: { cores: 2 } },
+    })
+  })
+})
