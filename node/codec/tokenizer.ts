@@ -1,6 +1,5 @@
-import { Type, type Token } from 'cborg'
+import { Tokenizer, Type, type Token } from 'cborg'
 import { RoostError } from '../../overlay/index.ts'
-import { WordTokenizer } from './word-tokenizer.ts'
 
 /** Lists and tables inside each other. The deepest message of ours has seven; the bound keeps the reader's stack flat. */
 export const DEPTH_MAX = 32
@@ -12,7 +11,7 @@ export const DEPTH_MAX = 32
 export const ITEMS_MAX = 200_000
 
 /** Counts values and depth while the reader pulls them, so that both bounds hold before anything is built from what is beyond. */
-export class BoundedTokenizer extends WordTokenizer {
+export class BoundedTokenizer extends Tokenizer {
   #itemsLeft = ITEMS_MAX
   /** How many values each open list or table still expects, the innermost last. */
   readonly #expected: number[] = []

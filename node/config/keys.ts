@@ -9,7 +9,11 @@ export const SETTING_KEYS = {
   name: { env: 'ROOST_NAME', flag: '--name', about: 'what people call this node' },
   listen: { env: 'ROOST_LISTEN', flag: '--listen', about: 'IP addresses to listen on' },
   port: { env: 'ROOST_PORT', flag: '--port', about: 'TCP port for other nodes; 0 takes any free one' },
-  announce: { env: 'ROOST_ANNOUNCE', flag: '--announce', about: 'HOST:PORT addresses at which other nodes reach this one, for example behind NAT' },
+  announce: {
+    env: 'ROOST_ANNOUNCE',
+    flag: '--announce',
+    about: 'HOST:PORT addresses at which other nodes reach this one, for example behind NAT',
+  },
   'api-port': { env: 'ROOST_API_PORT', flag: '--api-port', about: 'loopback port of the HTTP surface; 0 takes any' },
   plugins: {
     env: undefined,

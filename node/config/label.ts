@@ -1,4 +1,10 @@
-import { attributeFromText, isAttributeName, knownAttribute, RoostError, type AttributeValue } from '../../overlay/index.ts'
+import {
+  attributeFromText,
+  isAttributeName,
+  knownAttribute,
+  RoostError,
+  type AttributeValue,
+} from '../../overlay/index.ts'
 
 /** `gpu.driver=550` as a name and a value. `ATTRIBUTE_INVALID` where it is no label. */
 export function parseLabel(label: string): { readonly name: string; readonly value: AttributeValue } {

@@ -58,7 +58,9 @@ export const layerSchema = z.strictObject({
     )
     .optional(),
   port: port.optional(),
-  announce: z.preprocess(asList, z.array(announceAddress).max(ANNOUNCE_COUNT_MAX, `at most ${ANNOUNCE_COUNT_MAX} addresses`)).optional(),
+  announce: z
+    .preprocess(asList, z.array(announceAddress).max(ANNOUNCE_COUNT_MAX, `at most ${ANNOUNCE_COUNT_MAX} addresses`))
+    .optional(),
   'api-port': port.optional(),
   plugins: z.record(z.string(), z.union([z.record(z.string(), z.unknown()), z.literal(false), z.null()])).optional(),
   labels: z

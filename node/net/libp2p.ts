@@ -76,7 +76,10 @@ const HOP_MS = 5_000
 
 /** What of kad-dht its types leave out. */
 export type Dht = KadDHT & {
-  readonly routingTable: SingleKadDHT['routingTable'] & { find(peer: PeerId): Promise<PeerId | undefined>; remove(peer: PeerId): Promise<void> }
+  readonly routingTable: SingleKadDHT['routingTable'] & {
+    find(peer: PeerId): Promise<PeerId | undefined>
+    remove(peer: PeerId): Promise<void>
+  }
 }
 
 export interface GridServices extends Record<string, unknown> {

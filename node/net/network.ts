@@ -196,7 +196,8 @@ class Libp2pNetwork implements Network {
     this.#pruner = new PeerPruner({
       store: libp2p.peerStore,
       log,
-      isInUse: async (peer) => libp2p.getConnections(peer).length > 0 || (await dht.routingTable.find(peer)) !== undefined,
+      isInUse: async (peer) =>
+        libp2p.getConnections(peer).length > 0 || (await dht.routingTable.find(peer)) !== undefined,
       currentAddresses: (peer) => this.#dialer.addressesOf(peer.toString()),
     })
     this.#pulse = new Pulse(counters)

@@ -129,7 +129,10 @@ export class Reachability {
       .filter(({ host }) => !isOutdated(host))
       .map(({ host, port }) => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}/p2p/${self}`)
     const elsewhere = this.#watch.isReachable === false ? this.#relays.addresses() : seen
-    return [...new Set([...this.#announced, ...outwardAddresses([...elsewhere, ...direct])])].slice(0, ADDRESSES_COUNT_MAX)
+    return [...new Set([...this.#announced, ...outwardAddresses([...elsewhere, ...direct])])].slice(
+      0,
+      ADDRESSES_COUNT_MAX,
+    )
   }
 
   onAddresses(listener: (addresses: readonly string[]) => void): () => void {

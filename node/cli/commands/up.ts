@@ -47,7 +47,14 @@ export async function startDetached(session: Session, settings: Settings, flags:
 }
 
 /** The flags that are settings too. */
-const SETTING_FLAGS = ['name', 'listen', 'port', 'announce', 'api-port', 'log-level'] as const satisfies readonly SettingKey[]
+const SETTING_FLAGS = [
+  'name',
+  'listen',
+  'port',
+  'announce',
+  'api-port',
+  'log-level',
+] as const satisfies readonly SettingKey[]
 
 /** This machine's own daemon: a dev grid has commands of its own to start its daemons. */
 export async function ownSettings(session: Session, flags: Flags): Promise<Settings> {

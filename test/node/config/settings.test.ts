@@ -137,15 +137,23 @@ describe('announce', () => {
     expect((await settings({ env, flags: { announce: 'vm:7667' } })).announce).toEqual(['/dns/vm/tcp/7667'])
   })
 
-  test.each(['', 'vm', 'vm:0', 'vm:65536', '0.0.0.0:1', '[::]:1', '2001:db8::7:1', '203.0.113.256:1', 'a/b:1', 'tcp://vm:1'])(
-    'rejects "%s"',
-    async (announce) => {
-      await expect(settings({ flags: { announce } })).rejects.toMatchObject({
-        code: 'CONFIG_MALFORMED',
-        message: expect.stringMatching(/--announce .*HOST:PORT/),
-      })
-    },
-  )
+  test.each([
+    '',
+    'vm',
+    'vm:0',
+    'vm:65536',
+    '0.0.0.0:1',
+    '[::]:1',
+    '2001:db8::7:1',
+    '203.0.113.256:1',
+    'a/b:1',
+    'tcp://vm:1',
+  ])('rejects "%s"', async (announce) => {
+    await expect(settings({ flags: { announce } })).rejects.toMatchObject({
+      code: 'CONFIG_MALFORMED',
+      message: expect.stringMatching(/--announce .*HOST:PORT/),
+    })
+  })
 })
 
 describe('text that looks like a number', () => {
