@@ -1,4 +1,4 @@
-# Counts the words of a text on four machines: each takes every fourth line. The sum of the four is the whole.
+# Counts the words in a text on four machines. Each unit counts every fourth line; add the results to get the total.
 #   roost submit examples/wordcount.yaml
 #   roost logs -f @last
 name: wordcount

@@ -1,63 +1,32 @@
-import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
-import type { Command } from 'commander'
 import { expect, test } from 'vitest'
-import { parse } from 'yaml'
-import { plugin as aem } from '../../aem/index.ts'
-import { commands as fileCommands } from '../../xfs/commands/index.ts'
-import { createProgram } from '../../node/cli/program.ts'
-import type { Session } from '../../node/cli/session.ts'
-import { checkLayer } from '../../node/config/check.ts'
-import { SETTING_KEYS } from '../../node/config/index.ts'
 import { EXIT } from '../../overlay/index.ts'
+import { cliReference, listCommands } from '../../scripts/docs/cli-reference.ts'
+import { readPage } from '../../scripts/docs/pages.ts'
 
-const read = (name: string): string =>
-  readFileSync(fileURLToPath(new URL(`../../docs/${name}`, import.meta.url)), 'utf8')
+const page = readPage('reference/cli.md')
+const commands = (await listCommands()).map(({ words, command }) => ({ name: ['roost', ...words].join(' '), command }))
 
-/** The words and the flags of each command that does something. */
-function commandsOf(command: Command, path = ''): { words: string; flags: string[] }[] {
-  if (command.commands.length > 0)
-    return command.commands.flatMap((child) => commandsOf(child, `${path} ${child.name()}`))
-  return [{ words: path.trim(), flags: command.options.map((option) => option.long!) }]
-}
+/** Returns the help text that the page shows for a command. */
+const sectionOf = (name: string): string => page.split(`# ${name}\n`)[1]?.split('```')[1] ?? ''
 
-/** Names and flags need nothing of a session. */
-const session = { host: { version: '0' } } as Session
-const program = createProgram(session)
-fileCommands.register(program, session)
-
-test('docs/cli.md has every command with an example', () => {
-  const text = read('cli.md')
-  for (const { words } of commandsOf(program)) expect(text, words).toMatch(new RegExp(`^roost ${words}\\b`, 'm'))
-  for (const word of Object.keys(aem.commands!.words)) expect(text, word).toMatch(new RegExp(`^roost ${word}\\b`, 'm'))
+test('the CLI reference matches the help (update it with `npm run docs`)', async () => {
+  expect(page).toBe(await cliReference())
 })
 
-test('docs/cli.md has every flag', () => {
-  const text = read('cli.md')
-  for (const { words, flags } of [
-    ...commandsOf(program),
-    { words: '', flags: program.options.map((option) => option.long!) },
-  ])
-    for (const flag of flags) if (flag !== '--version') expect(text, `${words} ${flag}`).toContain(flag)
+test.each(['up', 'run', 'reserve create', 'fs snap make', 'sim run', 'sim list'])('documents roost %s', (words) => {
+  expect(sectionOf(`roost ${words}`)).toContain(`Usage: roost ${words}`)
 })
 
-test('docs/cli.md has every exit status', () => {
-  const text = read('cli.md')
-  for (const status of Object.values(EXIT)) expect(text).toMatch(new RegExp(`^\\| ${status} +\\|`, 'm'))
+test('every command has an example', () => {
+  const leaves = commands.filter(({ command }) => command.commands.length === 0).map(({ name }) => name)
+  expect(leaves.filter((name) => !new RegExp(`^ +(\\$ )?${name}( |$)`, 'm').test(sectionOf(name)))).toEqual([])
 })
 
-test('docs/configuration.md has every key with its flag and its variable', () => {
-  const rows = read('configuration.md').split('\n')
-  for (const [key, { env, flag }] of Object.entries(SETTING_KEYS)) {
-    const row = rows.find((line) => line.startsWith(`| \`${key}\` `))
-    expect(row, key).toBeDefined()
-    if (env) expect(row).toContain(`\`${env}\``)
-    if (flag) expect(row).toContain(`\`${flag}\``)
-  }
+test('every flag is documented under its command', () => {
+  for (const { name, command } of commands)
+    for (const { flags } of command.options) expect(sectionOf(name), name).toContain(flags)
 })
 
-test('the file with everything in docs/configuration.md has every key, and is taken', () => {
-  const example = parse(/```yaml\n([^]*?)```/.exec(read('configuration.md'))![1]!) as Record<string, unknown>
-  expect(Object.keys(example)).toEqual(Object.keys(SETTING_KEYS))
-  expect(checkLayer(example)).toHaveProperty('layer')
+test('every exit status is documented', () => {
+  for (const status of Object.values(EXIT)) expect(page).toMatch(new RegExp(`^\\| ${status} +\\|`, 'm'))
 })

@@ -1,16 +1,15 @@
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../overlay/index.ts'
-import { errorTable } from '../../scripts/errors-table.ts'
+import { errorReference } from '../../scripts/docs/error-reference.ts'
+import { readPage } from '../../scripts/docs/pages.ts'
 
-const page = readFileSync(join(import.meta.dirname, '../../docs/errors.md'), 'utf8')
+const page = readPage('reference/errors.md')
 
-test('docs/errors.md has the table that the code gives; `node scripts/errors-table.ts --write` brings it up to date', () => {
-  expect(page).toContain(errorTable())
+test('the error reference matches the code (update it with `npm run docs`)', () => {
+  expect(page).toBe(errorReference())
 })
 
-test('no code is explained twice, or gone from the code', () => {
+test('every error code is listed exactly once', () => {
   const listed = [...page.matchAll(/^\| `([A-Z_]+)` \|/gm)].map((match) => match[1])
   expect(listed).toEqual(Object.keys(ERROR_CODES))
 })

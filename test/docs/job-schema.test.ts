@@ -1,23 +1,23 @@
-import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { z } from 'zod'
+import { parseJobTexts } from '../../aem/description/index.ts'
 import { readDescription } from '../../aem/protocol/index.ts'
 import { asRoostError } from '../../overlay/index.ts'
+import { jobExamples, readPage } from '../../scripts/docs/pages.ts'
 import { jobSchema } from '../../scripts/job-schema.ts'
 import { caseFiles, readCase } from '../aem/description/cases.ts'
 
-const page = (name: string): string => readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')
-const schema = JSON.parse(page('job.schema.json'))
+const schema = JSON.parse(readPage('job.schema.json'))
 const checked = z.fromJSONSchema(schema)
 const fits = (value: unknown): boolean => checked.safeParse(value).success
 
-test('docs/job.schema.json is what `node scripts/job-schema.ts --write` makes', () => {
+test('docs/job.schema.json matches its source (update it with `npm run docs`)', () => {
   expect(schema).toEqual(JSON.parse(JSON.stringify(jobSchema)))
 })
 
-test('it has just the fields that are read, in each table', () => {
-  /** As whoever writes another one is told. */
+test('the schema has exactly the fields that the parser accepts, at every level', () => {
+  /** Returns the known fields that the parser lists when it rejects an unknown one. */
   const readIn = (description: object): string[] => {
     try {
       readDescription(description)
@@ -37,13 +37,17 @@ test('it has just the fields that are read, in each table', () => {
   }
 })
 
-test('the jobs of the docs fit it, and all that other formats become', () => {
-  const blocks = ['jobs.md', 'checkpoints.md', 'usage.md'].flatMap((name) => [
-    ...page(name).matchAll(/```yaml\n(.*?)```/gs),
-  ])
-  const shown = blocks
-    .flatMap(([, text]) => parseAllDocuments(text!).map((one) => one.toJS()))
-    .filter((one) => !('plugins' in one))
+test('the job file reference has a row for every field', () => {
+  const firstColumn = readPage('reference/job-file.md').match(/^\|[^|]+/gm)?.join('')
+  for (const field of Object.keys(schema.definitions.job.properties)) expect(firstColumn).toMatch(new RegExp(`\`${field}[.\`]`))
+})
+
+test('the parser accepts every job file in the manual', () => {
+  for (const text of jobExamples()) expect(() => parseJobTexts(text, 'job.yaml'), text).not.toThrow()
+})
+
+test('the schema accepts every job in the manual and every job converted from JDL or JSDL', () => {
+  const shown = jobExamples().flatMap((text) => parseAllDocuments(text).map((one) => one.toJS()))
   const converted = ['jdl', 'jsdl'].flatMap((folder) =>
     caseFiles(folder).flatMap(({ file }) => readCase(folder, file).jobs),
   )
@@ -57,7 +61,7 @@ test.each([
   { limits: { tiem: '2h' } },
   { after: [{ on: 'done' }] },
   { 'on-node-loss': 'x' },
-])('%j does not', (fault) => {
+])('the schema rejects %j', (fault) => {
   const job = { run: 'true', ...fault }
   expect([fits(job), fits({ jobs: [job] })]).toEqual([false, false])
 })

@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { JOB_TEXT_BYTES_MAX, parseJobTexts } from '../../aem/description/index.ts'
 import { RoostError } from '../../overlay/index.ts'
+import { jobExamples } from '../../scripts/docs/pages.ts'
 import type { Target } from './targets.ts'
 
 /** Everything that people write jobs in. Whatever a file says, it gives jobs or a `RoostError` within a second. */
@@ -46,11 +47,7 @@ const JSDL = `<?xml version="1.0"?>
 </JobDefinition>`
 
 export const JOB_FILES: readonly Target[] = [
-  jobFile('job-yaml', [
-    ...examplesIn('docs/jobs.md'),
-    ...examplesIn('docs/usage.md'),
-    ...examplesIn('docs/checkpoints.md'),
-  ]),
+  jobFile('job-yaml', jobExamples()),
   jobFile('job-script', [SCRIPT, VISHNU]),
   jobFile('job-jdl', [JDL, ...publishedIn('jdl')]),
   jobFile('job-jsdl', [JSDL, ...publishedIn('jsdl')]),
@@ -78,12 +75,6 @@ function textOf(bytes: Uint8Array): string {
   } catch (cause) {
     throw new RoostError('JOB_MALFORMED', 'a job file is text in UTF-8', { cause })
   }
-}
-
-/** What the documentation shows of job files. */
-function examplesIn(page: string): string[] {
-  const text = readFileSync(join(root, page), 'utf8')
-  return [...text.matchAll(/^```yaml\n([^]*?)^```$/gm)].map(([, example]) => example!)
 }
 
 /** Job files that others published, where they are at hand. */

@@ -8,21 +8,21 @@ import { SCENARIOS } from '../../sim/scenario/index.ts'
 import { readSettings, SETTING_NAMES } from '../../sim/settings.ts'
 
 const read = (name: string): string => readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8')
-const cli = read('cli.md')
-const simulator = read('simulator.md')
+const cli = read('reference/cli.md')
+const simulator = read('guides/simulator.md')
 
-test('docs/cli.md has every flag of a run', () => {
+test('docs/reference/cli.md has every flag of a run', () => {
   for (const name of [...SETTING_NAMES, 'nodes', 'seed', 'strict', 'codec', 'json', 'report'])
     expect(cli).toContain(`--${name}`)
 })
 
-test('docs/simulator.md has every scenario, every system and every attack', () => {
+test('docs/guides/simulator.md has every scenario, every system and every attack', () => {
   for (const name of SCENARIOS.keys()) expect(simulator).toMatch(new RegExp(`^\\| \`${name}\` \\|`, 'm'))
   for (const name of SYSTEM_NAMES) expect(simulator).toContain(`\`${name}\``)
   for (const name of SAMPLING_ATTACKS) expect(simulator).toContain(`\`${name}\``)
 })
 
-test('docs/simulator.md says what each figure is', async () => {
+test('docs/guides/simulator.md says what each figure is', async () => {
   const given = { cycles: '1', queries: '1', share: '0.5' }
   const { sections } = await play(SCENARIOS.get('churn')!, {
     nodesCount: 6,
@@ -36,7 +36,7 @@ test('docs/simulator.md says what each figure is', async () => {
 })
 
 const readme = readFileSync(join(import.meta.dirname, '../../sim/README.md'), 'utf8')
-const commands = [cli, simulator, readme].flatMap((text) => text.match(/^(\$ )?roost sim run .*$/gm) ?? [])
+const commands = [cli, simulator, readme].flatMap((text) => text.match(/^ *(\$ )?roost sim run .*$/gm) ?? [])
 
 test.each(commands)('%s can be meant', (line) => {
   const [name, ...flags] = line

@@ -4,12 +4,11 @@ import { describe, expect, test } from 'vitest'
 import * as classad from '../../../overlay/classad/index.ts'
 import * as patternBounds from '../../../overlay/classad/pattern/bounds.ts'
 
-const page = readFileSync(resolve(import.meta.dirname, '../../../docs/expressions.md'), 'utf8')
+const page = readFileSync(resolve(import.meta.dirname, '../../../docs/reference/expressions.md'), 'utf8')
 const { evaluate, formatValue, functionNames, parseAd, parseExpression } = classad
 
 const examples = [...page.matchAll(/^(.+) → (.+)$/gm)]
   .map(([, expression, value]) => ({ expression: expression!, value: value! }))
-  .filter(({ expression }) => !expression.startsWith('Lines of the form'))
 
 const machine = parseAd(`[ ${/with `(Cores = .*?)`\./s.exec(page)![1]!} ]`)
 
@@ -31,7 +30,7 @@ function truthTable(operator: string): string[][] {
     )
 }
 
-describe('docs/expressions.md', () => {
+describe('docs/reference/expressions.md', () => {
   test.each(examples)('$expression gives $value', ({ expression, value }) => {
     expect(formatValue(evaluate(parseExpression(expression), { my: machine }))).toBe(value)
   })
@@ -71,8 +70,11 @@ describe('docs/expressions.md', () => {
       classad.LIST_ITEMS_MAX,
       patternBounds.PATTERN_CHARS_MAX,
       patternBounds.PATTERN_INSTRUCTIONS_MAX,
+      patternBounds.PATTERN_DEPTH_MAX,
+      patternBounds.PATTERN_COUNT_MAX,
     ]
-    const written = page.slice(page.indexOf('## Bounds'), page.indexOf('## What differs')).match(/[0-9][0-9,]*/g)!
+    const limits = readFileSync(resolve(import.meta.dirname, '../../../docs/limits.md'), 'utf8')
+    const written = limits.slice(limits.indexOf('## Expressions'), limits.indexOf('## Nodes')).match(/[0-9][0-9,]*/g)!
     expect(written.map((number) => Number(number.replaceAll(',', '')))).toEqual(bounds)
   })
 })

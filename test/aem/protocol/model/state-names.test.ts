@@ -53,8 +53,8 @@ test.skipIf(!hasCases)('what L&B calls done codes are those of its source', () =
     if (doneCode !== undefined) expect(source).toMatch(new RegExp(`^\\s+_code_\\s+${doneCode}\\s`, 'm'))
 })
 
-test('docs/jobs.md has the table', () => {
-  const text = readFileSync(join(import.meta.dirname, '../../../../docs/jobs.md'), 'utf8')
+test('docs/reference/job-file.md has the table', () => {
+  const text = readFileSync(join(import.meta.dirname, '../../../../docs/reference/job-file.md'), 'utf8')
   for (const [state, { lb, doneCode, bes, drmaa2, arc, cream }] of Object.entries(STATE_NAMES)) {
     const names = [doneCode === undefined ? lb : `${lb} (${doneCode})`, bes, drmaa2, arc, cream]
     expect(text).toContain(`| \`${state}\` | ${names.join(' | ')} |`)

@@ -1,0 +1,76 @@
+import { execFileSync } from 'node:child_process'
+import { devNull } from 'node:os'
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import type { Command } from 'commander'
+import { runCommandLine, type CommandLineHost } from '../../node/cli/index.ts'
+import { addAllPluginCommands } from '../../node/cli/plugin-commands.ts'
+import { createProgram } from '../../node/cli/program.ts'
+import { createSession } from '../../node/cli/session.ts'
+import { builtInPlugins } from '../../node/main.ts'
+import { ROOT, withGeneratedPart } from './pages.ts'
+
+const ENTRY = join(ROOT, 'roost.ts')
+
+/** A command and the words that follow `roost` to invoke it. */
+export interface ListedCommand {
+  readonly words: readonly string[]
+  readonly command: Command
+}
+
+/** Returns the text of docs/reference/cli.md, with the `--help` output of every command. */
+export async function cliReference(): Promise<string> {
+  const sections: string[] = []
+  for (const { words } of await listCommands()) {
+    if (words[0] === 'sim') sections.push(...simulatorSections(words))
+    else sections.push(section(words, await helpOf(words)))
+  }
+  return withGeneratedPart('reference/cli.md', sections.join('\n\n'))
+}
+
+/** Lists the root command and all its descendants alphabetically, including those of the built-in plugins. */
+export async function listCommands(): Promise<ListedCommand[]> {
+  const session = createSession(helpHost(new PassThrough()), { json: false, verbose: false, config: devNull })
+  const program = createProgram(session)
+  await addAllPluginCommands(program, session)
+  return descendants(program, [])
+}
+
+function descendants(command: Command, words: readonly string[]): ListedCommand[] {
+  const children = command.commands.toSorted((a, b) => (a.name() < b.name() ? -1 : 1))
+  return [{ words, command }, ...children.flatMap((child) => descendants(child, [...words, child.name()]))]
+}
+
+/** Runs `--help` in this process, ignoring the machine's configuration. A process per command would be too slow. */
+async function helpOf(words: readonly string[]): Promise<string> {
+  const stdout = new PassThrough()
+  const status = await runCommandLine(['--config', devNull, ...words, '--help'], helpHost(stdout))
+  if (status !== 0) throw new Error(`roost ${words.join(' ')} --help exited with ${status}`)
+  return text(stdout.end())
+}
+
+/** Collects the simulator's help from child processes, because it has its own parser that writes to the real stdout. */
+function simulatorSections(words: readonly string[]): string[] {
+  const help = execFileSync(process.execPath, [ENTRY, ...words, '--help'], { encoding: 'utf8' })
+  const commandList = /^Commands:\n(?:.+\n)+/m.exec(help)?.[0] ?? ''
+  const children = commandList.match(/(?<=^ {2})(?!help )[a-z-]+/gm) ?? []
+  return [section(words, help), ...children.toSorted().flatMap((child) => simulatorSections([...words, child]))]
+}
+
+function section(words: readonly string[], help: string): string {
+  return `${words.length > 1 ? '###' : '##'} ${['roost', ...words].join(' ')}\n\n\`\`\`text\n${help.trim()}\n\`\`\``
+}
+
+function helpHost(stdout: PassThrough): CommandLineHost {
+  return {
+    stdout,
+    stderr: process.stderr,
+    env: {},
+    entry: ENTRY,
+    version: '0',
+    builtInPlugins,
+    runDaemon: () => Promise.reject(new Error('printing help must not start a daemon')),
+    runSimulator: () => Promise.reject(new Error('printing help must not start the simulator')),
+  }
+}
