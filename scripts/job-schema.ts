@@ -63,7 +63,9 @@ const job = table({
     exit: count(RETRIES_COUNT_MAX, 0).describe('Number of retries after a unit fails. Default: 0.'),
     codes: z.array(count(EXIT_CODE_MAX)).min(1).max(EXIT_CODE_MAX).describe('Retry only after these exit codes.'),
   }),
-  'on-node-loss': z.enum(NODE_LOSS_CHOICES).describe('Whether to rerun the job elsewhere (default) or wait for a lost node.'),
+  'on-node-loss': z
+    .enum(NODE_LOSS_CHOICES)
+    .describe('Whether to rerun the job elsewhere (default) or wait for a lost node.'),
   checkpoint: either(
     z.boolean(),
     table({
@@ -86,7 +88,9 @@ const job = table({
   attach: z
     .strictObject({ pid: count(PROCESSES_MAX), begun: text })
     .describe('Adopt a running process. `roost attach` sets this field.'),
-  alerts: z.record(text, text).describe('Event names and expressions. An event is sent when its expression becomes true or changes value.'),
+  alerts: z
+    .record(text, text)
+    .describe('Event names and expressions. An event is sent when its expression becomes true or changes value.'),
   notify: table({
     mail: text.describe('Email address to notify.'),
     web: text.describe('Webhook URL that receives a JSON POST.'),

@@ -38,8 +38,11 @@ test('the schema has exactly the fields that the parser accepts, at every level'
 })
 
 test('the job file reference has a row for every field', () => {
-  const firstColumn = readPage('reference/job-file.md').match(/^\|[^|]+/gm)?.join('')
-  for (const field of Object.keys(schema.definitions.job.properties)) expect(firstColumn).toMatch(new RegExp(`\`${field}[.\`]`))
+  const firstColumn = readPage('reference/job-file.md')
+    .match(/^\|[^|]+/gm)
+    ?.join('')
+  for (const field of Object.keys(schema.definitions.job.properties))
+    expect(firstColumn).toMatch(new RegExp(`\`${field}[.\`]`))
 })
 
 test('the parser accepts every job file in the manual', () => {

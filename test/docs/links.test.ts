@@ -67,7 +67,12 @@ function mentionsIn(text: string): string[] {
 /** Returns the anchors that GitHub generates for a page's headings. */
 function anchorsIn(markdown: string): string[] {
   const headings = withoutCodeBlocks(markdown).match(/(?<=^#+ ).*/gm) ?? []
-  const slugs = headings.map((heading) => heading.toLowerCase().replaceAll(/[^\p{L}\p{N} _-]/gu, '').replaceAll(' ', '-'))
+  const slugs = headings.map((heading) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-'),
+  )
   return slugs.map((slug, index) => {
     const repeats = slugs.slice(0, index).filter((earlier) => earlier === slug).length
     return repeats === 0 ? slug : `${slug}-${repeats}`

@@ -7,8 +7,10 @@ import * as patternBounds from '../../../overlay/classad/pattern/bounds.ts'
 const page = readFileSync(resolve(import.meta.dirname, '../../../docs/reference/expressions.md'), 'utf8')
 const { evaluate, formatValue, functionNames, parseAd, parseExpression } = classad
 
-const examples = [...page.matchAll(/^(.+) → (.+)$/gm)]
-  .map(([, expression, value]) => ({ expression: expression!, value: value! }))
+const examples = [...page.matchAll(/^(.+) → (.+)$/gm)].map(([, expression, value]) => ({
+  expression: expression!,
+  value: value!,
+}))
 
 const machine = parseAd(`[ ${/with `(Cores = .*?)`\./s.exec(page)![1]!} ]`)
 
