@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { hc } from 'hono/client'
-import { loadSubmitJob, type Job, type JobApp, type Wish } from './aem/index.ts'
+import { loadSubmitJob, type Job, type JobApp, type JobAction } from './aem/index.ts'
 import { loadForPrograms, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
   findStream,
@@ -46,7 +46,7 @@ export interface RoostClient extends FileBytes {
    * Signs and says what the user wants of a job of theirs, by its whole id: `wish('resize', id, { change: 2 })`. Gives the job as it then stands.
    * What goes along beside the id `GET /openapi.json` says with each route.
    */
-  wish(what: Wish, id: string, more?: { readonly [name: string]: Plain }): Promise<Job>
+  wish(what: JobAction, id: string, more?: { readonly [name: string]: Plain }): Promise<Job>
   /** The same way in, for what has no type: routes of other plugins, streams. */
   readonly fetch: Fetch
   /** Signs for the user; `NOT_MEMBER` where the user is none of the daemon's grid. */

@@ -62,4 +62,5 @@ export async function loadSubmitJob(): Promise<typeof submitJob> {
   return (await import('./commands/index.ts')).submitJob
 }
 
-export type { Job, JobApp, Wish } from './service/index.ts'
+export type { Job, JobApp } from './service/index.ts'
+export type { JobAction } from './protocol/index.ts'

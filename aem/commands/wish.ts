@@ -1,37 +1,8 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import {
-  CANCEL_ACTION,
-  CHECKPOINT_ACTION,
-  EVENT_ACTION,
-  HOLD_ACTION,
-  MIGRATE_ACTION,
-  MODIFY_ACTION,
-  RELEASE_ACTION,
-  RESIZE_ACTION,
-  RESTART_ACTION,
-  RESUME_ACTION,
-  SIGNAL_ACTION,
-  SUSPEND_ACTION,
-  type Span,
-} from '../protocol/index.ts'
+import { signedNameOf, type JobAction, type Span } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { ask, findJob } from './daemon.ts'
 import { encodeStatement } from './statement.ts'
-
-const ACTIONS = {
-  cancel: CANCEL_ACTION,
-  hold: HOLD_ACTION,
-  release: RELEASE_ACTION,
-  suspend: SUSPEND_ACTION,
-  resume: RESUME_ACTION,
-  signal: SIGNAL_ACTION,
-  event: EVENT_ACTION,
-  resize: RESIZE_ACTION,
-  modify: MODIFY_ACTION,
-  checkpoint: CHECKPOINT_ACTION,
-  migrate: MIGRATE_ACTION,
-  restart: RESTART_ACTION,
-} as const
 
 /** What is signed beside the job's id. */
 export interface Wished {
@@ -50,19 +21,19 @@ export interface Wished {
 /** What an owner wants of a job that is there: on its controller's disk when this resolves. Gives the job as it then stands. */
 export async function wish(
   context: CommandContext,
-  what: keyof typeof ACTIONS,
+  what: JobAction,
   { id, ...wished }: { readonly id: string } & Wished,
   init: RequestInit = {},
 ): Promise<Job> {
   const given = Object.entries(wished).filter(([, value]) => value !== undefined)
-  const statement = await context.sign(ACTIONS[what], { jobId: id, ...Object.fromEntries(given) })
+  const statement = await context.sign(signedNameOf(what), { jobId: id, ...Object.fromEntries(given) })
   return ask<Job>(context, `/jobs/${id}/${what}`, { ...init, method: 'POST', body: encodeStatement(statement) })
 }
 
 /** The same of several jobs, each of which is found before the first is touched; `tell` says what has become of one. */
 export async function wishAll(
   context: CommandContext,
-  what: keyof typeof ACTIONS,
+  what: JobAction,
   { names, tell, ...wished }: { names: readonly string[]; tell: (job: Job) => string } & Wished,
 ): Promise<void> {
   const found = await Promise.all(names.map((name) => findJob(context, name)))

@@ -1,4 +1,3 @@
-export type { Wish } from './api/index.ts'
 export type {
   Attachable,
   AvoidedNodes,
@@ -11,6 +10,6 @@ export type {
   UsageSums,
   Why,
 } from './http/index.ts'
+export type { Coverage } from './peers/index.ts'
 export type { JobApp } from './routes/index.ts'
 export { startJobs } from './start.ts'
-export type { Coverage } from './peers/index.ts'

@@ -238,7 +238,8 @@ export class JobNodes implements JobsGrid {
         throw new RoostError('PEER_UNREACHABLE', 'not now')
     }
     requireWay()
-    const { id } = await this.services.get(holder)!.submit(statement)
+    const service = this.services.get(holder)!
+    const { id } = await service.submit(service.verify(statement))
     requireWay()
     return id
   }

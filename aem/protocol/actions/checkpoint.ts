@@ -11,11 +11,6 @@ import {
   type JobView,
 } from '../model/index.ts'
 
-/** The actions under which an owner has a job saved; moved, with `to`, if somewhere in particular; begun anew, with the `checkpoint`, if not the newest. */
-export const CHECKPOINT_ACTION = 'job.checkpoint'
-export const MIGRATE_ACTION = 'job.migrate'
-export const RESTART_ACTION = 'job.restart'
-
 const migrateBody = shape.record({ to: shape.optional(shape.peerId) })
 const restartBody = shape.record({ checkpoint: shape.optional(checkpointNumber) })
 

@@ -2,9 +2,6 @@ import { RoostError, shape, type PeerId, type Plain } from '../../../overlay/ind
 import { jobId, type JobId } from '../base/index.ts'
 import { spanShape, type Span } from '../spec/index.ts'
 
-/** The action under which a reservation is given another time; its body is `{ jobId, reserved: { fromMs, untilMs } }`, in Unix time. */
-export const MODIFY_ACTION = 'job.modify'
-
 /** Another time of a reservation, and what its owner has signed for it: its nodes ask to see that. */
 export interface Modification {
   readonly reserved: Span

@@ -10,9 +10,6 @@ import {
   type UnitView,
 } from '../model/index.ts'
 
-/** The action under which a job is given another size; its body is `{ jobId }` with one of `count`, `change` and `units`. */
-export const RESIZE_ACTION = 'job.resize'
-
 /** Who asks, and the name of what was asked. */
 export type Asker = { readonly wish: JobId } & ({ readonly by: string } | { readonly fromUnit: number })
 

@@ -7,26 +7,13 @@ import {
   type Plain,
   type Service,
 } from '../../../overlay/index.ts'
-import { Ledger } from '../accounting/index.ts'
-import {
-  BOARD_STATEMENT_BYTES_MAX,
-  CALL_MS,
-  isJobId,
-  jobIdOf,
-  plainBytes,
-  STATEMENT_BYTES_MAX,
-  submittedIdOf,
-  type JobId,
-  type UnitExit,
-  type UnitId,
-} from '../base/index.ts'
+import type { JobAction } from '../actions/index.ts'
+import { CALL_MS, isJobId, jobIdOf, submittedIdOf, type JobId, type UnitExit, type UnitId } from '../base/index.ts'
 import { Controller, Ends, type JobOptions } from '../controller/index.ts'
-import { keyOf, PastJobs } from '../log/index.ts'
+import { PastJobs } from '../log/index.ts'
 import {
   jobNotFound,
-  readSubmission,
-  SUBMIT_ACTION,
-  type CheckedStatement,
+  VerifiedSubmission,
   type JobEvent,
   type JobReply,
   type JobRequest,
@@ -42,22 +29,23 @@ import { TenureWorld, type JobPorts, type JobStore, type JobWorld, type Tenure }
 import { findController, type SearchPorts } from '../watch/index.ts'
 import { Refusals, type CapacityReport, type Refusal } from '../why/index.ts'
 import { startOf, UnitHost } from '../worker/index.ts'
+import { ControllerSet, type HostedController } from './controller-set.ts'
+import { RequestDispatcher } from './dispatcher.ts'
+import { SubmissionIntake } from './submission-intake.ts'
 
 /** Everything about jobs on one node: the units that it runs and the jobs that it controls, its own and those of homes that it stands in for. */
 export class JobService implements Service<JobRequest, JobReply> {
   readonly #ports: JobPorts
   readonly #options: JobOptions
   readonly #past: PastJobs
+  readonly #controllers = new ControllerSet()
+  #dispatcher: RequestDispatcher | undefined
+  #intake: SubmissionIntake | undefined
   #host: UnitHost | undefined
   #world: JobWorld | undefined
   #refusals: Refusals | undefined
   #ends: Ends | undefined
   #badNodes: BadNodes | undefined
-  #ledger: Ledger | undefined
-  /** By home. */
-  readonly #held = new Map<PeerId, Held>()
-  /** Statements that were new, and whose jobs could not be written down: they may be sent again. */
-  readonly #checked = new Map<JobId, CheckedStatement>()
   #isOpen = false
   #unwatch: (() => void) | undefined
 
@@ -88,43 +76,43 @@ export class JobService implements Service<JobRequest, JobReply> {
           throw jobNotFound(jobId)
         }),
     })
-    this.#ledger = new Ledger(world, this.#ports.ledger)
+    this.#dispatcher = new RequestDispatcher(world, this.#ports, this.#controllers, (jobId) => this.answersFor(jobId))
+    this.#intake = new SubmissionIntake(env, this.#controllers, this.#past, this.#options)
     const host = (this.#host = new UnitHost(world, this.#ports))
     const own = this.#ports.jobs && this.#hold({ home: env.self, epoch: 1 }, this.#ports.jobs)
-    await own?.controller.recover()
+    await own?.controller.jobs.recover()
     await host.recover()
     this.#isOpen = true
     if (own) own.isReady = true
     this.#unwatch = this.#ports.nodes.watch((node) => {
-      for (const { controller, isReady } of this.#held.values()) if (isReady) controller.nodeChanged(node.id)
+      for (const controller of this.#controllers.ready()) controller.nodeChanged(node.id)
       if (node.state === 'alive') host.nodeIsBack(node.id)
     })
-    own?.controller.goOn()
+    own?.controller.lifecycle.goOn()
   }
 
   /** Takes up the jobs of a home, with the log that its board has of them. Whoever did so before on this node ends. */
   async lead(tenure: Tenure, jobs: JobStore): Promise<void> {
     this.yield(tenure.home)
     const held = this.#hold(tenure, jobs)
-    await held.controller.recover()
+    await held.controller.jobs.recover()
     held.isReady = true
-    held.controller.goOn()
+    held.controller.lifecycle.goOn()
   }
 
   /** Leaves the jobs of a home to whoever controls them now. */
   yield(home: PeerId): void {
-    this.#held.get(home)?.world.end()
-    this.#held.delete(home)
+    this.#controllers.yield(home)
   }
 
   /** By what right which homes' jobs are controlled here. */
   get tenures(): readonly Tenure[] {
-    return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ tenure }) => tenure)
+    return this.#controllers.tenures
   }
 
   /** Who controls the jobs of a home, as far as this node was told. */
   controllerOf(home: PeerId): PeerId {
-    return this.#held.has(home) ? this.#world!.runtime.self : (this.#host?.controllerOf(home) ?? home)
+    return this.#controllers.has(home) ? this.#world!.runtime.self : (this.#host?.controllerOf(home) ?? home)
   }
 
   /** Who controls a job, wherever that is. Fails as `findController` does. */
@@ -134,7 +122,7 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Units of others are held here no more. */
   drain(): void {
-    this.#host?.drain()
+    this.#host?.resources.drain()
   }
 
   /** Takes nothing more. Units run on, and what is unfinished goes on in the next life. */
@@ -143,82 +131,8 @@ export class JobService implements Service<JobRequest, JobReply> {
     this.#unwatch?.()
   }
 
-  async answer(from: PeerId, request: JobRequest): Promise<JobReply> {
-    const host = this.#openHost()
-    switch (request.type) {
-      case 'hold':
-        return host.hold(from, request)
-      case 'when-free':
-        return host.whenFree(request)
-      case 'wait':
-        return host.wait(from, request)
-      case 'leave':
-        return host.leave(from, request)
-      case 'offer':
-      case 'could-preempt': {
-        const controller = this.#controllers().find((one) => one.view(request.jobId))
-        if (!controller) return { type: 'given-up', reason: 'no such job is controlled here' }
-        return request.type === 'offer' ? controller.offer(from, request) : controller.couldPreempt(from, request)
-      }
-      case 'confirm':
-        return host.confirm(from, request)
-      case 'start':
-        return host.start(from, request)
-      case 'stop':
-        return host.stop(from, request)
-      case 'suspend':
-        return host.suspend(from, request)
-      case 'regroup':
-        return host.regroup(from, request)
-      case 'signal':
-        return host.signal(from, request)
-      case 'save':
-        return host.save(from, request)
-      case 'unit-events':
-        return host.events(from, request)
-      case 'govern':
-        return host.govern(from, request)
-      case 'unit-report':
-        // Without a tenure nobody here knows what became of the job: no reason to end a unit of it.
-        return this.#takeReport(from, request)
-      case 'unit-sample':
-        return this.#requireTenure(request.home).controller.unitSample(from, request)
-      case 'keep-usage':
-        await this.#ledger!.keep(from, request)
-        return { type: 'noted' }
-      case 'unit-event':
-        return this.#requireTenure(request.home).controller.unitEvent(from, request)
-      case 'unit-resize':
-        return this.#requireTenure(request.home).controller.unitResize(from, request)
-      case 'unit-move':
-        return this.#requireTenure(request.home).controller.unitMove(from, request)
-      case 'unit-preempt':
-        return this.#requireTenure(request.home).controller.unitPreempt(from, request)
-      case 'renew':
-        return this.#requireTenure(request.home).controller.renew(from, request)
-      case 'who-controls': {
-        const holders = this.#held.has(request.home) ? [] : (this.#ports.holdersOf?.(request.home) ?? [])
-        if (holders.length > 0) return { type: 'holders', holders }
-        const { epoch, mandate } = this.#requireTenure(request.home).tenure
-        return { type: 'controls', epoch, ...(mandate && { mandate }) }
-      }
-      case 'who-has': {
-        const isController = await this.answersFor(request.jobId)
-        if (isController || (await this.#ports.keeps?.(request.jobId))) return { type: 'has', isController }
-        return { type: 'refused', reason: 'no such job is kept here' }
-      }
-    }
-  }
-
-  /** Its node tells it again until both its log and its usage record are kept. */
-  async #takeReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
-    const { controller, tenure } = this.#requireTenure(report.home ?? this.#world!.runtime.self)
-    const ownerOf = (jobId: JobId): string | undefined => controller.view(jobId)?.owner
-    const [reply] = await Promise.all([
-      controller.unitReport(from, report),
-      report.record && this.#ledger!.take(from, report.record, { tenure, ownerOf }),
-    ])
-    return reply
+  answer(from: PeerId, request: JobRequest): Promise<JobReply> {
+    return this.#isOpen ? this.#dispatcher!.dispatch(this.#host!, from, request) : Promise.reject(notReady())
   }
 
   /** For the launcher's callback. An exit before the start is not missed: `recover` gives it. */
@@ -226,87 +140,28 @@ export class JobService implements Service<JobRequest, JobReply> {
     this.#host?.exited(unitId, exit)
   }
 
-  /**
-   * Accepts a signed submission: durable when it resolves. The same statement again is the same job, and so is another one that has the same
-   * key and runs the same; `CONFLICT` where it runs something else. Fails as `check` does, with
-   * `JOB_MALFORMED`, `JOB_FIELD_UNSUPPORTED` or `EXPRESSION_MALFORMED`, with `BUSY` at `JOBS_COUNT_MAX`, and as the store does.
-   */
-  async submit(statement: NonNullable<Plain>): Promise<JobView> {
-    this.#openHost()
-    requireShort(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
-    const submitted = this.#controlled(statement)
-    if (submitted) return submitted
-    const { crypto, self } = this.#world!.runtime
-    const jobId = jobIdOf(statement, crypto)
-    const { body } = this.#ports.check(statement, SUBMIT_ACTION, { fresh: false })
-    const { controller: home } = readSubmission(body)
-    // Before it is asked whether the statement is new, which may be asked once: what is refused here is sent again.
-    const { controller, tenure } = this.#requireHome(home, self)
-    if (tenure.mandate) requireShort(statement, BOARD_STATEMENT_BYTES_MAX)
-    const checked = this.#checked.get(jobId) ?? this.#ports.check(statement, SUBMIT_ACTION, { fresh: true })
-    this.#checked.set(jobId, checked)
-    if (this.#checked.size > CHECKED_COUNT_MAX) this.#checked.delete(this.#checked.keys().next().value!)
-    const view = await controller.accept(jobId, statement, checked)
-    this.#checked.delete(jobId)
-    return view
-  }
-
-  /** The job here that this statement stands for: its own, or the one that was submitted under its key. Fails as `submit` does. */
-  async submitted(statement: NonNullable<Plain>): Promise<JobView | undefined> {
-    const { crypto } = this.#world!.runtime
-    const signed = (): CheckedStatement => this.#ports.check(statement, SUBMIT_ACTION, { fresh: false })
-    return this.#controlled(statement) ?? this.#past.submitted(jobIdOf(statement, crypto), signed(), crypto)
-  }
-
-  /** The same among those that are controlled here. */
-  #controlled(statement: NonNullable<Plain>): JobView | Promise<JobView> | undefined {
-    const jobId = jobIdOf(statement, this.#world!.runtime.crypto)
-    for (const controller of this.#controllers()) {
-      const submitted = controller.submitted(jobId)
-      if (submitted) return submitted
-    }
-    const signed = this.#ports.check(statement, SUBMIT_ACTION, { fresh: false })
-    if (keyOf(signed) === undefined) return undefined
-    const held = this.#held.get(readSubmission(signed.body).controller)
-    return held?.isReady ? held.controller.keyed(signed) : undefined
+  /** Verifies a signed submission that has just arrived at this node. */
+  verify(statement: NonNullable<Plain>): VerifiedSubmission {
+    return VerifiedSubmission.verify(statement, this.#ports.check)
   }
 
   /**
-   * Cancels by the owner's signed word: durable when it resolves, done when the view is final. A job that has ended stays as it is.
-   * `JOB_NOT_FOUND`; `DENIED` where it is another user's.
+   * Accepts a job, which is durable when the promise resolves. Resending a request returns the same job, and so does an equal
+   * job with the same idempotency key. Fails with `CONFLICT` if the key belongs to a different job, `JOB_MALFORMED` if the
+   * request is too large, `STATEMENT_STALE`, `BUSY` at `JOBS_COUNT_MAX`, or an error of the store.
    */
-  async cancel(jobId: JobId, statement: Plain): Promise<JobView> {
-    return this.#controllerOf(jobId).cancel(jobId, statement)
+  submit(verified: VerifiedSubmission): Promise<JobView> {
+    return this.#isOpen ? this.#intake!.submit(verified) : Promise.reject(notReady())
   }
 
-  /** Keeps a job that waits from looking for nodes; `CONFLICT` where it does not wait. Of an array the elements that have not begun. */
-  async hold(jobId: JobId, statement: Plain): Promise<JobView> {
-    return this.#controllerOf(jobId).hold(jobId, statement)
+  /** Returns the existing job with this submission's id or idempotency key, including archived jobs. */
+  submitted(verified: VerifiedSubmission): Promise<JobView | undefined> {
+    return this.#intake!.submitted(verified)
   }
 
-  /** Lets it look for nodes again. One that is not held stays as it is. */
-  async release(jobId: JobId, statement: Plain): Promise<JobView> {
-    return this.#controllerOf(jobId).release(jobId, statement)
-  }
-
-  /** Has its units stand still until it is resumed: their memory stays, their time limits wait. `CONFLICT` where none runs. */
-  async suspend(jobId: JobId, statement: Plain): Promise<JobView> {
-    return this.#controllerOf(jobId).suspend(jobId, statement)
-  }
-
-  /** Lets it go on. One that is not suspended stays as it is. */
-  async resume(jobId: JobId, statement: Plain): Promise<JobView> {
-    return this.#controllerOf(jobId).resume(jobId, statement)
-  }
-
-  /** Sends its running units a signal. Fails as `suspend` does, and with `PEER_UNREACHABLE` where not all are known to have it. */
-  async signal(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this.#controllerOf(jobId).signal(jobId, statement)
-  }
-
-  /** Sends an event to whoever listens to the job, in its log once this resolves. `CONFLICT` where it has ended, or has too many. */
-  async event(jobId: JobId, statement: Plain): Promise<JobView> {
-    return this.#controllerOf(jobId).event(jobId, statement)
+  /** Performs a signed job action. Fails with `JOB_NOT_FOUND`, `DENIED` for another user's job, or `CONFLICT`. */
+  async perform(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
+    return this.#controllerOf(jobId).actions.perform(action, jobId, statement)
   }
 
   /** The same by a program of a unit that runs here. `UNIT_NOT_FOUND`; where no answer came nobody knows whether it was sent. */
@@ -319,31 +174,6 @@ export class JobService implements Service<JobRequest, JobReply> {
     const unit = this.#openHost().get(unitId)
     if (!unit) throw new RoostError('UNIT_NOT_FOUND', `no unit ${unitId} runs here`)
     unit.metrics = checkAttributes({ ...unit.metrics, ...metrics })
-  }
-
-  /** Gives a running job another size: in its log once this resolves. `CONFLICT` where it cannot have that one. */
-  async resize(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this.#controllerOf(jobId).resize(jobId, statement)
-  }
-
-  /** Has its units saved together: in its log once this resolves, and there when that says so. `CONFLICT` where it cannot be saved now. */
-  async checkpoint(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this.#controllerOf(jobId).checkpoint(jobId, statement)
-  }
-
-  /** The same, and it goes on with that on other nodes, if there are some for it. */
-  async migrate(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this.#controllerOf(jobId).migrate(jobId, statement)
-  }
-
-  /** Has it begin anew with a checkpoint. `CONFLICT` where it does not run, or has none. */
-  async restart(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this.#controllerOf(jobId).restart(jobId, statement)
-  }
-
-  /** Gives a reservation another time: all of its nodes, or `CONFLICT`. */
-  async modify(jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this.#controllerOf(jobId).modify(jobId, statement)
   }
 
   /** The same for a program of a unit that runs here. Fails as `sendFrom` does. */
@@ -368,12 +198,12 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Lets go of a job that has ended, and removes its log; one that has not stays. */
   async forget(jobId: JobId): Promise<void> {
-    await this.#controllerOf(jobId).forget(jobId)
+    await this.#controllerOf(jobId).jobs.forget(jobId)
   }
 
   view(jobId: JobId): JobView | undefined {
-    for (const controller of this.#controllers()) {
-      const view = controller.view(jobId)
+    for (const controller of this.#controllers.ready()) {
+      const view = controller.jobs.view(jobId)
       if (view) return view
     }
     return undefined
@@ -386,11 +216,11 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** A job that this node answers for, or any element of one; `JOB_NOT_FOUND`. */
   async find(jobId: JobId): Promise<JobView> {
-    return (this.#holderOf(jobId) ?? this.#past).find(jobId)
+    return (this.#holderOf(jobId)?.jobs ?? this.#past).find(jobId)
   }
 
   views(): JobView[] {
-    return this.#controllers().flatMap((controller) => controller.views())
+    return this.#controllers.ready().flatMap((controller) => controller.jobs.views())
   }
 
   /** The one job here whose id begins so; `JOB_NOT_FOUND`, `ID_AMBIGUOUS`. */
@@ -408,7 +238,7 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Durable events from this number on, at most `EVENTS_COUNT_MAX`; none where there are none yet; `JOB_NOT_FOUND`. */
   async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
-    return (this.#holderOf(jobId) ?? this.#past).events(jobId, fromNumber)
+    return (this.#holderOf(jobId)?.jobs ?? this.#past).events(jobId, fromNumber)
   }
 
   /** A unit that this node has confirmed, runs or ran. */
@@ -423,7 +253,7 @@ export class JobService implements Service<JobRequest, JobReply> {
     readonly startedAtMs: number | undefined
     readonly metrics: Attributes
   }[] {
-    return this.#openHost().running.map((unit) => ({
+    return this.#openHost().resources.running.map((unit) => ({
       order: unit.order,
       startedAtMs: startOf(unit),
       metrics: unit.metrics,
@@ -437,7 +267,7 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** In whose queues a job of this node waits, with its place there at this moment. */
   async places(jobId: JobId): Promise<ReadonlyMap<PeerId, QueuePlace>> {
-    return this.#controllerOf(jobId).places(jobId)
+    return this.#controllerOf(jobId).queue.places(jobId)
   }
 
   /** Nodes that get no jobs from here for a while, since jobs fail there one after another. */
@@ -452,25 +282,25 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** What this node has promised to units, and until when. */
   room(): CapacityReport {
-    return this.#openHost().room
+    return this.#openHost().resources.room
   }
 
   /** The live part of this node's attributes (DESIGN, section 4). */
   attributes(): Readonly<Record<string, number>> {
-    const free = this.#host?.free ?? { cores: 0, memoryBytes: 0 }
-    const freeMs = this.#host?.freeMs ?? 0
-    const preemptsAbove = this.#host?.preemptsAbove
+    const free = this.#host?.resources.free ?? { cores: 0, memoryBytes: 0 }
+    const freeMs = this.#host?.resources.freeMs ?? 0
+    const preemptsAbove = this.#host?.resources.preemptsAbove
     return {
       FreeCores: free.cores,
       FreeMemory: free.memoryBytes,
       ...(freeMs < Infinity && { FreeTime: Math.floor(freeMs / 1_000) }),
       ...(preemptsAbove !== undefined && { [PREEMPTS_ATTRIBUTE]: preemptsAbove }),
-      RunningJobs: this.#host?.running.length ?? 0,
-      QueuedJobs: this.#controllers().reduce((sum, controller) => sum + controller.queuedCount, 0),
+      RunningJobs: this.#host?.resources.running.length ?? 0,
+      QueuedJobs: this.#controllers.ready().reduce((sum, controller) => sum + controller.jobs.queuedCount, 0),
     }
   }
 
-  #hold(tenure: Tenure, jobs: JobStore): Held {
+  #hold(tenure: Tenure, jobs: JobStore): HostedController {
     const world = new TenureWorld(this.#world!, tenure)
     const ports = {
       ...this.#ports,
@@ -480,31 +310,14 @@ export class JobService implements Service<JobRequest, JobReply> {
       reservationOf: async (jobId: JobId) => this.view(jobId) ?? this.#reservationElsewhere(jobId),
     }
     const controller = new Controller(world, ports, tenure, this.#options)
-    const held: Held = { tenure, world, controller, isReady: false }
-    this.#held.set(tenure.home, held)
+    const held: HostedController = { tenure, world, controller, isReady: false }
+    this.#controllers.add(held)
     return held
   }
 
   async #reservationElsewhere(jobId: JobId): Promise<ReservationView> {
     if (!this.#ports.reservationElsewhere) throw jobNotFound(jobId)
     return this.#ports.reservationElsewhere(jobId)
-  }
-
-  #controllers(): readonly Controller[] {
-    return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ controller }) => controller)
-  }
-
-  #requireHome(home: PeerId, self: PeerId): Held {
-    if (home === self || this.#held.has(home)) return this.#requireTenure(home)
-    throw new RoostError('DENIED', `this job was signed for ${home} to control, not for ${self}`, {
-      hint: 'submit it at that node, or sign it anew',
-    })
-  }
-
-  #requireTenure(home: PeerId): Held {
-    const held = this.#held.get(home)
-    if (!held?.isReady) throw new RoostError('CONTROLLER_SUPERSEDED', `the jobs of ${home} are not controlled here`)
-    return held
   }
 
   #controllerOf(jobId: JobId): Controller {
@@ -515,32 +328,15 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   #holderOf(jobId: JobId): Controller | undefined {
     this.#openHost()
-    return this.#controllers().find((one) => one.view(submittedIdOf(jobId)))
+    return this.#controllers.ready().find((one) => one.jobs.view(submittedIdOf(jobId)))
   }
 
   #openHost(): UnitHost {
-    if (!this.#isOpen || !this.#host)
-      throw new RoostError('BUSY', 'jobs are not open on this node yet', { hint: 'try again in a moment' })
+    if (!this.#isOpen || !this.#host) throw notReady()
     return this.#host
   }
 }
 
-function requireShort(statement: NonNullable<Plain>, bytesMax: number): void {
-  if (plainBytes(statement, bytesMax) > bytesMax)
-    throw new RoostError('JOB_MALFORMED', `a signed job has at most ${bytesMax} bytes`, {
-      data: { path: [] },
-      hint: 'put the program into a file and stage it in',
-    })
-}
-
-/** Submissions that failed for want of a disk or a group; the oldest is forgotten first, and then has to be signed anew. */
-const CHECKED_COUNT_MAX = 1_000
-
-/** The jobs of one home, controlled here. */
-interface Held {
-  readonly tenure: Tenure
-  readonly world: TenureWorld
-  readonly controller: Controller
-  /** Whether it knows all of them yet. */
-  isReady: boolean
+function notReady(): RoostError {
+  return new RoostError('BUSY', 'jobs are not open on this node yet', { hint: 'try again in a moment' })
 }

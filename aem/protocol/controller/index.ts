@@ -1,2 +1,4 @@
-export { Controller, JOBS_COUNT_MAX, type JobOptions } from './controller.ts'
+export type { JobOptions } from './controller-ports.ts'
+export { Controller } from './controller.ts'
 export { Ends } from './end-watcher.ts'
+export { JOBS_COUNT_MAX } from './job-table.ts'

@@ -3,11 +3,11 @@ import { EVENTS_COUNT_MAX, parseElementId, submittedIdOf, type JobId } from '../
 import {
   jobNotFound,
   positionOf,
-  readSubmission,
   viewOf,
   type CheckedStatement,
   type JobEvent,
   type JobView,
+  type VerifiedSubmission,
 } from '../model/index.ts'
 import type { JobArchive } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
@@ -32,9 +32,9 @@ export class PastJobs {
   }
 
   /** The job with this id, or else the one under the key of this statement; fails as `Keys.find` does. */
-  async submitted(jobId: JobId, signed: CheckedStatement, crypto: Crypto): Promise<JobView | undefined> {
+  async submitted(jobId: JobId, signed: VerifiedSubmission, crypto: Crypto): Promise<JobView | undefined> {
     if (await this.has(jobId)) return this.find(jobId)
-    const key = keyOf(signed) && pastKeyOf(readSubmission(signed.body).controller, signed)
+    const key = keyOf(signed) && pastKeyOf(signed.submission.controller, signed)
     const keyedId = key && (await this.#archive?.keyed(key))
     if (!keyedId) return undefined
     const [first] = await this.#log(keyedId)

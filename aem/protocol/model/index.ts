@@ -53,23 +53,13 @@ export {
   type UnitNews,
 } from './messages.ts'
 export { EXIT_CODES, exitCodeOf, isLost, outcomeOf, type Outcome } from './outcome.ts'
-export { isGrowing, lackOf, type Lack } from './shortfall.ts'
+export { isGrowing, isLooking, isUnplaced, lackOf, type Lack } from './shortfall.ts'
 export { absentUnits, lineupOf, ownUnits, readSize, runningUnits, savedUnits, type Size } from './size.ts'
 export { ENDED_BUT_KEPT, STATE_NAMES, type StateNames } from './state-names.ts'
 export {
-  CANCEL_ACTION,
-  EVENT_ACTION,
-  HOLD_ACTION,
   orderOf,
-  readEvent,
-  readSignal,
   readSubmission,
-  readWish,
-  RELEASE_ACTION,
-  RESUME_ACTION,
-  SIGNAL_ACTION,
   SUBMIT_ACTION,
-  SUSPEND_ACTION,
   type CheckedStatement,
   type CheckStatement,
   type Submission,
@@ -86,3 +76,4 @@ export {
 } from './unit-log.ts'
 export type { InputFile, Lineup, UnitOrder } from './unit-order.ts'
 export { isTrueRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
+export { VerifiedSubmission } from './verified-submission.ts'

@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { NODES_MAX } from '../base/index.ts'
+import { isFinal } from './events.ts'
 import { isGoingOn, type JobView } from './job-view.ts'
 import { runningUnits } from './size.ts'
 
@@ -38,3 +39,12 @@ export function isGrowing(view: JobView): boolean {
 }
 
 const NONE: ReadonlySet<PeerId> = new Set()
+
+/** Whether it is to be given nodes as soon as there are some: its first, or more. */
+export function isLooking(view: JobView): boolean {
+  return isUnplaced(view) ? !view.cancelling && !view.held : isGrowing(view)
+}
+
+export function isUnplaced(view: JobView): boolean {
+  return !isFinal(view.state) && view.placement !== 'placed'
+}

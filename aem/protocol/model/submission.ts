@@ -7,20 +7,7 @@ import {
   type PeerId,
   type Plain,
 } from '../../../overlay/index.ts'
-import {
-  eventData,
-  eventName,
-  isJobId,
-  NODES_MAX,
-  parseElementId,
-  placedJobId,
-  REASON_CHARS_MAX,
-  SIGNAL_NUMBERS,
-  signalName,
-  unitIdOf,
-  unitIndex,
-  type JobId,
-} from '../base/index.ts'
+import { isJobId, parseElementId, unitIdOf, type JobId } from '../base/index.ts'
 import {
   destinationOf,
   elementCountOf,
@@ -39,19 +26,6 @@ import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 
 /** The action under which a submission is signed; its body is `{ controller, description, inputs, key?, loans? }`, the description as the user wrote it. */
 export const SUBMIT_ACTION = 'job.submit'
-/** The action under which a cancellation is signed; its body is `{ jobId }` and may give a `reason`. */
-export const CANCEL_ACTION = 'job.cancel'
-
-/** Those under which a job is held and released, with the same body. */
-export const HOLD_ACTION = 'job.hold'
-export const RELEASE_ACTION = 'job.release'
-/** Those under which its units are stopped for a while and go on, likewise. */
-export const SUSPEND_ACTION = 'job.suspend'
-export const RESUME_ACTION = 'job.resume'
-/** The action under which a signal is sent; its body is `{ jobId, signal, units? }`: indexes, all where there are none. */
-export const SIGNAL_ACTION = 'job.signal'
-/** The action under which an event is sent to a job; its body is `{ jobId, name, data? }`. */
-export const EVENT_ACTION = 'job.event'
 
 /** What a signed statement says, and who says it: the user's key id. */
 export interface CheckedStatement {
@@ -114,30 +88,6 @@ export function readSubmission(value: unknown): Submission {
   if (unlent !== undefined)
     throw malformedJob(['stage'], `its owner has not lent volume ${unlent} (\`${LEND_ACTION}\`) to the job`)
   return { controller, description, inputs, ...(key !== undefined && { key }), ...(loans && { loans }) }
-}
-
-const wishBody = shape.record({ jobId: placedJobId, reason: shape.optional(shape.text(REASON_CHARS_MAX)) })
-
-/** What an owner signs about a job that is there, or `MESSAGE_MALFORMED`. */
-export function readWish(value: unknown): { readonly jobId: JobId; readonly reason?: string } {
-  return wishBody(value, 'wish')
-}
-
-const eventBody = shape.record({ name: eventName, data: shape.optional(eventData) })
-
-/** What is signed beside the job where an event is sent. */
-export function readEvent(value: unknown): { readonly name: string; readonly data: string } {
-  const { name, data = '' } = eventBody(value, 'wish')
-  return { name, data }
-}
-
-const signalBody = shape.record({ signal: signalName, units: shape.optional(shape.list(unitIndex, NODES_MAX)) })
-
-/** What is signed beside the job where a signal is sent; `MESSAGE_MALFORMED` where there is no such signal. */
-export function readSignal(value: unknown): { readonly signal: string; readonly units?: readonly number[] } {
-  const { signal, units } = signalBody(value, 'wish')
-  if (!(signal in SIGNAL_NUMBERS)) throw shape.malformed('wish.signal', 'a signal that there is')
-  return { signal, ...(units && { units }) }
 }
 
 /** What one unit is to run: a function of what the user signed and of where the controller put the units. */

@@ -1,5 +1,70 @@
+import { attributeOf } from '../../../overlay/index.ts'
+import type { JobView } from '../model/index.ts'
 import type { FindAnswer } from '../ports/index.ts'
-import type { JobDescription } from '../spec/index.ts'
+import { UNLIMITED_MS } from '../scheduling/index.ts'
+import { promisedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../spec/index.ts'
+import { conditionsOf, wantedOf } from '../why/index.ts'
+
+/** The user's expression and what a unit needs free. The line break ends a comment that the expression may end with. */
+export function whereOf(description: JobDescription): string {
+  const memoryBytes = promisedBytes(description)
+  const room = `FreeCores >= ${description.cores}${memoryBytes > 0 ? ` && FreeMemory >= ${memoryBytes}` : ''}`
+  const seconds = Math.ceil((description.limits.timeMs ?? UNLIMITED_MS) / 1_000)
+  return `(${requirementOf(description)}\n) && ${room} && (FreeTime >= ${seconds}) =!= false`
+}
+
+/** Nodes that match and take units, with room or without. */
+export function takersOf(description: JobDescription): string {
+  return `(${requirementOf(description)}\n) && Production =!= false`
+}
+
+/** Those of them that are not known to be too small for a unit. */
+export function largeEnough(where: string, description: JobDescription): string {
+  const [{ cores }, memoryBytes] = [description, promisedBytes(description)]
+  const sizes = [cores > 1 && `Cores >= ${cores}`, memoryBytes > 0 && `Memory >= ${memoryBytes}`]
+  return [where, ...sizes.filter(Boolean).map((size) => `(${size}) =!= false`)].join(' && ')
+}
+
+/** Whether it is the first attempt of a single unit, to which one node that matches is as good as another. */
+export function takesAnyNode({ attempt, units, description }: JobView): boolean {
+  const { rank, arrangement, attached, reserve, reservation } = description
+  const isParticular = [rank, arrangement, attached, reserve, reservation].some((wish) => wish !== undefined)
+  return attempt === 0 && units.length === 1 && !isParticular && volumeInputsOf(description).length === 0
+}
+
+/** Whether it wants something of a node that may be different a moment later. */
+export function asksForLive(description: JobDescription): boolean {
+  return conditionsOf(wantedOf(description)).some(({ isLive }) => isLive)
+}
+
+/** The same of names that only nodes know to be measured. */
+export function asksSensors(description: JobDescription, nodes: FindAnswer['candidates']): boolean {
+  const conditions = conditionsOf({ ...wantedOf(description), needs: [] })
+  const names = new Set(conditions.flatMap((condition) => condition.names.map((name) => name.toLowerCase())))
+  return nodes.some(({ attributes }) => {
+    const measured = attributeOf(attributes, 'Dynamic')
+    return Array.isArray(measured) && measured.some((name: string) => names.has(name.toLowerCase()))
+  })
+}
+
+export function shortageOf(
+  count: number,
+  { candidates, rejections }: FindAnswer,
+  { takenCount, unwillingCount, badCount }: { takenCount: number; unwillingCount: number; badCount: number },
+): string {
+  const because = (reason: FindAnswer['rejections'][number]['reason']): number =>
+    rejections.filter((rejection) => rejection.reason === reason).length
+  const parts = [
+    `${count} ${count === 1 ? 'node' : 'nodes'} wanted, ${candidates.length} free that match`,
+    because('static') > 0 ? `${because('static')} do not match \`where\`` : '',
+    because('dynamic') > 0 ? `${because('dynamic')} have not enough free` : '',
+    because('silent') > 0 ? `${because('silent')} did not answer` : '',
+    takenCount > 0 ? `${takenCount} run one of its units` : '',
+    unwillingCount > 0 ? `${unwillingCount} would not confirm it` : '',
+    badCount > 0 ? `${badCount} avoided, where jobs have failed or that it was to leave` : '',
+  ]
+  return parts.filter((part) => part !== '').join('; ')
+}
 
 /** What a node that preempts says of itself: jobs of a higher priority than this can have room made there. */
 export const PREEMPTS_ATTRIBUTE = 'PreemptsAbove'

@@ -1,2 +1,3 @@
-export { startOf, UnitHost } from './unit-host.ts'
+export { UnitHost } from './unit-host.ts'
 export { isPassing } from './unit-publisher.ts'
+export { startOf } from './unit-record.ts'

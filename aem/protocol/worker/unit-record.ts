@@ -90,3 +90,13 @@ export class UnitRecord {
     })
   }
 }
+
+/** When its process began, in Unix time. */
+export function startOf({ news }: UnitRecord): number | undefined {
+  return news.find(({ type }) => type === 'started')?.atMs
+}
+
+/** When something was that a log has in Unix time; now, where it has not been yet. */
+export function steadyMs({ nowMs, wallMs }: Pick<Runtime, 'nowMs' | 'wallMs'>, atMs = Infinity): number {
+  return nowMs - Math.max(0, wallMs - atMs)
+}

@@ -1,5 +1,5 @@
 export { ExecSessions } from './exec-sessions.ts'
-export { Jobs, type Asking, type Wish } from './jobs.ts'
+export { Jobs, type Asking } from './jobs.ts'
 export { Watch } from './top.ts'
 export { recordsIn, UsageAccounts } from './usage.ts'
 export { WhyNot } from './why.ts'

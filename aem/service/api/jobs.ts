@@ -6,6 +6,7 @@ import { listOutputs, openOutput, Patterns, readOutput, requireKept, type BackEn
 import {
   elementReader,
   isJobId,
+  JOB_ACTIONS,
   ownUnits,
   parseElementId,
   publicEvent,
@@ -14,6 +15,7 @@ import {
   unitIdOf,
   type Boards,
   type CheckStatement,
+  type JobAction,
   type JobEvent,
   type JobId,
   type JobService,
@@ -98,23 +100,6 @@ export interface JobsDependencies {
   /** Whether files of volumes can be used from here. */
   readonly hasVolumes: boolean
 }
-
-export type Wish =
-  | 'cancel'
-  | 'hold'
-  | 'release'
-  | 'suspend'
-  | 'resume'
-  | 'signal'
-  | 'event'
-  | 'resize'
-  | 'modify'
-  | 'checkpoint'
-  | 'migrate'
-  | 'restart'
-
-/** Those that leave a job as it is that has ended. */
-const HARMLESS_WISHES: ReadonlySet<Wish> = new Set(['cancel', 'release', 'resume'])
 
 /** One unit of a job: of its last attempt where none is given. */
 export interface UnitAt {
@@ -288,15 +273,15 @@ export class Jobs {
   }
 
   /** What the owner of a job wants of it, signed. */
-  async wish(what: Wish, prefix: string, statement: Uint8Array, asking: Asking): Promise<Job> {
+  async wish(what: JobAction, prefix: string, statement: Uint8Array, asking: Asking): Promise<Job> {
     const { service } = this.#dependencies
     const place = await this.#place(prefix, asking)
     if (place.controller === undefined && !service.view(submittedIdOf(place.id))) {
       const past = await service.find(place.id)
-      if (!HARMLESS_WISHES.has(what)) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
+      if (!JOB_ACTIONS[what].isNoOpWhenArchived) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
       return publicJob(past)
     }
-    if (place.controller === undefined) return ownJob(await service[what](place.id, decodeStatement(statement)))
+    if (place.controller === undefined) return ownJob(await service.perform(what, place.id, decodeStatement(statement)))
     const response = await this.#dependencies.elsewhere.ask(place.id, `/jobs/${place.id}/${what}`, {
       method: 'POST',
       headers: { 'content-type': 'application/cbor' },

@@ -3,8 +3,7 @@ import { patternsFault } from '../../execution/index.ts'
 import {
   jobIdOf,
   malformedJob,
-  readSubmission,
-  SUBMIT_ACTION,
+  VerifiedSubmission,
   volumesOf,
   type Boards,
   type CheckStatement,
@@ -33,9 +32,9 @@ export interface SubmitDependencies {
 export async function submitJob(form: SubmittedForm, dependencies: SubmitDependencies): Promise<JobView> {
   const { service, inputs, check, crypto } = dependencies
   const jobId = jobIdOf(form.statement, crypto)
-  // Checked before a byte is kept; whether it is new is asked where it takes effect, since that may be asked only once.
-  const { body } = check(form.statement, SUBMIT_ACTION, { fresh: false })
-  const { inputs: files, controller: home, description } = readSubmission(body)
+  // Verify before storing anything. The nonce is used up only when the job is accepted.
+  const verified = VerifiedSubmission.verify(form.statement, check)
+  const { inputs: files, controller: home, description } = verified.submission
   const [volume] = volumesOf(description)
   if (volume !== undefined && !dependencies.hasVolumes)
     throw new RoostError(
@@ -46,12 +45,12 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
       },
     )
   requireFeasible(description)
-  const submitted = await service.submitted(form.statement)
+  const submitted = await service.submitted(verified)
   if (submitted) return submitted
   await inputs.write(jobId, files, bytesByName(files, form))
   if (files.length > 0) await spread(form, home, dependencies)
   try {
-    return await service.submit(form.statement)
+    return await service.submit(verified)
   } catch (thrown) {
     const error = asRoostError(thrown)
     // Where it may have been taken on all the same it keeps its files: a sweep at the next start settles it.
@@ -87,8 +86,7 @@ export async function copyInputs(
   { inputs, check, crypto }: Pick<SubmitDependencies, 'inputs' | 'check' | 'crypto'>,
   permit: (home: PeerId) => void,
 ): Promise<void> {
-  const { body } = check(form.statement, SUBMIT_ACTION, { fresh: false })
-  const { inputs: files, controller } = readSubmission(body)
+  const { inputs: files, controller } = VerifiedSubmission.verify(form.statement, check).submission
   permit(controller)
   await inputs.write(jobIdOf(form.statement, crypto), files, bytesByName(files, form))
 }

@@ -1,5 +1,5 @@
 export { Controllers } from './controller-client.ts'
+export { unreachedNode, type Coverage } from './coverage.ts'
 export { JobRecords } from './directory-publisher.ts'
 export { fileAnswer, peerFile, type WantedPart } from './peer-file.ts'
 export { JobsElsewhere } from './remote-jobs.ts'
-export { unreachedNode, type Coverage } from './coverage.ts'

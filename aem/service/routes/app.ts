@@ -2,8 +2,8 @@ import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Context } from 'hono'
 import type { RouteBindings, Routes } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { isJobId, parseUnitId, splitElement } from '../../protocol/index.ts'
-import type { Asking, Jobs, UsageAccounts, Watch, WhyNot, Wish } from '../api/index.ts'
+import { isJobId, parseUnitId, splitElement, type JobAction } from '../../protocol/index.ts'
+import type { Asking, Jobs, UsageAccounts, Watch, WhyNot } from '../api/index.ts'
 import {
   attachableSchema,
   attemptQuerySchema,
@@ -73,7 +73,7 @@ const sessionParameter = {
 }
 
 /** What is signed beside the job, where that is no reason. */
-const BODIES: Partial<Record<Wish, string>> = {
+const BODIES: Partial<Record<JobAction, string>> = {
   signal: 'signal, units?',
   event: 'name, data?',
   resize: 'count? | change? | units?',
@@ -82,7 +82,7 @@ const BODIES: Partial<Record<Wish, string>> = {
   restart: 'checkpoint?',
 }
 
-const wishRoute = <What extends Wish>(what: What, summary: string, done: string) =>
+const wishRoute = <What extends JobAction>(what: What, summary: string, done: string) =>
   createRoute({
     method: 'post',
     path: `/jobs/{id}/${what}`,
@@ -434,7 +434,7 @@ const NDJSON = 'application/x-ndjson'
 
 /** The routes of jobs, relative to `/aem`. Failures are thrown: the daemon's surface answers them. */
 export function jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxCopies, sandboxFiles }: Answering) {
-  const wished = async (what: Wish, context: RouteContext, id: string) =>
+  const wished = async (what: JobAction, context: RouteContext, id: string) =>
     jobs.wish(what, jobPrefix(id), new Uint8Array(await context.req.arrayBuffer()), asking(context))
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.submit, async (context) => context.json(await jobs.submit(context.req.raw, asking(context)), 200))

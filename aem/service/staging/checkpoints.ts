@@ -3,9 +3,8 @@ import type { Log } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type CallEnv, type PeerId } from '../../../overlay/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FetchSaved } from '../../execution/index.ts'
 import {
-  readSubmission,
   savedUnits,
-  SUBMIT_ACTION,
+  VerifiedSubmission,
   type CheckStatement,
   type JobId,
   type JobView,
@@ -73,8 +72,8 @@ export class Checkpoints {
 
   /** The same for another job of its owner that goes on with it, and whose `statement` says so. */
   async past(unit: SavedUnit, statement: Uint8Array, part: WantedPart): Promise<Response> {
-    const { owner, body } = this.#dependencies.check(decodeStatement(statement), SUBMIT_ACTION, { fresh: false })
-    const { job, checkpoint } = readSubmission(body).description.checkpoint?.from ?? {}
+    const { owner, submission } = VerifiedSubmission.verify(decodeStatement(statement), this.#dependencies.check)
+    const { job, checkpoint } = submission.description.checkpoint?.from ?? {}
     const isAsked = job === unit.jobId && checkpoint === unit.checkpoint
     if (!isAsked || this.#requireView(unit.jobId).owner !== owner)
       throw new RoostError('DENIED', `what was saved of job ${unit.jobId} is for its owner's jobs that name it`)

@@ -1,12 +1,6 @@
 import type { GridFiles } from '../../../overlay/contract/index.ts'
 import type { PeerId, Plain } from '../../../overlay/index.ts'
-import {
-  readSubmission,
-  SUBMIT_ACTION,
-  volumeInputsOf,
-  type CheckStatement,
-  type JobInputs,
-} from '../../protocol/index.ts'
+import { VerifiedSubmission, volumeInputsOf, type CheckStatement, type JobInputs } from '../../protocol/index.ts'
 
 /** Inputs of one job that are looked for: the others of so many lie where they lie. */
 const INPUTS_COUNT_MAX = 4
@@ -14,8 +8,8 @@ const INPUTS_COUNT_MAX = 4
 /** Which nodes have the files with which a job begins, and which are to have them too. */
 export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
   const inputsOf = (statement: NonNullable<Plain>) => {
-    const { owner, body } = check(statement, SUBMIT_ACTION, { fresh: false })
-    const { description, loans = [] } = readSubmission(body)
+    const { owner, submission } = VerifiedSubmission.verify(statement, check)
+    const { description, loans = [] } = submission
     return volumeInputsOf(description)
       .slice(0, INPUTS_COUNT_MAX)
       .map(({ volume, path }) => {

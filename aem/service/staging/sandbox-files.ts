@@ -1,9 +1,8 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { openFile, type BackEnd, type SandboxSource } from '../../execution/index.ts'
 import {
-  readSubmission,
   sandboxFileOf,
-  SUBMIT_ACTION,
+  VerifiedSubmission,
   type CheckStatement,
   type SandboxFile,
   type UnitId,
@@ -47,8 +46,8 @@ export class SandboxFiles {
     const { launcher, check } = this.#dependencies
     const { work } = launcher.directoryOf(unitId)
     const order = launcher.orderOf(unitId)!
-    const { owner, body } = check(decodeStatement(statement), SUBMIT_ACTION, { fresh: false })
-    const isAsked = (readSubmission(body).description.stage.from ?? []).some(({ url }) => {
+    const { owner, submission } = VerifiedSubmission.verify(decodeStatement(statement), check)
+    const isAsked = (submission.description.stage.from ?? []).some(({ url }) => {
       const asked = sandboxFileOf(url)
       return asked?.job === order.jobId && asked.unit === order.index && asked.path === path
     })

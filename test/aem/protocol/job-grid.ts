@@ -20,6 +20,7 @@ import {
   type CheckStatement,
   type FeedSource,
   type FinalState,
+  type JobAction,
   type JobEvent,
   type JobId,
   type JobPorts,
@@ -31,7 +32,6 @@ import {
   type UnitExit,
   type UnitId,
 } from '../../../aem/protocol/index.ts'
-import type { Wish } from '../../../aem/service/api/jobs.ts'
 import { Simulation, uniformLatency, type NodeHost } from '../../../sim/engine/index.ts'
 import { GridBoards, type BoardBugs } from './grid-boards.ts'
 import { Machine, type MachineBugs } from '../../../sim/jobs/index.ts'
@@ -236,15 +236,14 @@ export class JobGrid {
     this.#homes.set(jobId, at)
     if (how.key !== undefined) this.keys.set(jobId, how.key)
     this.sim.act(0, () => {
-      this.#holderOf(at)
-        ?.submit(statement)
-        .then(
-          ({ id }) => {
-            this.acknowledged.set(id, at)
-            if (watched && !this.feeds.has(id)) this.sim.act(how.lateMs ?? 0, () => this.#watch(id, at, how))
-          },
-          () => undefined,
-        )
+      const service = this.#holderOf(at)
+      service?.submit(service.verify(statement)).then(
+        ({ id }) => {
+          this.acknowledged.set(id, at)
+          if (watched && !this.feeds.has(id)) this.sim.act(how.lateMs ?? 0, () => this.#watch(id, at, how))
+        },
+        () => undefined,
+      )
     })
     return jobId
   }
@@ -264,11 +263,11 @@ export class JobGrid {
   }
 
   /** The user's signed word about a job that was submitted at a node. */
-  sign(wish: Wish, jobId: JobId, at: PeerId, more: Readonly<Record<string, Plain>> = {}): void {
+  sign(wish: JobAction, jobId: JobId, at: PeerId, more: Readonly<Record<string, Plain>> = {}): void {
     const statement = this.statement(`job.${wish}`, { jobId, ...more })
     this.sim.act(0, () => {
       this.#holderOf(at)
-        ?.[wish](jobId, statement)
+        ?.perform(wish, jobId, statement)
         .catch(() => undefined)
     })
   }

@@ -28,7 +28,7 @@ async function runningJob(options: {
   await reached(grid, () => states(grid, id) === 'running running')
   const resize = (size: Record<string, unknown>): Promise<JobView> => {
     const statement = grid.statement('job.resize', { jobId: id, ...size } as never)
-    return grid.sim.converse(() => grid.services.get(home)!.resize(id, statement), 20_000)
+    return grid.sim.converse(() => grid.services.get(home)!.perform('resize', id, statement), 20_000)
   }
   return { grid, home, id, resize }
 }
@@ -123,9 +123,13 @@ test('the same wish is heard once, and a size that makes no sense is refused', a
   const { grid, home, id, resize } = await runningJob({ seed: 5, machineCount: 4 })
   const service = grid.services.get(home)!
   const ask = (jobId: string, body: object, signer?: string): Promise<JobView> =>
-    grid.sim.converse(() => service.resize(jobId, grid.statement('job.resize', { jobId, ...body }, signer)), 20_000)
+    grid.sim.converse(
+      () => service.perform('resize', jobId, grid.statement('job.resize', { jobId, ...body }, signer)),
+      20_000,
+    )
   const statement = grid.statement('job.resize', { jobId: id, change: 1 })
-  for (let times = 0; times < 3; times++) await grid.sim.converse(() => service.resize(id, statement), 20_000)
+  for (let times = 0; times < 3; times++)
+    await grid.sim.converse(() => service.perform('resize', id, statement), 20_000)
   expect(grid.logOf(id)!.filter(({ type }) => type === 'resized')).toHaveLength(1)
   await reached(grid, () => states(grid, id) === 'running running running')
   for (const size of [{ count: 0 }, { change: -3 }, { units: [0, 1, 2] }, { units: [7] }, { change: 998 }])
@@ -161,7 +165,7 @@ test('a controller is killed once, at every moment of a resize: what is asked ag
     const { grid, home, id } = await runningJob({ seed: 7, machineCount: 4 })
     for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 10 })
     const statement = grid.statement('job.resize', { jobId: id, change: 1 })
-    const ask = async (): Promise<unknown> => grid.services.get(home)?.resize(id, statement)
+    const ask = async (): Promise<unknown> => grid.services.get(home)?.perform('resize', id, statement)
     grid.sim.act(0, () => void ask().catch(() => undefined))
     const before = grid.sim.counts.events
     await grid.sim.until(() => grid.sim.counts.events === before + moment, 5_000)

@@ -133,7 +133,7 @@ test('an owner has it begin anew with an earlier one', async () => {
   await until(grid, () => grid.view(id)?.checkpoints?.kept.length === 3)
   const restart = (checkpoint: number): Promise<unknown> =>
     grid.sim.converse(
-      () => grid.services.get(home)!.restart(id, grid.statement('job.restart', { jobId: id, checkpoint })),
+      () => grid.services.get(home)!.perform('restart', id, grid.statement('job.restart', { jobId: id, checkpoint })),
       20_000,
     )
   await expect(restart(7)).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('1, 2, 3') })
@@ -146,7 +146,7 @@ test('an owner has it begin anew with an earlier one', async () => {
 test('a job that did not say that it can go on from a checkpoint has none', async () => {
   const { grid, home, id } = await running(9, { run: 'exit 85 in 60000', checkpoint: false })
   const wish = grid.sim.converse(
-    () => grid.services.get(home)!.checkpoint(id, grid.statement('job.checkpoint', { jobId: id })),
+    () => grid.services.get(home)!.perform('checkpoint', id, grid.statement('job.checkpoint', { jobId: id })),
     20_000,
   )
   await expect(wish).rejects.toMatchObject({ code: 'CONFLICT' })

@@ -23,7 +23,7 @@ test('no element is released alone: that would release them all', async () => {
   await grid.sim.run(1_000)
   const element = elementIdOf(array, 1)
   const statement = grid.statement('job.release', { jobId: element })
-  const released = grid.sim.converse(() => grid.services.get(home)!.release(element, statement), 20_000)
+  const released = grid.sim.converse(() => grid.services.get(home)!.perform('release', element, statement), 20_000)
   await expect(released).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PLACING_COUNT_MAX } from '../../../../aem/protocol/controller/controller.ts'
+import { PLACING_COUNT_MAX } from '../../../../aem/protocol/controller/wait-queue.ts'
 import type { JobEvent, JobId } from '../../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
@@ -154,7 +154,7 @@ test('a node that was away while the board got other members and another control
   // Otherwise the controller would come to it by itself, with the next attempt.
   await grid.sim.converse(() => {
     const statement = { action: 'job.cancel', body: { jobId }, signer: USER }
-    return grid.nodes.services.get(grid.controller!)!.cancel(jobId, statement)
+    return grid.nodes.services.get(grid.controller!)!.perform('cancel', jobId, statement)
   }, 5_000)
   await grid.sim.run(5_000)
   grid.restart(grid.worker)

@@ -63,7 +63,7 @@ class Grid {
 
   async wish(what: 'hold' | 'release', jobId: JobId): Promise<void> {
     const statement = { action: `job.${what}`, body: { jobId }, signer: USER }
-    await this.sim.converse(() => this.controller[what](jobId, statement), 5_000)
+    await this.sim.converse(() => this.controller.perform(what, jobId, statement), 5_000)
   }
 
   /** The numbers of the machines in whose queues a job waits. */

@@ -8,11 +8,12 @@ import {
   seededRng,
   type PeerId,
 } from '../../../../overlay/index.ts'
-import type { JobInputs, JobEvent, JobReply, JobRequest } from '../../../../aem/protocol/index.ts'
-import { readDescription } from '../../../../aem/protocol/spec/description.ts'
-import { JobRecord } from '../../../../aem/protocol/log/controlled-job.ts'
-import { Placer, whereOf } from '../../../../aem/protocol/placement/placer.ts'
 import { VACANCY_MS } from '../../../../aem/protocol/base/timing.ts'
+import type { JobEvent, JobInputs, JobReply, JobRequest } from '../../../../aem/protocol/index.ts'
+import { JobRecord } from '../../../../aem/protocol/log/controlled-job.ts'
+import { whereOf } from '../../../../aem/protocol/placement/node-query.ts'
+import { Placer } from '../../../../aem/protocol/placement/placer.ts'
+import { readDescription } from '../../../../aem/protocol/spec/description.ts'
 import { JobGrid } from '../job-grid.ts'
 
 const nodeOf = (letter: string): PeerId => `12D3KooWJ2sZ9LSRm3Hnknode${letter.repeat(27)}`

@@ -1,0 +1,73 @@
+import { RoostError, type Plain, type Runtime } from '../../../overlay/index.ts'
+import { BOARD_STATEMENT_BYTES_MAX, jobIdOf, plainBytes, STATEMENT_BYTES_MAX, type JobId } from '../base/index.ts'
+import type { JobOptions } from '../controller/index.ts'
+import { keyOf, type PastJobs } from '../log/index.ts'
+import type { JobView, VerifiedSubmission } from '../model/index.ts'
+import type { ControllerSet } from './controller-set.ts'
+
+/** Deduplicates verified submissions and hands new ones to the controller for their origin. */
+export class SubmissionIntake {
+  readonly #runtime: Pick<Runtime, 'self' | 'crypto'>
+  readonly #controllers: ControllerSet
+  readonly #past: PastJobs
+  readonly #options: JobOptions
+  /** Submissions that used their nonce but could not be written to the log. The client may send them again. */
+  readonly #retryable = new Set<JobId>()
+
+  constructor(
+    runtime: Pick<Runtime, 'self' | 'crypto'>,
+    controllers: ControllerSet,
+    past: PastJobs,
+    options: JobOptions,
+  ) {
+    this.#runtime = runtime
+    this.#controllers = controllers
+    this.#past = past
+    this.#options = options
+  }
+
+  async submit(verified: VerifiedSubmission): Promise<JobView> {
+    const { statement, submission } = verified
+    requireShort(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
+    const jobId = jobIdOf(statement, this.#runtime.crypto)
+    const existing = this.#findControlled(jobId, verified)
+    if (existing) return existing
+    // These checks come before the nonce is used, because a submission that fails them may be sent again.
+    const { controller, tenure } = this.#controllers.requireHome(submission.controller, this.#runtime.self)
+    if (tenure.mandate) requireShort(statement, BOARD_STATEMENT_BYTES_MAX)
+    if (!this.#retryable.has(jobId)) verified.consumeNonce()
+    this.#retryable.add(jobId)
+    if (this.#retryable.size > CHECKED_COUNT_MAX) this.#retryable.delete(this.#retryable.keys().next().value!)
+    const view = await controller.jobs.accept(jobId, verified)
+    this.#retryable.delete(jobId)
+    return view
+  }
+
+  async submitted(verified: VerifiedSubmission): Promise<JobView | undefined> {
+    const { crypto } = this.#runtime
+    const jobId = jobIdOf(verified.statement, crypto)
+    return this.#findControlled(jobId, verified) ?? this.#past.submitted(jobId, verified, crypto)
+  }
+
+  /** Looks for a job with the same id or idempotency key among the jobs that this node controls. */
+  #findControlled(jobId: JobId, verified: VerifiedSubmission): JobView | Promise<JobView> | undefined {
+    for (const controller of this.#controllers.ready()) {
+      const submitted = controller.jobs.submitted(jobId)
+      if (submitted) return submitted
+    }
+    if (keyOf(verified) === undefined) return undefined
+    const held = this.#controllers.get(verified.submission.controller)
+    return held?.isReady ? held.controller.jobs.keyed(verified) : undefined
+  }
+}
+
+function requireShort(statement: NonNullable<Plain>, bytesMax: number): void {
+  if (plainBytes(statement, bytesMax) > bytesMax)
+    throw new RoostError('JOB_MALFORMED', `a signed job has at most ${bytesMax} bytes`, {
+      data: { path: [] },
+      hint: 'put the program into a file and stage it in',
+    })
+}
+
+/** Submissions that failed for want of a disk or a group; the oldest is forgotten first, and then has to be signed anew. */
+const CHECKED_COUNT_MAX = 1_000

@@ -1,0 +1,246 @@
+import { RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
+import {
+  JOB_ACTIONS,
+  nextCheckpoint,
+  readEvent,
+  readMigration,
+  readModification,
+  readRestart,
+  readSignal,
+  readWish,
+  restarted,
+  signedNameOf,
+  type JobAction,
+} from '../actions/index.ts'
+import { jobIdOf, submittedIdOf, type JobId } from '../base/index.ts'
+import type { Decision, JobRecord } from '../log/index.ts'
+import {
+  countOf,
+  isFinal,
+  isGoingOn,
+  isRunning,
+  jobNotFound,
+  readSize,
+  type JobView,
+  type UnitView,
+} from '../model/index.ts'
+import type { Placer } from '../placement/index.ts'
+import { isStopping, type JobWorld } from '../ports/index.ts'
+import type { ControllerPorts } from './controller-ports.ts'
+import { appendSentEvent, resizeJob } from './job-changes.ts'
+import type { JobTable } from './job-table.ts'
+
+/** A request whose signature and ownership have been checked. */
+interface AuthorisedAction {
+  /** The job or array element that the request names. */
+  readonly jobId: JobId
+  /** The submitted job: for an element, its array. */
+  readonly owned: JobRecord
+  readonly by: string
+  readonly reason: string | undefined
+  readonly body: Plain
+  readonly statement: NonNullable<Plain>
+  /** Identifies the request across retries. */
+  readonly requestId: JobId
+}
+
+/** Carries out the actions of `JOB_ACTIONS`, with one method per action. */
+export class ActionHandler {
+  readonly #world: JobWorld
+  readonly #ports: ControllerPorts
+  readonly #table: JobTable
+  readonly #placer: Placer
+
+  constructor(world: JobWorld, ports: ControllerPorts, table: JobTable, placer: Placer) {
+    this.#world = world
+    this.#ports = ports
+    this.#table = table
+    this.#placer = placer
+  }
+
+  /** Authorises a signed request and applies it. The change is durable when the promise resolves. */
+  perform(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
+    return this[action](this.#authorise(action, jobId, statement))
+  }
+
+  protected async cancel({
+    jobId,
+    owned: job,
+    by,
+    reason = 'cancelled by its owner',
+  }: AuthorisedAction): Promise<JobView> {
+    if (jobId !== job.id)
+      return (await this.#table.arrayRun(job.id)?.cancel(jobId, { by, reason })) ?? this.#table.pastElement(jobId)
+    await job.append((view) =>
+      isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason },
+    )
+    job.wakeAll()
+    return job.view
+  }
+
+  protected async hold({ jobId, owned: job, by, reason = 'by its owner' }: AuthorisedAction): Promise<JobView> {
+    if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is held with its array, not alone')
+    await job.append((view) => (isHoldable(view) ? { type: 'held', by, reason } : undefined))
+    if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} does not wait: it is ${job.view.state}`)
+    for (const one of [job, ...this.#table.under(job, jobId)]) one.placing.poke()
+    return job.view
+  }
+
+  protected async release({ jobId, owned: job, by }: AuthorisedAction): Promise<JobView> {
+    if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is released with its array, not alone')
+    await job.append((view) => (view.held && !isFinal(view.state) ? { type: 'released', by } : undefined))
+    for (const one of [job, ...this.#table.under(job, jobId)]) one.placing.poke()
+    return job.view
+  }
+
+  /** Of an array those of its elements that run. */
+  protected async suspend({ jobId, owned, by, reason = 'by its owner' }: AuthorisedAction): Promise<JobView> {
+    for (const job of this.#requireRunning(owned, jobId)) {
+      const isNew = await job.append((view) =>
+        isRunning(view) && !view.suspension?.isOn ? { type: 'suspended', by, reason } : undefined,
+      )
+      if (isNew) job.wakeAll()
+    }
+    return this.#table.find(jobId)
+  }
+
+  protected async resume({ jobId, owned, by }: AuthorisedAction): Promise<JobView> {
+    for (const job of this.#table.under(owned, jobId)) {
+      const isNew = await job.append((view) =>
+        isRunning(view) && view.suspension?.isOn ? { type: 'resumed', by } : undefined,
+      )
+      if (isNew) job.wakeAll()
+    }
+    return this.#table.find(jobId)
+  }
+
+  /**
+   * Sends a signal to the units that run, or to some of them: all have it when this resolves. `PEER_UNREACHABLE` where a node did not answer: the
+   * others have it.
+   */
+  protected async signal({ jobId, requestId: wish, owned, by, body }: AuthorisedAction): Promise<JobView> {
+    const { signal, units: wanted } = readSignal(body)
+    const silent: PeerId[] = []
+    const isMeant = ({ index, state }: UnitView): boolean =>
+      state === 'running' && (wanted === undefined || wanted.includes(index))
+    const jobs = this.#requireRunning(owned, jobId)
+    if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isMeant)))
+      throw new RoostError('CONFLICT', `job ${jobId} has no unit ${wanted.join(' or ')} that runs`)
+    for (const job of jobs) {
+      const units: number[] = []
+      const tell = async ({ index, unitId, node }: UnitView): Promise<void> => {
+        try {
+          const reply = await this.#world.ask(node!, { type: 'signal', unitId: unitId!, signal, wish })
+          if (reply.type === 'noted') units.push(index)
+        } catch (thrown) {
+          if (isStopping(thrown)) throw thrown
+          silent.push(node!)
+        }
+      }
+      await Promise.all(job.view.units.filter(isMeant).map(tell))
+      const told = units.toSorted((one, other) => one - other)
+      await job.append((view) =>
+        isFinal(view.state) || told.length === 0 ? undefined : { type: 'signalled', by, signal, units: told },
+      )
+    }
+    if (silent.length > 0)
+      throw new RoostError('PEER_UNREACHABLE', `${silent.join(', ')} did not say whether the signal has arrived`, {
+        certain: false,
+      })
+    return this.#table.find(jobId)
+  }
+
+  /** Writes an event of its owner into the log of a job, or of each element of an array that has begun: whoever listens has it from there. */
+  protected async event({ jobId, owned, by, body }: AuthorisedAction): Promise<JobView> {
+    const happening = { type: 'sent', by, ...readEvent(body) } as const
+    const jobs = this.#table.under(owned, jobId).filter(({ view }) => !isFinal(view.state))
+    if (jobs.length === 0)
+      throw new RoostError('CONFLICT', `nothing of job ${jobId} listens: it has ended, or not begun`)
+    for (const job of jobs) {
+      const refusal = await appendSentEvent(job, happening)
+      if (refusal !== undefined) throw new RoostError('CONFLICT', refusal)
+    }
+    return this.#table.find(jobId)
+  }
+
+  /** Gives a running job another size, for its owner: in its log when this resolves. The same wish again changes nothing. */
+  protected async resize({ requestId: wish, owned, by, body }: AuthorisedAction): Promise<JobView> {
+    await resizeJob(owned, readSize(body), { by, wish })
+    return owned.view
+  }
+
+  /** Gives a reservation another time, for its owner: all of its nodes have it when this resolves. `CONFLICT` where it stays as it is. */
+  protected async modify({ jobId, statement, owned: job, body }: AuthorisedAction): Promise<JobView> {
+    const { reserved } = readModification(body)
+    if (!job.view.reserved || !isGoingOn(job.view))
+      throw new RoostError('CONFLICT', `${jobId} is no reservation that is confirmed: it is ${job.view.state}`)
+    const reason = await this.#placer.move(job, { reserved, statement })
+    if (reason !== undefined) throw new RoostError('CONFLICT', reason)
+    job.wakeAll()
+    return job.view
+  }
+
+  /** Has the units of a running job saved, for its owner. */
+  protected async checkpoint({ jobId, owned, by, reason = 'its owner wants one' }: AuthorisedAction): Promise<JobView> {
+    return this.#change(owned, jobId, (view) => nextCheckpoint(view, { reason, by }))
+  }
+
+  /** The same, and has it go on elsewhere. */
+  protected async migrate({
+    jobId,
+    owned,
+    by,
+    body,
+    reason = 'its owner moves it',
+  }: AuthorisedAction): Promise<JobView> {
+    const wish = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
+    return this.#change(owned, jobId, (view) => nextCheckpoint(view, wish))
+  }
+
+  /** Has it begin anew with a checkpoint that it has. */
+  protected async restart({ jobId, owned, body }: AuthorisedAction): Promise<JobView> {
+    const { checkpoint } = readRestart(body)
+    return this.#change(owned, jobId, (view) => restarted(view, checkpoint))
+  }
+
+  #authorise(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): AuthorisedAction {
+    const { appliesToReservations, isApplied } = JOB_ACTIONS[action]
+    const owned = this.#table.get(submittedIdOf(jobId))
+    if (!owned) throw jobNotFound(jobId)
+    const requestId = jobIdOf(statement, this.#world.runtime.crypto)
+    const view = this.#table.view(jobId)
+    const isRetry = view !== undefined && isApplied?.(view, requestId) === true
+    const { owner: by, body } = this.#ports.check(statement, signedNameOf(action), { fresh: !isRetry })
+    const signed = readWish(body)
+    if (signed.jobId !== jobId) throw new RoostError('DENIED', 'what was signed is about another job')
+    if (by !== owned.view.owner) throw new RoostError('DENIED', `job ${jobId} belongs to another user`)
+    if (owned.view.reserved && !appliesToReservations)
+      throw new RoostError(
+        'CONFLICT',
+        `${jobId} is a reservation: it is modified and cancelled, and runs nothing itself`,
+      )
+    return { jobId, owned, by, reason: signed.reason, body, statement, requestId }
+  }
+
+  /** Writes down what is wanted of a job that runs, or of each element of an array that does. */
+  async #change(owned: JobRecord, jobId: JobId, decide: Decision): Promise<JobView> {
+    for (const job of this.#requireRunning(owned, jobId)) if (await job.append(decide)) job.wakeAll()
+    return this.#table.find(jobId)
+  }
+
+  #requireRunning(owned: JobRecord, jobId: JobId): readonly JobRecord[] {
+    const running = this.#table.under(owned, jobId).filter(({ view }) => isRunning(view))
+    if (running.length === 0)
+      throw new RoostError(
+        'CONFLICT',
+        `job ${jobId} does not run: it is ${(this.#table.view(jobId) ?? owned.view).state}`,
+      )
+    return running
+  }
+}
+
+/** Whether it, or an element of it, waits for nodes and has none. */
+function isHoldable(view: JobView): boolean {
+  const isWaiting = view.array ? countOf(view.array, 'queued') > 0 : view.placement === 'none'
+  return isWaiting && !isFinal(view.state) && !view.cancelling && !view.held
+}

@@ -1,0 +1,233 @@
+import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { EVENTS_COUNT_MAX, parseElementId, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../base/index.ts'
+import { JobRecord, keyOf, Keys, PastElements } from '../log/index.ts'
+import {
+  isFinal,
+  isUnplaced,
+  jobNotFound,
+  positionOf,
+  type CheckedStatement,
+  type JobEvent,
+  type JobView,
+  type VerifiedSubmission,
+} from '../model/index.ts'
+import { inBackground, surely, type JobWorld, type Tenure } from '../ports/index.ts'
+import { ArrayRun } from './array-run.ts'
+import type { ControllerPorts } from './controller-ports.ts'
+import { EndedJobs } from './ended-jobs.ts'
+
+/** The most jobs that a controller keeps. Beyond it the one that ended first goes; with none ended a submission is `BUSY`. */
+export const JOBS_COUNT_MAX = 10_000
+
+/** Holds the jobs of one controller in memory: loads them from the log, accepts new ones, and evicts finished ones. */
+export class JobTable {
+  readonly #world: JobWorld
+  readonly #ports: ControllerPorts
+  readonly #tenure: Tenure
+  readonly #drive: (job: JobRecord) => Promise<void>
+  readonly #jobs = new Map<JobId, JobRecord>()
+  /** Arrays that have not ended. */
+  readonly #arrays = new Map<JobId, ArrayRun>()
+  readonly #pastElements = new PastElements()
+  readonly #keys: Keys
+  /** Submissions whose first event is being written. */
+  readonly #accepting = new Map<JobId, Promise<JobView>>()
+  /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
+  readonly #unplaced = new Set<JobId>()
+  /** Those that have nodes and no end. */
+  readonly #placed = new Set<JobId>()
+  readonly #ended = new EndedJobs()
+
+  constructor(world: JobWorld, ports: ControllerPorts, tenure: Tenure, drive: (job: JobRecord) => Promise<void>) {
+    this.#world = world
+    this.#ports = ports
+    this.#tenure = tenure
+    this.#drive = drive
+    this.#keys = new Keys(world.runtime.crypto)
+  }
+
+  /** Takes up the jobs of an earlier life, before anything is answered. */
+  async recover(): Promise<void> {
+    const logs: (readonly JobEvent[])[] = []
+    for (const jobId of await this.#ports.jobs.list()) {
+      const log = await this.#ports.jobs.read(jobId, 1)
+      if (log.length > 0) logs.push(log)
+    }
+    logs.sort(([one], [other]) => one!.atMs - other!.atMs)
+    for (const log of logs) this.#keep(log)
+  }
+
+  get queuedCount(): number {
+    return this.#unplaced.size
+  }
+
+  /** Returns a submitted job or array. To look up array elements too, use `record`. */
+  get(jobId: JobId): JobRecord | undefined {
+    return this.#jobs.get(jobId)
+  }
+
+  all(): Iterable<JobRecord> {
+    return this.#jobs.values()
+  }
+
+  arrayRun(jobId: JobId): ArrayRun | undefined {
+    return this.#arrays.get(jobId)
+  }
+
+  dropArrayRun(jobId: JobId): void {
+    this.#arrays.delete(jobId)
+  }
+
+  /** Wakes the monitor of every unit on this node. */
+  wakeFollowersAt(node: PeerId): void {
+    for (const id of this.#placed) this.#jobs.get(id)!.wakeFollowersAt(node)
+    for (const array of this.#arrays.values()) for (const element of array.active) element.wakeFollowersAt(node)
+  }
+
+  record(jobId: JobId): JobRecord | undefined {
+    return this.#jobs.get(jobId) ?? this.#arrays.get(submittedIdOf(jobId))?.element(jobId)
+  }
+
+  /** The job whose attempt has this unit on that node. */
+  withUnit(unitId: UnitId, node: PeerId): JobRecord | undefined {
+    const { jobId, index } = parseUnitId(unitId)!
+    const job = this.record(jobId)
+    const unit = job?.view.units[index]
+    return unit?.unitId === unitId && unit.node === node ? job : undefined
+  }
+
+  /** What is meant by a job: of an array each element that has begun and not ended. */
+  under(owned: JobRecord, jobId: JobId): readonly JobRecord[] {
+    if (!owned.view.array) return [owned]
+    const active = [...(this.#arrays.get(owned.id)?.active ?? [])]
+    return jobId === owned.id ? active : active.filter(({ id }) => id === jobId)
+  }
+
+  /** A job, an array, or an element of one that is under way. */
+  view(jobId: JobId): JobView | undefined {
+    return this.record(jobId)?.view
+  }
+
+  /** The same of every element, whatever has become of it. */
+  async find(jobId: JobId): Promise<JobView> {
+    return this.view(jobId) ?? this.pastElement(jobId)
+  }
+
+  async pastElement(jobId: JobId): Promise<JobView> {
+    const array = this.view(submittedIdOf(jobId))
+    const element = parseElementId(jobId)?.element
+    if (!array?.array || element === undefined || positionOf(array.array, element) === undefined)
+      throw jobNotFound(jobId)
+    return this.#pastElements.view(array, jobId, () => this.#ports.jobs.read(array.id, 1))
+  }
+
+  /** In the order in which they were accepted. */
+  views(): JobView[] {
+    return [...this.#jobs.values()].map((job) => job.view)
+  }
+
+  async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
+    const job = this.#jobs.get(jobId)
+    if (!job) throw jobNotFound(jobId)
+    const { lastNumber } = job.view
+    if (fromNumber > lastNumber) return []
+    const events = await this.#ports.jobs.read(jobId, fromNumber)
+    // The store may hold more, of which its keeper does not know yet whether it landed.
+    return events.filter((event) => event.number <= lastNumber).slice(0, EVENTS_COUNT_MAX)
+  }
+
+  /** A job that was submitted before, or is being accepted. */
+  submitted(jobId: JobId): JobView | Promise<JobView> | undefined {
+    return this.#jobs.get(jobId)?.view ?? this.#accepting.get(jobId)
+  }
+
+  /** The job that was submitted under the key of this statement, or is being accepted; `CONFLICT` where that was another one. */
+  keyed(checked: CheckedStatement): JobView | Promise<JobView> | undefined {
+    const jobId = this.#keys.find(checked)
+    return jobId === undefined ? undefined : this.submitted(jobId)
+  }
+
+  /** Accepts a job whose statement was checked and is new: durable when it resolves. */
+  async accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
+    this.#keys.keep(jobId, checked)
+    const accepting = this.#accept(jobId, checked)
+    this.#accepting.set(jobId, accepting)
+    try {
+      return await accepting
+    } finally {
+      this.#accepting.delete(jobId)
+      if (!this.#jobs.has(jobId)) this.#keys.forget(jobId)
+    }
+  }
+
+  async forget(jobId: JobId): Promise<void> {
+    const view = this.view(jobId)
+    if (!view || !isFinal(view.state)) return
+    this.#jobs.delete(jobId)
+    this.#ended.delete(jobId)
+    this.#keys.forget(jobId)
+    await this.#ports.jobs.remove(jobId)
+  }
+
+  async #accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
+    const { owner, body, statement } = checked
+    this.#makeRoom()
+    const event: JobEvent = {
+      type: 'submitted',
+      jobId,
+      owner,
+      controller: this.#tenure.home,
+      body,
+      statement,
+      number: 1,
+      atMs: Math.floor(this.#world.runtime.wallMs),
+    }
+    try {
+      await this.#ports.jobs.append(jobId, [event])
+    } catch (thrown) {
+      // Its key may be used for another statement once it surely stands nowhere.
+      if (keyOf(checked) !== undefined) await surely(this.#world, jobId, () => this.#ports.jobs.remove(jobId))
+      const { code, message, data } = asRoostError(thrown)
+      // Whether it landed shows after the next restart; the same statement sent again is the same job either way.
+      throw new RoostError(code, message, { cause: thrown, certain: false, ...(data && { data }) })
+    }
+    const job = this.#keep([this.#ports.jobs.held?.(jobId, 1) ?? event])
+    this.#ports.onJobEvent?.(event, job.view)
+    inBackground(this.#world, jobId, this.#drive(job))
+    return job.view
+  }
+
+  #makeRoom(): void {
+    if (this.#jobs.size + this.#accepting.size < JOBS_COUNT_MAX) return
+    const { oldest } = this.#ended
+    if (!oldest) throw new RoostError('BUSY', `this node controls ${JOBS_COUNT_MAX} unfinished jobs already`)
+    // Here it is gone at once; nobody has to wait until it is from the disk.
+    inBackground(this.#world, oldest, this.forget(oldest))
+  }
+
+  #keep(events: readonly JobEvent[]): JobRecord {
+    const { runtime, sleep } = this.#world
+    const job = new JobRecord(events, { store: this.#ports.jobs, runtime, sleep, onEvent: this.#onEvent })
+    this.#count(job.view)
+    this.#jobs.set(job.id, job)
+    const [first] = events
+    if (first?.type === 'submitted') this.#keys.keep(job.id, first)
+    if (job.view.array && !isFinal(job.view.state))
+      this.#arrays.set(job.id, new ArrayRun(job, events, { world: this.#world, drive: (one) => this.#drive(one) }))
+    return job
+  }
+
+  readonly #onEvent = (event: JobEvent, view: JobView): void => {
+    this.#count(view)
+    if (event.type === 'ended') this.#ports.ends.ended(view.id)
+    this.#ports.onJobEvent?.(event, view)
+  }
+
+  #count(view: JobView): void {
+    if (isUnplaced(view)) this.#unplaced.add(view.id)
+    else this.#unplaced.delete(view.id)
+    if (view.placement === 'placed' && !isFinal(view.state)) this.#placed.add(view.id)
+    else this.#placed.delete(view.id)
+    if (isFinal(view.state)) this.#ended.add(view.id, view.endedAtMs!)
+  }
+}

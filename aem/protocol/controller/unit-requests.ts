@@ -1,0 +1,101 @@
+import { asRoostError, type PeerId } from '../../../overlay/index.ts'
+import { nextCheckpoint } from '../actions/index.ts'
+import { parseUnitId, shorten } from '../base/index.ts'
+import { isFinal, isUnitWanted, type JobReply, type JobRequest, type JobView } from '../model/index.ts'
+import type { ControllerPorts } from './controller-ports.ts'
+import { appendSentEvent, resizeJob } from './job-changes.ts'
+import type { JobTable } from './job-table.ts'
+import { preempted } from './preemption.ts'
+
+/** Samples of what its units use in the log of one job. */
+export const SAMPLES_COUNT_MAX = 10_000
+
+/**
+ * Handles what workers ask for on behalf of a running unit: lease renewals, resizing, migration, preemption, events
+ * and usage samples.
+ */
+export class UnitRequests {
+  readonly #ports: ControllerPorts
+  readonly #table: JobTable
+
+  constructor(ports: ControllerPorts, table: JobTable) {
+    this.#ports = ports
+    this.#table = table
+  }
+
+  /**
+   * A node asks whether its units may run on. Who has a board to ask asks it first: a lease that is granted by somebody who was taken over would
+   * outlast what his follower waits for.
+   */
+  async renew(from: PeerId, { units }: JobRequest & { type: 'renew' }): Promise<JobReply> {
+    await this.#ports.jobs.requireHeld?.()
+    const areWanted = await Promise.all(
+      units.map((unitId) => {
+        const { jobId, index } = parseUnitId(unitId)!
+        return this.#table.record(jobId)?.renew({ index, unitId, node: from }) ?? false
+      }),
+    )
+    return { type: 'renewed', unwanted: units.filter((_, at) => !areWanted[at]) }
+  }
+
+  /** The same for a program that runs in one of its units. */
+  async unitResize(from: PeerId, { unitId, size, wish }: JobRequest & { type: 'unit-resize' }): Promise<JobReply> {
+    const job = this.#table.withUnit(unitId, from)
+    if (!job) return NO_SUCH_UNIT
+    return this.#answering(() => resizeJob(job, size, { fromUnit: parseUnitId(unitId)!.index, wish }))
+  }
+
+  /** A node that is to be empty asks to have a job go on elsewhere. */
+  async unitMove(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-move' }): Promise<JobReply> {
+    const job = this.#table.withUnit(unitId, from)
+    if (!job) return NO_SUCH_UNIT
+    return this.#answering(async () => {
+      if (await job.append((view) => nextCheckpoint(view, { reason, sequel: 'elsewhere' }))) job.wakeAll()
+    })
+  }
+
+  /** A node wants the room of a unit for a job of a higher priority. */
+  async unitPreempt(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-preempt' }): Promise<JobReply> {
+    const job = this.#table.withUnit(unitId, from)
+    if (!job) return NO_SUCH_UNIT
+    const isWanted = (view: JobView): boolean =>
+      view.units.some((unit) => unit.unitId === unitId && isUnitWanted(view, unit))
+    if (await job.append((view) => (isWanted(view) ? preempted(view, { by: from, reason }) : undefined))) job.wakeAll()
+    return { type: 'noted' }
+  }
+
+  /** The same of a program that runs in one of its units. */
+  async unitEvent(from: PeerId, { unitId, name, data, wish }: JobRequest & { type: 'unit-event' }): Promise<JobReply> {
+    const job = this.#table.withUnit(unitId, from)
+    if (!job) return NO_SUCH_UNIT
+    if (!job.sent.isNew(wish)) return { type: 'noted' }
+    const reason = await appendSentEvent(job, { type: 'sent', fromUnit: parseUnitId(unitId)!.index, name, data })
+    return reason === undefined ? { type: 'noted' } : { type: 'refused', reason }
+  }
+
+  /** What a running unit uses; a job that has been told too often keeps what it has. */
+  async unitSample(from: PeerId, { unitId, usage }: JobRequest & { type: 'unit-sample' }): Promise<JobReply> {
+    const { jobId, index, attempt } = parseUnitId(unitId)!
+    await this.#table.record(jobId)?.append((view) => {
+      const unit = view.units[index]
+      const isRunningThere = unit?.unitId === unitId && unit.node === from && unit.state === 'running'
+      if (isFinal(view.state) || !isRunningThere || (view.sampledCount ?? 0) >= SAMPLES_COUNT_MAX) return undefined
+      return { type: 'sampled', unit: index, node: from, attempt, usage }
+    })
+    return { type: 'noted' }
+  }
+
+  /** `refused` where the job cannot do what is asked of it. */
+  async #answering(work: () => Promise<void>): Promise<JobReply> {
+    try {
+      await work()
+      return { type: 'noted' }
+    } catch (thrown) {
+      const { code, message } = asRoostError(thrown)
+      if (code !== 'CONFLICT') throw thrown
+      return { type: 'refused', reason: shorten(message) }
+    }
+  }
+}
+
+const NO_SUCH_UNIT: JobReply = { type: 'refused', reason: 'that attempt to place the job was given up' }

@@ -1,0 +1,215 @@
+import { asRoostError, Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
+import { HOLD_MS, shorten, unitIdOf } from '../base/index.ts'
+import type { JobRecord } from '../log/index.ts'
+import { absentUnits, lackOf, savedStateOf, type JobReply, type JobRequest } from '../model/index.ts'
+import { inBackground, isStopping, reasonOf, type JobWorld, type Tenure } from '../ports/index.ts'
+import { promisedBytes } from '../spec/index.ts'
+import type { NodeFinder } from './node-finder.ts'
+import type { Confirmed, Party } from './placement-events.ts'
+import { claimOf } from './remote-queues.ts'
+
+/** Requests of one placing under way at once. */
+const ASKED_AT_ONCE = 32
+/** How often a confirmation is asked for when no answer comes; after that the attempt is given up. */
+const CONFIRM_TRIES = 2
+/** In place of a reason to let go: nobody was asked to confirm, and the same units may be held again. */
+export const ONLY_HELD = Symbol('only held')
+
+/** Sends the hold, confirm and stop requests of a placement to workers, and classifies their replies. */
+export class WorkerClient {
+  readonly #world: JobWorld
+  readonly #tenure: Tenure
+  readonly #finder: Pick<NodeFinder, 'avoid'>
+  readonly #leaseMs: number
+
+  constructor(world: JobWorld, tenure: Tenure, finder: Pick<NodeFinder, 'avoid'>, leaseMs: number) {
+    this.#world = world
+    this.#tenure = tenure
+    this.#finder = finder
+    this.#leaseMs = leaseMs
+  }
+
+  /** Has a node hold room for each unit. Gives the nodes by place in the party, `missing` are the places where none does, and why. */
+  async holdAll(job: JobRecord, party: Party, found: readonly PeerId[]): Promise<Held> {
+    const { count } = lackOf(job.view)
+    const spares = found.slice(count)
+    const nodes = found.slice(0, count)
+    const refusals: string[] = []
+    let missing = shuffle([...nodes.keys()], this.#world.runtime.rng)
+    while (missing.length > 0) {
+      const refused: number[] = []
+      await this.#each(missing, async (place) => {
+        const node = nodes[place]!
+        const refusal = await this.hold(job, party, { node, place })
+        if (refusal === undefined) return
+        refused.push(place)
+        refusals.push(`${node}: ${refusal.reason}`)
+      })
+      if (refused.length > spares.length)
+        return {
+          nodes,
+          missing: refused,
+          reason: `no room for ${count === 1 ? 'a unit' : `${count} units at once`} (${refusals.join('; ')})`,
+        }
+      for (const place of refused) nodes[place] = spares.shift()!
+      missing = refused
+    }
+    return { nodes, missing }
+  }
+
+  hold(
+    job: JobRecord,
+    party: Party,
+    { node, place }: { readonly node: PeerId; readonly place: number },
+  ): Promise<Refusal | undefined> {
+    const unitId = unitIdOf(job.id, party.attempt, party.first + place)
+    return this.#ask(node, { type: 'hold', unitId, ...this.roomOf(job, party) })
+  }
+
+  /** What a node is to hold for a unit. */
+  roomOf(job: JobRecord, { modification }: Party): RoomWanted {
+    const { description } = job.view
+    const { reservation } = description
+    const { reserved } = modification ?? job.view
+    return {
+      cores: description.cores,
+      memoryBytes: promisedBytes(description),
+      holdMs: HOLD_MS,
+      claim: claimOf(job, this.#world),
+      ...(reserved && { reserved }),
+      ...(reservation !== undefined && { reservation }),
+    }
+  }
+
+  /** Binds every node; of a gang none more once one would not be bound. */
+  async confirmAll(job: JobRecord, party: Party, nodes: readonly PeerId[]): Promise<Confirmed> {
+    const isGang = job.view.placement !== 'placed'
+    const peers = job.view.units.map(({ node }) => node!)
+    let reason: string | undefined
+    const units: number[] = []
+    const leased = new Set<number>()
+    await this.#each([...nodes.keys()], async (place) => {
+      const index = party.first + place
+      const node = nodes[place]!
+      for (let tries = 1; tries <= CONFIRM_TRIES && !(isGang && reason !== undefined); tries++) {
+        const { refusal, isLeased } = await this.confirm(job, party, { index, node, peers })
+        if (isLeased) leased.add(index)
+        if (refusal === undefined) return void units.push(index)
+        if (refusal.isLasting) this.#finder.avoid(job, node)
+        if (refusal.isLasting || tries === CONFIRM_TRIES) reason ??= `${node} did not confirm: ${refusal.reason}`
+      }
+    })
+    return { reason, units: units.toSorted((one, other) => one - other), leased, leaseMs: this.leaseMsOf(job) }
+  }
+
+  async confirm(
+    job: JobRecord,
+    { attempt, modification }: Party,
+    unit: {
+      readonly index: number
+      readonly node: PeerId
+      readonly peers: readonly PeerId[]
+      readonly room?: RoomWanted
+    },
+  ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean }> {
+    const { node, ...asked } = unit
+    const { statement: modified } = modification ?? job.view.modification ?? {}
+    const leaseMs = this.#isBound(node) ? undefined : this.leaseMsOf(job)
+    const saved = savedStateOf(job.view, unit.index)
+    const request: JobRequest = {
+      type: 'confirm',
+      jobId: job.id,
+      attempt,
+      ...asked,
+      ...((job.view.size !== undefined || modification) && { absent: absentUnits(job.view) }),
+      controller: this.#tenure.home,
+      ...(this.#tenure.mandate && { holders: this.#tenure.mandate.holders }),
+      statement: job.statement,
+      ...(modified !== undefined && { modified }),
+      ...(leaseMs !== undefined && { leaseMs }),
+      ...(saved !== undefined && { saved }),
+    }
+    let isLeased = false
+    const refusal = await this.#ask(node, request, (reply) => {
+      isLeased = reply.type === 'confirmed' && reply.isLeased === true
+    })
+    return { refusal, isLeased }
+  }
+
+  leaseMsOf({ view }: JobRecord): number | undefined {
+    return view.description.onNodeLoss === 'rerun' ? this.#leaseMs : undefined
+  }
+
+  /** Best effort: a hold ends by itself, and a node that has confirmed asks. */
+  letGo(job: JobRecord, { attempt, first }: Party, nodes: readonly PeerId[], reason: string | typeof ONLY_HELD): void {
+    const word =
+      reason === ONLY_HELD ? { reason: 'it is not asked to confirm', isOnlyHeld: true } : { reason: shorten(reason) }
+    const stopping = this.#each([...nodes.keys()], async (place) => {
+      const unitId = unitIdOf(job.id, attempt, first + place)
+      await this.#ask(nodes[place]!, { type: 'stop', unitId, ...word })
+    })
+    inBackground(this.#world, job.id, stopping)
+  }
+
+  /**
+   * Whether a node needs no lease, since nobody but itself could run its units anew: it controls its jobs alone. So they outlast any pause of its
+   * daemon.
+   */
+  #isBound(node: PeerId): boolean {
+    return node === this.#world.runtime.self && this.#tenure.mandate === undefined
+  }
+
+  /** Nothing where the node does what it is asked; otherwise why not, or why nobody knows. */
+  async #ask(node: PeerId, request: JobRequest, onDone?: (reply: JobReply) => void): Promise<Refusal | undefined> {
+    try {
+      const reply: JobReply = await this.#world.ask(node, request)
+      if (reply.type === 'refused' || reply.type === 'given-up')
+        return { reason: reply.reason, isLasting: false, isAnswer: true, isOver: reply.type === 'given-up' }
+      onDone?.(reply)
+      return undefined
+    } catch (thrown) {
+      if (isStopping(thrown)) throw thrown
+      const { code } = asRoostError(thrown)
+      return {
+        reason: `${reasonOf(thrown)} (${code})`,
+        isLasting: !PASSING_CODES.has(code),
+        isAnswer: false,
+        isOver: false,
+      }
+    }
+  }
+
+  async #each(indexes: readonly number[], work: (index: number) => Promise<void>): Promise<void> {
+    const semaphore = new Semaphore(ASKED_AT_ONCE)
+    await Promise.all(indexes.map((index) => semaphore.run(() => work(index))))
+  }
+}
+
+/** Why a node does not do what it is asked. */
+interface Refusal {
+  readonly reason: string
+  /** Whether asking again would give the same: it does not accept the signature, say. */
+  readonly isLasting: boolean
+  /** Whether the node has said so, and surely does nothing. */
+  readonly isAnswer: boolean
+  /** Whether it knows the unit as one that is over. */
+  readonly isOver: boolean
+}
+
+type RoomWanted = NonNullable<(JobRequest & { type: 'confirm' })['room']>
+
+/** Errors that may be gone the next time. */
+const PASSING_CODES: ReadonlySet<string> = new Set([
+  'PEER_UNREACHABLE',
+  'CALL_TIMEOUT',
+  'CONNECTION_LOST',
+  'BUSY',
+  'DISK_FULL',
+  'STORE_FAILED',
+])
+
+interface Held {
+  readonly nodes: readonly PeerId[]
+  readonly missing: readonly number[]
+  readonly reason?: string
+}

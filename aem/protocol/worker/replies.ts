@@ -1,0 +1,12 @@
+import { shorten } from '../base/index.ts'
+import type { JobReply, JobRequest, UnitOrder } from '../model/index.ts'
+
+export type Asked<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
+
+export function confirmed({ leaseMs }: UnitOrder): JobReply {
+  return { type: 'confirmed', ...(leaseMs !== undefined && { isLeased: true }) }
+}
+
+export function refused(reason: string): JobReply {
+  return { type: 'refused', reason: shorten(reason) }
+}

@@ -1,0 +1,198 @@
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { KILL_AFTER_MS, shorten, type UnitExit, type UnitId } from '../base/index.ts'
+import {
+  inBackground,
+  isStopping,
+  reasonOf,
+  surely,
+  type JobPorts,
+  type JobWorld,
+  type RecoveredUnit,
+} from '../ports/index.ts'
+import { watchAlerts } from './alert-watching.ts'
+import type { Governors } from './controller-registry.ts'
+import type { Governed } from './controller-search.ts'
+import { UnitLeases } from './leases.ts'
+import type { NodeResources } from './node-resources.ts'
+import { sampleUnit } from './sampler.ts'
+import { publishOutputs } from './unit-publisher.ts'
+import type { UnitRecord } from './unit-record.ts'
+import { UnitReporter } from './unit-reporter.ts'
+import type { KeptUnits } from './unit-retention.ts'
+import { UnitSaver } from './unit-saver.ts'
+
+interface UnitRunnerDependencies {
+  readonly world: JobWorld
+  readonly ports: JobPorts
+  readonly units: ReadonlyMap<UnitId, UnitRecord>
+  readonly kept: KeptUnits
+  readonly governors: Governors
+  readonly resources: NodeResources
+}
+
+/** Starts and stops the processes of confirmed units, logs each step, and reports it to the controller. */
+export class UnitRunner {
+  readonly #world: JobWorld
+  readonly #ports: JobPorts
+  readonly #units: ReadonlyMap<UnitId, UnitRecord>
+  readonly #kept: KeptUnits
+  readonly #governors: Governors
+  readonly #resources: NodeResources
+  readonly reporter: UnitReporter
+  readonly leases: UnitLeases
+  readonly saver: UnitSaver
+
+  constructor({ world, ports, units, kept, governors, resources }: UnitRunnerDependencies) {
+    this.#world = world
+    this.#ports = ports
+    this.#units = units
+    this.#kept = kept
+    this.#governors = governors
+    this.#resources = resources
+    const governed: Governed = (from, home, right) => this.#governors.govern(from, { home, ...right })
+    const giveUp = (unit: UnitRecord, reason: string): Promise<void> => this.end(unit, reason)
+    const controllerOf = (home: PeerId): PeerId => this.#governors.of(home)
+    this.reporter = new UnitReporter(world, { controllerOf, governed, giveUp, ledger: ports.ledger })
+    this.leases = new UnitLeases(world, ports.launcher, {
+      controllerOf,
+      governed,
+      giveUp,
+      leasedOf: (home) => this.#resources.promised().filter((unit) => unit.order.controller === home && isLeased(unit)),
+    })
+    this.saver = new UnitSaver(world, {
+      launcher: ports.launcher,
+      saver: ports.saver,
+      units: () => this.#units.values(),
+      controllerOf,
+      movesOut: () => this.#resources.maintenance.movesOut,
+    })
+  }
+
+  launch(unit: UnitRecord): void {
+    if (unit.order.reserved) {
+      const keeping = this.#noteStart(unit).then(() => this.#resources.reserved.keep(unit))
+      return inBackground(this.#world, unit.id, keeping)
+    }
+    const launching = this.#startProcess(unit).then(
+      () => this.#noteStart(unit),
+      (thrown: unknown) => {
+        // The daemon stops while it prepares the unit: the next life starts it.
+        if (isStopping(thrown) && unit.status.stopping === undefined) return undefined
+        return this.noteExit(unit, { kind: 'unstartable', reason: shorten(reasonOf(thrown)) })
+      },
+    )
+    inBackground(this.#world, unit.id, launching)
+  }
+
+  async #startProcess(unit: UnitRecord): Promise<void> {
+    await this.leases.ready(unit)
+    const { stopping } = unit.status
+    if (stopping !== undefined) throw new RoostError('UNIT_FAILED', `stopped before it began: ${stopping}`)
+    this.leases.keep(unit)
+    await this.#ports.launcher.start(unit.order, unit.order.leaseMs === undefined ? undefined : unit.leasedUntilMs)
+  }
+
+  async #noteStart(unit: UnitRecord): Promise<void> {
+    await surely(this.#world, unit.id, () =>
+      unit.append(({ phase }) => (phase === 'starting' ? { type: 'started' } : undefined)),
+    )
+    this.report(unit)
+    if (unit.order.checkpoint) this.saver.watch()
+    const controllerOf = (home: PeerId): PeerId => this.#governors.of(home)
+    const watching = { launcher: this.#ports.launcher, controllerOf }
+    inBackground(this.#world, unit.id, sampleUnit(this.#world, unit, watching))
+    inBackground(this.#world, unit.id, watchAlerts(this.#world, unit, watching))
+    if (unit.order.reservation !== undefined) this.#resources.reserved.endGuests()
+    // Told to end while it was being started: there was no process yet that could have heard it.
+    if (unit.status.stopping !== undefined && !unit.hasEnded) await this.#ports.launcher.signal(unit.id, 'TERM')
+  }
+
+  /** Its process is over; that may be told twice. */
+  async finish(unit: UnitRecord, exit: UnitExit): Promise<void> {
+    if (unit.isEnding) return
+    unit.isEnding = true
+    if (unit.order.publishTo !== undefined) this.leases.keep(unit)
+    await this.noteExit(unit, await publishOutputs(this.#world, unit, exit, this.#ports))
+  }
+
+  async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {
+    const { launcher } = this.#ports
+    const [usage, empty = []] = [launcher.usageOf?.(unit.id), launcher.emptyStreamsOf?.(unit.id)]
+    const end = { exit, ...(usage && { usage }), ...(empty.length > 0 && { empty }) }
+    await surely(this.#world, unit.id, () =>
+      unit.append((status) => (unit.hasEnded || status.phase === 'confirmed' ? undefined : { type: 'exited', ...end })),
+    )
+    this.#over(unit)
+  }
+
+  /** Ends a unit, whatever it is doing: durable when it resolves, over when its log says so. */
+  async end(unit: UnitRecord, reason: string): Promise<void> {
+    await unit.append(({ phase, stopping }) => {
+      if (phase === 'confirmed') return { type: 'released', reason: shorten(reason) }
+      return unit.hasEnded || stopping !== undefined ? undefined : { type: 'stopping', reason: shorten(reason) }
+    })
+    if (unit.hasEnded) this.#over(unit)
+    else if (unit.order.reserved) await this.noteExit(unit, { kind: 'signalled', signal: 'TERM' })
+    else inBackground(this.#world, unit.id, this.#kill(unit))
+  }
+
+  async #kill(unit: UnitRecord): Promise<void> {
+    if (unit.isKilling) return
+    unit.isKilling = true
+    this.#ports.publisher?.stop(unit.id)
+    for (let signal = 'TERM'; !unit.hasEnded; signal = 'KILL') {
+      inBackground(this.#world, unit.id, this.#tellToEnd(unit.id, signal))
+      await this.#world.sleep(KILL_AFTER_MS)
+    }
+  }
+
+  /** What stands still hears nothing. */
+  async #tellToEnd(unitId: UnitId, signal: string): Promise<void> {
+    const { launcher } = this.#ports
+    await launcher.signal(unitId, signal)
+    await launcher.resume(unitId)
+  }
+
+  #over(unit: UnitRecord): void {
+    this.#resources.countUse(unit)
+    this.#resources.release(unit.id)
+    this.report(unit)
+    if (unit.order.reserved) this.#resources.reserved.endGuests()
+  }
+
+  report(unit: UnitRecord): void {
+    inBackground(
+      this.#world,
+      unit.id,
+      this.reporter.report(unit).then(() => this.#keep(unit)),
+    )
+  }
+
+  /** Brings log and processes together after a restart. */
+  async resume(unit: UnitRecord, found: RecoveredUnit | undefined): Promise<void> {
+    const { phase, stopping } = unit.status
+    if (phase === 'confirmed') return
+    if (unit.order.reserved) return this.launch(unit)
+    if (found?.state === 'exited' && found.exit) return this.finish(unit, found.exit)
+    if (found?.state === 'running') {
+      if (stopping !== undefined) inBackground(this.#world, unit.id, this.#kill(unit))
+      this.leases.keep(unit)
+      return this.#noteStart(unit)
+    }
+    if (phase === 'running') return this.noteExit(unit, { kind: 'vanished', reason: 'no trace of it after a restart' })
+    if (stopping === undefined) return this.launch(unit)
+    // It may still wait in a batch system.
+    await this.#ports.launcher.signal(unit.id, 'KILL')
+    return this.noteExit(unit, { kind: 'unstartable', reason: `stopped: ${stopping}` })
+  }
+
+  #keep(unit: UnitRecord): void {
+    if (unit.status.isSettled && this.#units.has(unit.id)) this.#kept.add(unit.id)
+  }
+}
+
+/** Whether it runs on only as long as its lease is renewed. */
+function isLeased({ order, status }: UnitRecord): boolean {
+  const { phase, stopping } = status
+  return order.leaseMs !== undefined && stopping === undefined && (phase === 'starting' || phase === 'running')
+}

@@ -1,0 +1,33 @@
+import { RoostError, type Runtime } from '../../../overlay/index.ts'
+import { modifiedSpan, signedNameOf } from '../actions/index.ts'
+import { jobIdOf, submittedIdOf } from '../base/index.ts'
+import { orderOf, VerifiedSubmission, type Assignment, type Claim, type UnitOrder } from '../model/index.ts'
+import type { JobPorts } from '../ports/index.ts'
+
+/** What the user signed, made into an order; every refusal is an error that says why. */
+export function verifyOrder(
+  assignment: Assignment,
+  { self, crypto }: Pick<Runtime, 'self' | 'crypto'>,
+  ports: Pick<JobPorts, 'check' | 'launcher'>,
+): UnitOrder {
+  const { index, peers, absent, controller, jobId, statement } = assignment
+  if (peers[index] !== self) throw new RoostError('DENIED', `unit ${index} is not meant for ${self}`)
+  if (jobIdOf(statement, crypto) !== submittedIdOf(jobId))
+    throw new RoostError('DENIED', 'the job id is not that of the statement')
+  const { owner, submission } = VerifiedSubmission.verify(statement, ports.check)
+  if (submission.controller !== controller)
+    throw new RoostError('DENIED', `the user signed this job for ${submission.controller} to control`)
+  if (absent === undefined && submission.description.nodes !== peers.length)
+    throw new RoostError('DENIED', `the user asked for ${submission.description.nodes} units, not ${peers.length}`)
+  const { leaseMs, modified, ...unleased } = assignment
+  const isLeased = leaseMs !== undefined && ports.launcher.holdsLeases
+  const order = orderOf(submission, owner, isLeased ? assignment : unleased)
+  if (modified === undefined || !order.reserved) return order
+  const reserved = modifiedSpan(ports.check(modified, signedNameOf('modify'), { fresh: false }), order)
+  return { ...order, reserved }
+}
+
+/** Whether who waited for a unit said of it what its owner signed. */
+export function matchesClaim(claim: Claim, { owner, limits, priority = 0 }: UnitOrder): boolean {
+  return claim.owner === owner && claim.limitMs === limits.timeMs && claim.priority === priority
+}
