@@ -34,12 +34,25 @@ import {
   withArchive,
   withInputs,
 } from '../store/index.ts'
-import { checkJobRights } from './job-rights.ts'
-import { ExecSessions, Jobs, UsageAccounts, Watch, WhyNot } from './api/index.ts'
+import {
+  EventApi,
+  ExecSessions,
+  InJobApi,
+  JobApi,
+  JobResolver,
+  LocalUnitApi,
+  SubmitApi,
+  UnitApi,
+  UsageAccounts,
+  Watch,
+  WhyNot,
+  type ApiDependencies,
+} from './api/index.ts'
 import { offerAttributes } from './attribute-offer.ts'
 import { openBackEnd } from './back-end.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { checkWith, Growth, homeOf, keptForm, Readers } from './http/index.ts'
+import { checkJobRights } from './job-rights.ts'
 import { Controllers, JobRecords, JobsElsewhere } from './peers/index.ts'
 import { asRoutes, jobRoutes } from './routes/index.ts'
 import { Checkpoints, jobInputs, PublishedOutputs, SandboxCopies, SandboxFiles, spreadInputs } from './staging/index.ts'
@@ -171,7 +184,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))
   offerMetrics(host, service, growth)
-  const jobs = new Jobs({
+  const api: ApiDependencies = {
     self,
     service,
     launcher,
@@ -187,15 +200,33 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     hasVolumes: files !== undefined,
     elsewhere,
     sessions: new ExecSessions(launcher, check, host.runtime.self),
-  })
+  }
+  const resolver = new JobResolver(api)
+  const jobs = new JobApi(api, resolver)
+  const localUnits = new LocalUnitApi(api)
   const { nodes, runtime } = host
   const watch = new Watch({ self, nodes, service, launcher, controllers })
   const { crypto } = runtime
   const pastUsage = new PastUsage({ self, ledger, controllers, crypto, runtime, log, kept: () => boards.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
-  const whyNot = new WhyNot({ self, nodes, runtime, service, boards, controllers, jobs })
+  const whyNot = new WhyNot({ self, nodes, runtime, service, boards, controllers, jobs, localUnits })
   return {
-    routes: asRoutes(jobRoutes({ jobs, whyNot, accounts, watch, checkpoints, sandboxCopies, sandboxFiles })),
+    routes: asRoutes(
+      jobRoutes({
+        submissions: new SubmitApi(api),
+        jobs,
+        events: new EventApi(api, resolver),
+        inJob: new InJobApi(api),
+        units: new UnitApi(api, jobs, localUnits),
+        localUnits,
+        whyNot,
+        accounts,
+        watch,
+        checkpoints,
+        sandboxCopies,
+        sandboxFiles,
+      }),
+    ),
     checks: () => [...launcher.checks(), ...checkJobRights(host.config, process.getuid?.())],
     drain: () => service.drain(),
     async stop() {

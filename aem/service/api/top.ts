@@ -6,7 +6,7 @@ import type { BackEnd } from '../../execution/index.ts'
 import { CONTROLLERS_ASKED_MAX, type JobService } from '../../protocol/index.ts'
 import { boundedJson, topSchema, type Top, type TopNode } from '../http/index.ts'
 import { unreachedNode, type Controllers } from '../peers/index.ts'
-import type { Asking } from './jobs.ts'
+import type { Asking } from './context.ts'
 
 /** How long nodes have to say how they do: who does not, is told of as such, and asked again for the next look. */
 const ASK_TIMEOUT_MS = 1_500

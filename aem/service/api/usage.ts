@@ -4,7 +4,7 @@ import { CONTROLLERS_ASKED_MAX, isTrueRecord, type UsageRecord } from '../../pro
 import type { UsageLedger } from '../../store/index.ts'
 import { boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
 import { unreachedNode, type Controllers, type Coverage } from '../peers/index.ts'
-import type { Asking } from './jobs.ts'
+import type { Asking } from './context.ts'
 
 /** How long the other nodes have to begin with what they have, and to come to its end. */
 const ASK_TIMEOUT_MS = 5_000

@@ -34,7 +34,9 @@ import {
   type Why,
 } from '../http/index.ts'
 import type { Controllers } from '../peers/index.ts'
-import type { Asking, Jobs } from './jobs.ts'
+import type { Asking } from './context.ts'
+import type { JobApi } from './jobs.ts'
+import type { LocalUnitApi } from './local-units.ts'
 
 /** Nodes that one answer tells of. In a larger grid they are a sample, and the answer says so. */
 export const WHY_NODES_MAX = 500
@@ -63,7 +65,8 @@ export interface WhyDependencies {
   >
   readonly boards: Pick<Boards, 'holdersOf' | 'ownHolder'>
   readonly controllers: Pick<Controllers, 'ask' | 'resolve'>
-  readonly jobs: Pick<Jobs, 'show' | 'unitWait'>
+  readonly jobs: Pick<JobApi, 'show'>
+  readonly localUnits: Pick<LocalUnitApi, 'unitWait'>
 }
 
 /** Why a job does not run: asks the nodes what they are at this moment, and sorts them by what stands in the way. */
@@ -223,12 +226,12 @@ export class WhyNot {
 
   /** What batch systems say of units that they have and that have not begun, as far as their nodes answer. */
   async #waits({ units }: JobView, asking: Asking): Promise<UnitWait[]> {
-    const { self, controllers, jobs } = this.#dependencies
+    const { self, controllers, localUnits } = this.#dependencies
     const starting = units.filter(({ state }) => state === 'starting').slice(0, WAITS_ASKED_MAX)
     const signal = AbortSignal.any([asking.signal, AbortSignal.timeout(ASK_MS)])
     const asked = await Promise.allSettled(
       starting.map(async ({ node, unitId }) => {
-        if (node === self) return jobs.unitWait(unitId!, asking)
+        if (node === self) return localUnits.unitWait(unitId!, asking)
         const response = await controllers.ask(node!, `/units/${unitId}/wait`, passedOn({ ...asking, signal }))
         return waitSchema.parse(await boundedJson(response, WAIT_BYTES_MAX)).wait
       }),

@@ -37,3 +37,7 @@ export async function boundedJson(response: Response, bytesMax: number): Promise
     throw new RoostError('MESSAGE_MALFORMED', 'an answer that is no JSON', { cause })
   }
 }
+
+export function bodyOf(response: Response): ReadableStream<Uint8Array> {
+  return response.body ?? new Blob([]).stream()
+}

@@ -1,4 +1,4 @@
-export { boundedJson, boundedLines, boundedText } from './bounded-body.ts'
+export { bodyOf, boundedJson, boundedLines, boundedText } from './bounded-body.ts'
 export { eventStream, Growth, jsonLines } from './event-stream.ts'
 export { filterJobs, hasEndedOnes } from './job-filter.ts'
 export { comesBy, ownJob, passedOn, publicJob, Readers, type Reading } from './read-access.ts'

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { readDescription, type JobView } from '../../../aem/protocol/index.ts'
-import { Jobs } from '../../../aem/service/api/jobs.ts'
+import { JobResolver } from '../../../aem/service/api/job-resolver.ts'
+import { JobApi } from '../../../aem/service/api/jobs.ts'
 import { jobListQuerySchema } from '../../../aem/service/http/schemas.ts'
 import { Controllers } from '../../../aem/service/peers/controller-client.ts'
 import { peerIds } from '../../overlay/descriptor/hand-env.ts'
@@ -33,7 +34,8 @@ function among(...others: readonly Other[]): Controllers {
     const query = jobListQuerySchema.parse(Object.fromEntries(new URL(url).searchParams))
     const boards = { ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)) }
     const archive = { ids: async () => [] }
-    const there = new Jobs({ service: { views: () => views }, boards, archive, controllers } as never)
+    const dependencies = { service: { views: () => views }, boards, archive, controllers } as never
+    const there = new JobApi(dependencies, new JobResolver(dependencies))
     const asking = { caller: { via: 'peer' } } as never
     return Response.json(await there.list(isOld ? { all: query.all } : query, asking))
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Jobs } from '../../../aem/service/api/jobs.ts'
+import { SubmitApi } from '../../../aem/service/api/submit.ts'
 import { formOf } from '../../../aem/service/http/submitted-form.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { peerIds } from '../../overlay/descriptor/hand-env.ts'
@@ -26,7 +26,7 @@ test('a job outlasts that the board of its node changes hands while it is submit
       return answer
     },
   }
-  const jobs = new Jobs({ self: home, boards, controllers } as never)
+  const jobs = new SubmitApi({ self: home, boards, controllers } as never)
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
   expect(await jobs.submit(submission(), asking as never)).toMatchObject({ id: 'job', copies: 3 })
   answers.push(new RoostError('DENIED', 'not you'))
@@ -35,7 +35,7 @@ test('a job outlasts that the board of its node changes hands while it is submit
 
 test('who does not hold a board any more sends its home to somebody else', async () => {
   const boards = { holdersOf: () => [home, other] }
-  const jobs = new Jobs({ self: other, boards, service: { tenures: [] } } as never)
+  const jobs = new SubmitApi({ self: other, boards, service: { tenures: [] } } as never)
   const asking = { caller: { via: 'peer', peer: home }, signal: new AbortController().signal }
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })

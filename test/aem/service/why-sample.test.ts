@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Asking } from '../../../aem/service/api/jobs.ts'
+import type { Asking } from '../../../aem/service/api/context.ts'
 import { WHY_NODES_MAX, WhyNot, type WhyDependencies } from '../../../aem/service/api/why.ts'
 import type { Candidate, NodeInfo, NodeState, Query } from '../../../overlay/contract/index.ts'
 import { seededRng } from '../../../overlay/index.ts'

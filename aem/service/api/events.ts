@@ -1,0 +1,101 @@
+import { asRoostError } from '../../../overlay/index.ts'
+import { elementReader, parseElementId, publicEvent, submittedIdOf, type JobEvent } from '../../protocol/index.ts'
+import { bodyOf, eventStream, jsonLines, type EventsQuery, type SentQuery } from '../http/index.ts'
+import type { ApiDependencies, Asking } from './context.ts'
+import { jobOf } from './in-job.ts'
+import type { JobLocation, JobResolver } from './job-resolver.ts'
+
+type Dependencies = Pick<ApiDependencies, 'self' | 'service' | 'growth' | 'elsewhere'>
+
+/** Streams a job's events from its controller, and keeps following them across a failover. */
+export class EventApi {
+  readonly #dependencies: Dependencies
+  readonly #resolver: JobResolver
+
+  constructor(dependencies: Dependencies, resolver: JobResolver) {
+    this.#dependencies = dependencies
+    this.#resolver = resolver
+  }
+
+  /** Of an element those that the log of its array has of it, numbered on their own. */
+  async events(prefix: string, query: EventsQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+    const place = await this.#resolver.resolve(prefix, asking)
+    const element = parseElementId(place.id)?.element
+    if (element === undefined) return jsonLines(await this.#events(place, query, asking), asking.signal)
+    if (place.controller !== undefined) {
+      const path = `/jobs/${place.id}/events?from=${query.from}&follow=${query.follow}`
+      return bodyOf(await this.#dependencies.elsewhere.ask(place.id, path, { signal: asking.signal }))
+    }
+    await this.#dependencies.service.find(place.id)
+    const events = await this.#events({ id: submittedIdOf(place.id) }, { ...query, from: 1 }, asking)
+    return jsonLines((signal) => eventsOfElement(events(signal), element, query.from), asking.signal)
+  }
+
+  async #events(
+    { id, controller }: JobLocation,
+    query: EventsQuery,
+    asking: Asking,
+  ): Promise<(signal: AbortSignal) => AsyncGenerator<JobEvent, void, void>> {
+    const { service, growth, elsewhere, self } = this.#dependencies
+    if (controller !== undefined) {
+      if (!query.follow) return () => eachOf(elsewhere.events(id, query.from, asking.signal))
+      // Asked once before the first byte, so that a controller that cannot be reached is told as such.
+      await elsewhere.events(id, query.from, asking.signal)
+      return (signal) => elsewhere.follow(id, controller, query.from, signal)
+    }
+    return async function* (signal) {
+      let next = query.from
+      try {
+        const events = eventStream(id, (from) => service.events(id, from), growth, { ...query, signal })
+        for await (const event of events) {
+          next = event.number + 1
+          yield publicEvent(event)
+        }
+      } catch (thrown) {
+        // Another node controls it now.
+        if (!query.follow || asking.caller.via === 'peer' || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
+        yield* elsewhere.follow(id, self, next, signal)
+      }
+    }
+  }
+
+  /** What was sent to the caller's own job, under one of these names or any, until the job has ended or there were enough. */
+  async sent({ from, name, count }: SentQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+    const place = await this.#resolver.resolve(jobOf(asking.caller).id, asking)
+    const element = parseElementId(place.id)?.element
+    const query = { from: element === undefined ? from : 1, follow: true }
+    const events = await this.#events({ ...place, id: submittedIdOf(place.id) }, query, asking)
+    const own = (signal: AbortSignal): AsyncIterable<JobEvent> =>
+      element === undefined ? events(signal) : eventsOfElement(events(signal), element, from)
+    return jsonLines((signal) => sentIn(own(signal), { names: name?.split(','), count }), asking.signal)
+  }
+}
+
+async function* eventsOfElement(
+  events: AsyncIterable<JobEvent>,
+  element: number,
+  from: number,
+): AsyncGenerator<JobEvent, void, void> {
+  const read = elementReader(element)
+  for await (const entry of events)
+    for (const event of read(entry)) {
+      if (event.number >= from) yield event
+      if (event.type === 'ended') return
+    }
+}
+
+async function* sentIn(
+  events: AsyncIterable<JobEvent>,
+  { names, count }: { readonly names: readonly string[] | undefined; readonly count: number },
+): AsyncGenerator<JobEvent, void, void> {
+  let left = count
+  for await (const event of events) {
+    if (event.type !== 'sent' || names?.includes(event.name) === false) continue
+    yield event
+    if (--left === 0) return
+  }
+}
+
+async function* eachOf(events: Promise<readonly JobEvent[]>): AsyncGenerator<JobEvent, void, void> {
+  yield* await events
+}

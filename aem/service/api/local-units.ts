@@ -1,0 +1,73 @@
+import { Readable } from 'node:stream'
+import { RoostError } from '../../../overlay/index.ts'
+import { listOutputs, openOutput, readOutput, requireKept } from '../../execution/index.ts'
+import type { UnitId, UnitWait } from '../../protocol/index.ts'
+import { decodeStatement, type Attachable, type OutputFiles, type OutputQuery } from '../http/index.ts'
+import type { ApiDependencies, Asking } from './context.ts'
+import type { ExecInput } from './exec-sessions.ts'
+
+type Dependencies = Pick<ApiDependencies, 'launcher' | 'readers' | 'sessions'>
+
+/** Serves the output, files and exec sessions of the units on this node. */
+export class LocalUnitApi {
+  readonly #dependencies: Dependencies
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** These are of units that this very node ran. */
+  unitExec(unitId: UnitId, statement: Uint8Array, { caller }: Asking): ReadableStream<Uint8Array> {
+    return this.#dependencies.sessions.open(unitId, decodeStatement(statement), caller)
+  }
+
+  async unitTellExec(session: string, input: ExecInput): Promise<void> {
+    await this.#dependencies.sessions.tell(session, input)
+  }
+
+  /** Who is elsewhere has no business with the processes of this machine. */
+  attachable(pid: number, { caller }: Asking): Attachable {
+    if (caller.via === 'peer') throw new RoostError('DENIED', 'a process is attached by who is at its machine')
+    return this.#dependencies.launcher.attachable(pid)
+  }
+
+  async unitWait(unitId: UnitId, asking: Asking): Promise<UnitWait | undefined> {
+    this.#requireReader(unitId, { ...asking, isPassedOn: true })
+    return this.#dependencies.launcher.waitOf(unitId)
+  }
+
+  async unitOutput(unitId: UnitId, query: OutputQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+    const { launcher } = this.#dependencies
+    const { signal } = asking
+    this.#requireReader(unitId, asking)
+    const file = launcher.directoryOf(unitId).stream(query.stream)
+    await requireKept(file, query.from)
+    return readOutput(file, {
+      from: query.from,
+      signal,
+      ...(query.follow && { untilEnded: launcher.whenEnded(unitId) }),
+    })
+  }
+
+  async unitFiles(unitId: UnitId, asking: Asking): Promise<OutputFiles> {
+    const { launcher } = this.#dependencies
+    this.#requireReader(unitId, asking)
+    return listOutputs(launcher.directoryOf(unitId).work, launcher.orderOf(unitId)?.outputs ?? [])
+  }
+
+  async unitFile(unitId: UnitId, name: string, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+    const { launcher } = this.#dependencies
+    this.#requireReader(unitId, asking)
+    const outputs = launcher.orderOf(unitId)?.outputs ?? []
+    const handle = await openOutput(launcher.directoryOf(unitId).work, outputs, name)
+    return Readable.toWeb(handle.createReadStream()) as ReadableStream<Uint8Array>
+  }
+
+  /** What a unit has left here is its owner's; one that has left nothing is `UNIT_NOT_FOUND`. */
+  #requireReader(unitId: UnitId, asking: Asking): void {
+    const { launcher, readers } = this.#dependencies
+    const order = launcher.orderOf(unitId)
+    if (order !== undefined) readers.require({ id: order.jobId, owner: order.owner }, asking)
+    else launcher.directoryOf(unitId)
+  }
+}

@@ -1,0 +1,168 @@
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { Patterns } from '../../execution/index.ts'
+import {
+  elementReader,
+  parseElementId,
+  submittedIdOf,
+  unitIdOf,
+  type JobEvent,
+  type UnitId,
+} from '../../protocol/index.ts'
+import {
+  bodyOf,
+  boundedJson,
+  FILES_BYTES_MAX,
+  filesSchema,
+  passedOn,
+  type AttemptQuery,
+  type Job,
+  type OutputFiles,
+  type OutputQuery,
+} from '../http/index.ts'
+import type { ApiDependencies, Asking } from './context.ts'
+import type { ExecInput } from './exec-sessions.ts'
+import type { JobApi } from './jobs.ts'
+import type { LocalUnitApi } from './local-units.ts'
+
+/** One unit of a job: of its last attempt where none is given. */
+export interface UnitAt {
+  readonly index: number
+  readonly attempt?: number | undefined
+}
+
+type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'elsewhere'>
+
+/** Routes a request for a unit's output, files or exec sessions to the node that ran the unit. */
+export class UnitApi {
+  readonly #dependencies: Dependencies
+  readonly #jobs: Pick<JobApi, 'show'>
+  readonly #local: LocalUnitApi
+
+  constructor(dependencies: Dependencies, jobs: Pick<JobApi, 'show'>, local: LocalUnitApi) {
+    this.#dependencies = dependencies
+    this.#jobs = jobs
+    this.#local = local
+  }
+
+  async output(prefix: string, index: number, query: OutputQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+    const path = `/output?stream=${query.stream}&from=${query.from}&follow=${query.follow}`
+    const at = { index, attempt: query.attempt }
+    return this.#atUnit(prefix, at, asking, { path }, (unitId) => this.#local.unitOutput(unitId, query, asking))
+  }
+
+  async files(prefix: string, index: number, { attempt }: AttemptQuery, asking: Asking): Promise<OutputFiles> {
+    const job = await this.#jobs.show(prefix, asking)
+    const stream = await this.#atUnitOf(job, { index, attempt }, asking, { path: '/files' }, async (unitId) =>
+      bodyOf(Response.json(await this.#local.unitFiles(unitId, asking))),
+    )
+    const { files, ...listing } = filesSchema.parse(await boundedJson(new Response(stream), FILES_BYTES_MAX))
+    // They are written into a directory of the owner's: the unit's node does not choose under which names.
+    const patterns = Patterns.of(job.description?.stage.out ?? [])
+    return { files: files.filter(({ name }) => patterns.matches(name)), ...listing }
+  }
+
+  async file(prefix: string, at: UnitAt, name: string, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+    const path = `/files/${encodeURIComponent(name)}`
+    return this.#atUnit(prefix, at, asking, { path }, (unitId) => this.#local.unitFile(unitId, name, asking))
+  }
+
+  /** Begins a program beside those of a unit; what is said to it goes the same way. */
+  async exec(
+    prefix: string,
+    index: number,
+    statement: Uint8Array,
+    asking: Asking,
+  ): Promise<ReadableStream<Uint8Array>> {
+    const body = statement as Uint8Array<ArrayBuffer>
+    const init = { method: 'POST', headers: { 'content-type': 'application/cbor' }, body }
+    const here = async (unitId: UnitId): Promise<ReadableStream<Uint8Array>> =>
+      this.#local.unitExec(unitId, statement, asking)
+    return this.#atUnit(prefix, { index }, asking, { path: '/sessions', init }, here)
+  }
+
+  async tellExec(prefix: string, index: number, session: string, input: ExecInput, asking: Asking): Promise<void> {
+    const body = JSON.stringify(input)
+    const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+    const here = async (): Promise<ReadableStream<Uint8Array>> => {
+      await this.#local.unitTellExec(session, input)
+      return new Blob([]).stream()
+    }
+    const answer = await this.#atUnit(prefix, { index }, asking, { path: `/sessions/${session}`, init }, here)
+    await answer.cancel()
+  }
+
+  async #atUnit(
+    prefix: string,
+    at: UnitAt,
+    asking: Asking,
+    there: Elsewhere,
+    here: Here,
+  ): Promise<ReadableStream<Uint8Array>> {
+    return this.#atUnitOf(await this.#jobs.show(prefix, asking), at, asking, there, here)
+  }
+
+  async #atUnitOf(
+    job: Job,
+    { index, attempt }: UnitAt,
+    asking: Asking,
+    there: Elsewhere,
+    here: Here,
+  ): Promise<ReadableStream<Uint8Array>> {
+    const unit = job.units[index]
+    if (unit === undefined)
+      throw new RoostError(
+        'UNIT_NOT_FOUND',
+        `job ${job.id} has ${job.units.length} units, and none with index ${index}`,
+      )
+    if (attempt !== undefined && attempt !== unit.attempt) {
+      const node = await this.#nodeIn(job, { index, attempt }, asking.signal)
+      return this.#atNode(node, unitIdOf(job.id, attempt, index), asking, there, here)
+    }
+    if (unit.node === undefined || unit.unitId === undefined)
+      throw new RoostError('CONFLICT', `unit ${index} has not started: ${unit.reason}`, {
+        hint: '`roost show JOB` says what it waits for',
+      })
+    return this.#atNode(unit.node, unit.unitId, asking, there, here)
+  }
+
+  async #atNode(
+    node: PeerId,
+    unitId: UnitId,
+    asking: Asking,
+    there: Elsewhere,
+    here: Here,
+  ): Promise<ReadableStream<Uint8Array>> {
+    const { self, controllers } = this.#dependencies
+    if (node === self) return here(unitId)
+    // It would come there as if its owner had asked here.
+    if (asking.caller.via === 'peer') throw new RoostError('DENIED', `a node asks about unit ${unitId} where it is`)
+    const { path, init } = there
+    return bodyOf(await controllers.ask(node, `/units/${unitId}${path}`, { ...passedOn(asking), ...init }))
+  }
+
+  /** Where a unit was in an earlier attempt, as the job's log has it. */
+  async #nodeIn({ id }: Job, { index, attempt }: Required<UnitAt>, signal: AbortSignal): Promise<PeerId> {
+    const element = parseElementId(id)?.element
+    const read = element === undefined ? (event: JobEvent) => [event] : elementReader(element)
+    const nodes: PeerId[] = []
+    for (let from = 1; ;) {
+      const events = await this.#dependencies.elsewhere.events(submittedIdOf(id), from, signal)
+      for (const event of events.flatMap(read))
+        if ((event.type === 'matched' || event.type === 'joining') && event.attempt === attempt)
+          nodes.push(...event.nodes)
+      const node = nodes[index]
+      if (node !== undefined) return node
+      if (events.length === 0) throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no attempt ${attempt}`)
+      from = events.at(-1)!.number + 1
+    }
+  }
+}
+
+/** What the node of a unit is asked, behind the unit's own path. */
+interface Elsewhere {
+  readonly path: string
+  readonly init?: RequestInit
+}
+
+/** The same where that is this node. */
+type Here = (unitId: UnitId) => Promise<ReadableStream<Uint8Array>>

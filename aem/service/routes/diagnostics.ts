@@ -1,0 +1,121 @@
+import { createRoute, z } from '@hono/zod-openapi'
+import {
+  avoidedSchema,
+  forgivenSchema,
+  jobParamsSchema,
+  jsonLines,
+  readingHeadersSchema,
+  roomSchema,
+  topSchema,
+  topStreamQuerySchema,
+  usageRecordsQuerySchema,
+  usageSumsSchema,
+  usageTotalsQuerySchema,
+  whyBodySchema,
+  whySchema,
+} from '../http/index.ts'
+import { asking, jobPrefix, push, stream, type Answering } from './handlers.ts'
+import { bytes, createRouter, json, PUSHED } from './openapi.ts'
+
+const UNREACHED_HEADER = 'roost-unreached'
+
+const routes = {
+  why: createRoute({
+    method: 'get',
+    path: '/jobs/{id}/why',
+    summary: 'Why a job does not run: every node with its reason',
+    request: { headers: readingHeadersSchema, params: jobParamsSchema },
+    responses: json(whySchema, 'In one sentence, by reason, and by node'),
+  }),
+  whyNot: createRoute({
+    method: 'post',
+    path: '/why',
+    summary: 'The same of a job that was not submitted',
+    request: { body: { required: true, content: { 'application/json': { schema: whyBodySchema } } } },
+    responses: json(whySchema, 'In one sentence, by reason, and by node'),
+  }),
+  avoided: createRoute({
+    method: 'get',
+    path: '/avoided',
+    summary: 'Nodes that get no jobs from this one for a while, since jobs failed there one after another',
+    responses: json(avoidedSchema, 'Nodes'),
+  }),
+  forgive: createRoute({
+    method: 'delete',
+    path: '/avoided/{node}',
+    summary: 'Gives jobs to a node again',
+    request: { params: z.object({ node: z.string().min(1).max(64).openapi({ description: 'Its id.' }) }) },
+    responses: json(forgivenSchema, 'Done'),
+  }),
+  room: createRoute({
+    method: 'get',
+    path: '/room',
+    summary: 'What this node has promised to units, and until when',
+    responses: json(roomSchema, 'Its room'),
+  }),
+  top: createRoute({
+    method: 'get',
+    path: '/top',
+    summary: 'How all machines and the units on them do at this moment',
+    responses: json(topSchema, 'By node'),
+  }),
+  topStream: createRoute({
+    method: 'get',
+    path: '/top/stream',
+    summary: 'The same again and again, one JSON value a line, or as server-sent events',
+    description: PUSHED,
+    request: { query: topStreamQuerySchema },
+    responses: bytes('application/x-ndjson', 'A look every so often, until nobody reads any more'),
+  }),
+  usage: createRoute({
+    method: 'get',
+    path: '/usage',
+    summary: 'What units have used that have ended: sums by user, job, node or time',
+    request: { query: usageTotalsQuerySchema },
+    responses: json(usageSumsSchema, 'Sums over all ledgers that can be reached'),
+  }),
+  usageRecords: createRoute({
+    method: 'get',
+    path: '/usage/records',
+    summary: 'The same record by record, each signed by the node that ran the unit',
+    description:
+      'The header `roost-unreached` lists unreachable nodes, separated by commas. `roost-degraded` is set if they are at least half of the grid.',
+    request: { query: usageRecordsQuerySchema },
+    responses: bytes('application/x-ndjson', 'Records, each once, in the format that was asked for'),
+  }),
+}
+
+/** Returns the routes that explain scheduling and report load and usage. */
+export function diagnosticRoutes({ whyNot, accounts, watch }: Answering) {
+  return createRouter()
+    .openapi(routes.why, async (context) =>
+      context.json(await whyNot.ofJob(jobPrefix(context.req.valid('param').id), asking(context)), 200),
+    )
+    .openapi(routes.whyNot, async (context) =>
+      context.json(await whyNot.ofDescription(context.req.valid('json').description, asking(context)), 200),
+    )
+    .openapi(routes.avoided, async (context) => context.json(await whyNot.avoided(asking(context)), 200))
+    .openapi(routes.forgive, async (context) =>
+      context.json({ wasAvoided: await whyNot.forgive(context.req.valid('param').node, asking(context)) }, 200),
+    )
+    .openapi(routes.room, (context) => context.json(whyNot.room(), 200))
+    .openapi(routes.top, async (context) => context.json(await watch.look(asking(context)), 200))
+    .openapi(routes.topStream, (context) => {
+      const { everyMs } = context.req.valid('query')
+      const { signal, ...asked } = asking(context)
+      return push(
+        context,
+        jsonLines((within) => watch.follow(everyMs, { signal, ...asked }, within), signal),
+      )
+    })
+    .openapi(routes.usage, async (context) =>
+      context.json(await accounts.sums(context.req.valid('query'), asking(context)), 200),
+    )
+    .openapi(routes.usageRecords, async (context) => {
+      const { format, ...query } = context.req.valid('query')
+      const { type, body, unreached, isDegraded } = await accounts.records(query, format, asking(context))
+      if (isDegraded) context.header('roost-degraded', 'true')
+      context.header(UNREACHED_HEADER, unreached.map(({ node }) => node).join(','))
+      return stream(context, type, body)
+    })
+}

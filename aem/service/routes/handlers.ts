@@ -1,0 +1,67 @@
+import type { Context } from 'hono'
+import type { RouteBindings } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { isJobId, parseUnitId, splitElement } from '../../protocol/index.ts'
+import type {
+  Asking,
+  EventApi,
+  InJobApi,
+  JobApi,
+  LocalUnitApi,
+  SubmitApi,
+  UnitApi,
+  UsageAccounts,
+  Watch,
+  WhyNot,
+} from '../api/index.ts'
+import { pushed, STATEMENT_HEADER } from '../http/index.ts'
+import type { Checkpoints, SandboxCopies, SandboxFiles } from '../staging/index.ts'
+
+/** What answers. */
+export interface Answering {
+  readonly submissions: SubmitApi
+  readonly jobs: JobApi
+  readonly events: EventApi
+  readonly inJob: InJobApi
+  readonly units: UnitApi
+  readonly localUnits: LocalUnitApi
+  readonly whyNot: WhyNot
+  readonly accounts: UsageAccounts
+  readonly watch: Watch
+  readonly checkpoints: Checkpoints
+  readonly sandboxCopies: SandboxCopies
+  readonly sandboxFiles: SandboxFiles
+}
+
+type RouteContext = Context<RouteBindings>
+
+export const asking = (context: RouteContext): Asking => ({
+  caller: context.env.caller,
+  signal: context.req.raw.signal,
+  statement: context.req.header(STATEMENT_HEADER),
+})
+
+export const stream = (context: RouteContext, type: string, body: ReadableStream<Uint8Array>) =>
+  context.body(body, 200, { 'content-type': type }) as never
+
+export const push = (context: RouteContext, lines: ReadableStream<Uint8Array>) => {
+  const { type, body } = pushed(lines, context.req.header('accept'))
+  return stream(context, type, body)
+}
+
+export const OCTETS = 'application/octet-stream'
+export const NDJSON = 'application/x-ndjson'
+
+/** Ids are lower case; a prefix of one may be typed in any, and have an element behind it. */
+export function jobPrefix(text: string): string {
+  const prefix = text.toLowerCase()
+  const { submitted, element } = splitElement(prefix)
+  if (!isJobId(submitted.padEnd(26, '0')) || !/^(?:_(?:0|[1-9]\d{0,6}))?$/.test(element))
+    throw new RoostError('JOB_NOT_FOUND', `${JSON.stringify(text)} is no job's id`)
+  return prefix
+}
+
+export function wholeUnitId(text: string): string {
+  if (!parseUnitId(text)) throw new RoostError('UNIT_NOT_FOUND', `${JSON.stringify(text)} is no unit's id`)
+  return text
+}

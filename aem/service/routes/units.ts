@@ -1,0 +1,165 @@
+import { createRoute, z } from '@hono/zod-openapi'
+import {
+  attemptQuerySchema,
+  execInputSchema,
+  filesSchema,
+  outputQuerySchema,
+  readingHeadersSchema,
+  unitParamsSchema,
+  waitSchema,
+} from '../http/index.ts'
+import { asking, jobPrefix, NDJSON, OCTETS, stream, wholeUnitId, type Answering } from './handlers.ts'
+import { bytes, createRouter, json, nameParameter, unitIdParameter } from './openapi.ts'
+
+const sessionParameter = {
+  session: z.uuid().openapi({ description: 'As the first line said.' }),
+}
+
+const routes = {
+  output: createRoute({
+    method: 'get',
+    path: '/jobs/{id}/units/{index}/output',
+    summary: 'What a unit wrote to stdout or stderr',
+    request: { headers: readingHeadersSchema, params: unitParamsSchema, query: outputQuerySchema },
+    responses: bytes('application/octet-stream', 'Bytes from the offset on'),
+  }),
+  files: createRoute({
+    method: 'get',
+    path: '/jobs/{id}/units/{index}/files',
+    summary: 'The output files of a unit',
+    request: { headers: readingHeadersSchema, params: unitParamsSchema, query: attemptQuerySchema },
+    responses: json(filesSchema, 'Names and lengths'),
+  }),
+  file: createRoute({
+    method: 'get',
+    path: '/jobs/{id}/units/{index}/files/{name}',
+    summary: 'An output file of a unit',
+    request: {
+      headers: readingHeadersSchema,
+      params: unitParamsSchema.extend(nameParameter),
+      query: attemptQuerySchema,
+    },
+    responses: bytes('application/octet-stream', 'Its bytes'),
+  }),
+  exec: createRoute({
+    method: 'post',
+    path: '/jobs/{id}/units/{index}/sessions',
+    summary: 'Runs a program beside those of a running unit, for its owner',
+    description:
+      'A SignedStatement `job.exec` with the body `{ jobId, unit, via, command: [...], terminal?: { rows, columns, type } }`, as CBOR. Whoever stops reading ends the program.',
+    request: { params: unitParamsSchema },
+    responses: bytes(
+      'application/x-ndjson',
+      'A line with its `session`, then one for each piece of `stdout` and `stderr` (base64), then its `exitCode`',
+    ),
+  }),
+  tellExec: createRoute({
+    method: 'post',
+    path: '/jobs/{id}/units/{index}/sessions/{session}',
+    summary: 'Says something to such a program',
+    request: {
+      params: unitParamsSchema.extend(sessionParameter),
+      body: { required: true, content: { 'application/json': { schema: execInputSchema } } },
+    },
+    responses: json(z.object({}), 'It has it'),
+  }),
+  unitExec: createRoute({
+    method: 'post',
+    path: '/units/{unitId}/sessions',
+    summary: 'The same in a unit that runs here',
+    request: { params: z.object(unitIdParameter) },
+    responses: bytes('application/x-ndjson', 'The same lines'),
+  }),
+  unitTellExec: createRoute({
+    method: 'post',
+    path: '/units/{unitId}/sessions/{session}',
+    summary: 'The same in a unit that runs here',
+    request: {
+      params: z.object({ ...unitIdParameter, ...sessionParameter }),
+      body: { required: true, content: { 'application/json': { schema: execInputSchema } } },
+    },
+    responses: json(z.object({}), 'It has it'),
+  }),
+  unitWait: createRoute({
+    method: 'get',
+    path: '/units/{unitId}/wait',
+    summary: 'What a unit waits for: a batch system, or an input file',
+    request: { headers: readingHeadersSchema, params: z.object(unitIdParameter) },
+    responses: json(waitSchema, 'As it is at this moment'),
+  }),
+  unitOutput: createRoute({
+    method: 'get',
+    path: '/units/{unitId}/output',
+    summary: 'The same of a unit that ran here',
+    request: { headers: readingHeadersSchema, params: z.object(unitIdParameter), query: outputQuerySchema },
+    responses: bytes('application/octet-stream', 'Bytes from the offset on'),
+  }),
+  unitFiles: createRoute({
+    method: 'get',
+    path: '/units/{unitId}/files',
+    summary: 'The same of a unit that ran here',
+    request: { headers: readingHeadersSchema, params: z.object(unitIdParameter) },
+    responses: json(filesSchema, 'Names and lengths'),
+  }),
+  unitFile: createRoute({
+    method: 'get',
+    path: '/units/{unitId}/files/{name}',
+    summary: 'The same of a unit that ran here',
+    request: { headers: readingHeadersSchema, params: z.object({ ...unitIdParameter, ...nameParameter }) },
+    responses: bytes('application/octet-stream', 'Its bytes'),
+  }),
+}
+
+/** Returns the routes that serve units' output, files and exec sessions. */
+export function unitRoutes({ units, localUnits }: Answering) {
+  return createRouter()
+    .openapi(routes.output, async (context) => {
+      const { id, index } = context.req.valid('param')
+      const query = context.req.valid('query')
+      return stream(context, OCTETS, await units.output(jobPrefix(id), index, query, asking(context)))
+    })
+    .openapi(routes.files, async (context) => {
+      const { id, index } = context.req.valid('param')
+      const query = context.req.valid('query')
+      return context.json(await units.files(jobPrefix(id), index, query, asking(context)), 200)
+    })
+    .openapi(routes.file, async (context) => {
+      const { id, index, name } = context.req.valid('param')
+      const at = { index, ...context.req.valid('query') }
+      return stream(context, OCTETS, await units.file(jobPrefix(id), at, name, asking(context)))
+    })
+    .openapi(routes.exec, async (context) => {
+      const { id, index } = context.req.valid('param')
+      const statement = new Uint8Array(await context.req.arrayBuffer())
+      return stream(context, NDJSON, await units.exec(jobPrefix(id), index, statement, asking(context)))
+    })
+    .openapi(routes.tellExec, async (context) => {
+      const { id, index, session } = context.req.valid('param')
+      await units.tellExec(jobPrefix(id), index, session, context.req.valid('json'), asking(context))
+      return context.json({}, 200)
+    })
+    .openapi(routes.unitExec, async (context) => {
+      const unitId = wholeUnitId(context.req.valid('param').unitId)
+      const statement = new Uint8Array(await context.req.arrayBuffer())
+      return stream(context, NDJSON, localUnits.unitExec(unitId, statement, asking(context)))
+    })
+    .openapi(routes.unitTellExec, async (context) => {
+      await localUnits.unitTellExec(context.req.valid('param').session, context.req.valid('json'))
+      return context.json({}, 200)
+    })
+    .openapi(routes.unitWait, async (context) => {
+      const wait = await localUnits.unitWait(wholeUnitId(context.req.valid('param').unitId), asking(context))
+      return context.json(wait ? { wait } : {}, 200)
+    })
+    .openapi(routes.unitOutput, async (context) => {
+      const unitId = wholeUnitId(context.req.valid('param').unitId)
+      return stream(context, OCTETS, await localUnits.unitOutput(unitId, context.req.valid('query'), asking(context)))
+    })
+    .openapi(routes.unitFiles, async (context) =>
+      context.json(await localUnits.unitFiles(wholeUnitId(context.req.valid('param').unitId), asking(context)), 200),
+    )
+    .openapi(routes.unitFile, async (context) => {
+      const { unitId, name } = context.req.valid('param')
+      return stream(context, OCTETS, await localUnits.unitFile(wholeUnitId(unitId), name, asking(context)))
+    })
+}
