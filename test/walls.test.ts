@@ -45,6 +45,8 @@ describe('each of these is red', () => {
     'a folder of aem/protocol imports what acts': ['aem/protocol/a/a.ts', use('x', '../../execution/index.ts')],
     'aem/protocol reads the process': ['aem/protocol/a.ts', 'export const id = process.pid\n'],
     'aem imports node': ['aem/service/a.ts', use('x', '../../node/host/index.ts')],
+    'http imports a plugin': ['http/a.ts', use('x', '../xfs/index.ts')],
+    'overlay imports http': ['overlay/env/http.ts', use('x', '../../http/index.ts')],
     'aem imports xfs': ['aem/service/a.ts', use('x', '../../xfs/index.ts')],
     'aem speaks libp2p': ['aem/service/a.ts', use('x', '@libp2p/interface')],
     'aem goes past a door of overlay': ['aem/service/a.ts', use('x', '../../overlay/error/codes.ts')],

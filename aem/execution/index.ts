@@ -10,13 +10,12 @@ export {
   type BatchOptions,
   type BatchSystem,
 } from './batch/index.ts'
-export { DOWNLOAD_OPTIONS, downloadFrom, type FileAnswer, type FileSource } from './download.ts'
+export { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 export { ExecSession, type ExecOutput } from './exec/index.ts'
 export { INPUTS_TIMEOUT_MS, type FetchInput, type FetchSaved, type SandboxSource } from './inputs.ts'
 export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type LauncherOptions } from './local-launcher.ts'
 export { findMeans, type ExecutionMeans } from './means.ts'
 export { readOutput, type ReadOutputOptions } from './output.ts'
-export { outsideOnly } from './outside.ts'
 export { hostIn } from './peers.ts'
 export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX, type OutputFile } from './outputs.ts'
 export { Patterns, patternsFault } from './patterns.ts'

@@ -12,7 +12,7 @@ import {
   type UnitOrder,
   type UnitWait,
 } from '../protocol/index.ts'
-import { download, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
+import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
 
 /** The bytes of an input file from where the job's controller keeps them. */
@@ -91,7 +91,7 @@ export async function fetchRemoteInputs(
       continue
     }
     const file = await staging.placeOf(remote.name)
-    if (!sandboxFileOf(remote.url)) await download(remote, file, signal, options)
+    if (!sandboxFileOf(remote.url)) await downloadUrl(remote, file, signal, options)
     else if (sourceOf) await downloadFrom(sourceOf(order, remote), file, signal)
     else throw refused(remote, 'this node cannot fetch from the sandboxes of other jobs')
   }

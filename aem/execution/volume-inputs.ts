@@ -1,9 +1,10 @@
 import { mkdir } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { HttpResponse } from '../../http/index.ts'
 import type { BorrowedVolume, GridFiles } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { Backoff, isPassing, volumePathOf, type RemoteFile, type UnitOrder } from '../protocol/index.ts'
-import { DOWNLOAD_OPTIONS, downloadFrom, type FileAnswer, type FileSource } from './download.ts'
+import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
 /** Files of one directory that a unit begins with. */
 export const VOLUME_FILES_COUNT_MAX = 10_000
@@ -66,14 +67,14 @@ async function allBelow(volume: BorrowedVolume, path: string): Promise<{ name: s
 }
 
 /** What is asked of a volume again, while those who keep it are away for a moment. */
-async function patiently<Result>(told: string, ask: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+async function patiently<Result>(label: string, ask: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
   const backoff = new Backoff({ real: Math.random }, DOWNLOAD_OPTIONS.backoff)
   for (let triesCount = 1; !signal.aborted; triesCount++)
     try {
       return await ask()
     } catch (thrown) {
-      if (!isPassing(thrown) || triesCount === DOWNLOAD_OPTIONS.vainCountMax)
-        throw failed(told, asRoostError(thrown).message, thrown)
+      if (!isPassing(thrown) || triesCount === DOWNLOAD_OPTIONS.attemptsCountMax)
+        throw failed(label, asRoostError(thrown).message, thrown)
       await sleep(backoff.next(), undefined, { signal }).catch(() => {})
     }
   throw new RoostError('CANCELLED', 'stopped while input files were looked for')
@@ -81,16 +82,16 @@ async function patiently<Result>(told: string, ask: () => Promise<Result>, signa
 
 /** The same as a server answers for it, so that what breaks off goes on where it was. */
 function sourceOf(volume: BorrowedVolume, path: string, { name, url, sha256 }: RemoteFile): FileSource {
-  const told = `${url.slice(0, url.indexOf(':'))}:${path}`
+  const label = `${url.slice(0, url.indexOf(':'))}:${path}`
   const orPassing = (thrown: unknown): never => {
     const { message } = asRoostError(thrown)
-    throw isPassing(thrown) ? new Error(message) : failed(told, message, thrown)
+    throw isPassing(thrown) ? new Error(message) : failed(label, message, thrown)
   }
   return {
     name,
-    told,
+    label,
     sha256,
-    async request(headers, signal): Promise<FileAnswer> {
+    async request(headers, signal): Promise<HttpResponse> {
       const { sizeBytes, tag, read } = await volume.open(path).catch(orPassing)
       const etag = `"${tag}"`
       const from = headers['if-range'] === etag ? Number(/^bytes=(\d+)-$/.exec(headers['range'] ?? '')?.[1] ?? 0) : 0
@@ -118,6 +119,6 @@ async function* untilFailed(
   }
 }
 
-function failed(told: string, why: string, cause?: unknown): RoostError {
-  return new RoostError('UNIT_FAILED', `${told} could not be fetched: ${why}`, { cause, data: { url: told } })
+function failed(label: string, why: string, cause?: unknown): RoostError {
+  return new RoostError('UNIT_FAILED', `${label} could not be fetched: ${why}`, { cause, data: { url: label } })
 }

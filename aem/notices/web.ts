@@ -1,5 +1,5 @@
 import { RoostError } from '../../overlay/index.ts'
-import { outsideOnly } from '../execution/index.ts'
+import { HttpClient } from '../../http/index.ts'
 import { Unwanted, type Letter } from './letter.ts'
 
 /** How long a server may take to answer. */
@@ -16,13 +16,14 @@ export async function post(
   letter: Letter,
   { isOutsideOnly, signal }: { readonly isOutsideOnly: boolean; readonly signal: AbortSignal },
 ): Promise<void> {
-  // Loaded with the first such letter: most jobs have none.
-  const { Agent, buildConnector, request } = await import('undici')
-  const connect = buildConnector({ timeout: ANSWER_MS })
-  const agent = new Agent({ connect: isOutsideOnly ? outsideOnly(connect, "another member's job") : connect })
+  const client = new HttpClient({
+    silenceMs: ANSWER_MS,
+    localAccess: isOutsideOnly ? 'deny' : 'allow',
+    denied: (host) =>
+      new RoostError('UNIT_FAILED', `${host} is this machine; another member's job cannot send requests to it`),
+  })
   try {
-    const { statusCode } = await request(url, {
-      dispatcher: agent,
+    const { statusCode } = await client.request(url, {
       method: 'POST',
       headers: { 'content-type': 'application/json', 'idempotency-key': `"${letter.id}"` },
       body: JSON.stringify(letter),
@@ -35,6 +36,6 @@ export async function post(
     if (thrown instanceof RoostError) throw new Unwanted(thrown.message, { cause: thrown })
     throw thrown
   } finally {
-    await agent.destroy()
+    await client.close()
   }
 }

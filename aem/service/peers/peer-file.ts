@@ -1,7 +1,8 @@
 import type { FileHandle } from 'node:fs/promises'
 import { Readable } from 'node:stream'
+import type { HttpResponse } from '../../../http/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import type { FileAnswer, FileSource } from '../../execution/index.ts'
+import type { FileSource } from '../../execution/index.ts'
 
 /** How long a node may say nothing while it gives a file. */
 const SILENCE_MS = 60_000
@@ -28,7 +29,7 @@ export function peerFile(
   silenceMs = SILENCE_MS,
 ): FileSource {
   let tag: string | undefined
-  const request = async (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<FileAnswer> => {
+  const request = async (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<HttpResponse> => {
     const silence = new Silence(silenceMs)
     try {
       const response = await ask({ headers: { ...headers }, signal: AbortSignal.any([signal, silence.signal]) })
@@ -43,7 +44,7 @@ export function peerFile(
     } catch (thrown) {
       const { code, message } = asRoostError(thrown)
       if (PASSING_CODES.has(code)) throw silence.orElse(new Error(message))
-      throw new RoostError('UNIT_FAILED', `${what.told} could not be fetched: ${message}`, { cause: thrown })
+      throw new RoostError('UNIT_FAILED', `${what.label} could not be fetched: ${message}`, { cause: thrown })
     } finally {
       silence.end()
     }

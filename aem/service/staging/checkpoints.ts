@@ -56,8 +56,8 @@ export class Checkpoints {
     if (peer === undefined || node !== peer || unitId !== unit.unitId)
       throw new RoostError('DENIED', `${unit.unitId} does not run there in place ${unit.place} of job ${jobId}`)
     const path = `/units/${unit.unitId}/checkpoints/${unit.checkpoint}`
-    const told = `checkpoint ${unit.checkpoint} of unit ${unit.unitId}`
-    const source = peerFile({ told, name: told, sha256: unit.sha256 }, (init) => controllers.ask(peer, path, init))
+    const label = `checkpoint ${unit.checkpoint} of unit ${unit.unitId}`
+    const source = peerFile({ label, name: label, sha256: unit.sha256 }, (init) => controllers.ask(peer, path, init))
     const options = { ...DOWNLOAD_OPTIONS, bytesMax: unit.bytes }
     await this.keep(jobId, unit, (file) => downloadFrom(source, file, AbortSignal.timeout(TAKE_MS_MAX), options))
   }
@@ -135,10 +135,10 @@ export class Checkpoints {
   ): Promise<void> {
     const { self, controllers } = this.#dependencies
     const { jobId, checkpoint, place } = unit
-    const told = `checkpoint ${checkpoint} of job ${jobId}`
+    const label = `checkpoint ${checkpoint} of job ${jobId}`
     const route = `/jobs/${jobId}/checkpoints/${checkpoint}/${place}`
     const body = saved ? undefined : encodeStatement(statement!)
-    const source = peerFile({ told, name: told, isTaggedByHash: true }, (init) => {
+    const source = peerFile({ label, name: label, isTaggedByHash: true }, (init) => {
       if (keeper !== self) return controllers.ask(keeper, route, { ...init, ...(body && { method: 'POST', body }) })
       return body ? this.past(unit, body, init.headers) : this.#answer(unit, init.headers)
     })

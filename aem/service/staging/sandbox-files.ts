@@ -33,7 +33,7 @@ export class SandboxFiles {
     const { self, controllers } = this.#dependencies
     const file = sandboxFileOf(remote.url)!
     const body = encodeStatement(statement!)
-    return peerFile({ ...remote, told: remote.url }, async ({ headers, signal }) => {
+    return peerFile({ ...remote, label: remote.url }, async ({ headers, signal }) => {
       const { node, unitId } = await this.#find(file)
       if (node === self) return this.give(unitId, file.path, body, headers)
       const path = `/units/${unitId}/sandbox/${encodeURIComponent(file.path)}`

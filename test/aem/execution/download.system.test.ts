@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import type { RequestListener } from 'node:http'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { download, DOWNLOAD_OPTIONS } from '../../../aem/execution/download.ts'
+import { downloadUrl, DOWNLOAD_OPTIONS } from '../../../aem/execution/download.ts'
 import type { RemoteFile } from '../../../aem/protocol/index.ts'
 import { canMount } from '../../support/mount.ts'
 import { serveFile } from '../../support/web-server.ts'
@@ -12,12 +12,12 @@ import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
 const BYTES = Buffer.from(Array.from({ length: 4_000_000 }, (_, index) => index % 251))
 const SHA256 = createHash('sha256').update(BYTES).digest('hex')
-const OPTIONS = { ...DOWNLOAD_OPTIONS, vainCountMax: 2, backoff: { firstMs: 1, lastMs: 1 } }
+const OPTIONS = { ...DOWNLOAD_OPTIONS, attemptsCountMax: 2, backoff: { firstMs: 1, lastMs: 1 } }
 
 async function fetched(remote: Omit<RemoteFile, 'name'>, changes: Partial<typeof OPTIONS> = {}): Promise<Buffer> {
   const path = join(temporaryDirectory(), 'data.bin')
   try {
-    await download({ name: 'data.bin', ...remote }, path, new AbortController().signal, { ...OPTIONS, ...changes })
+    await downloadUrl({ name: 'data.bin', ...remote }, path, new AbortController().signal, { ...OPTIONS, ...changes })
   } catch (thrown) {
     expect(existsSync(path)).toBe(false)
     throw thrown
@@ -113,23 +113,23 @@ describe('a file that cannot be had is told of, and is not there', () => {
     ['there is none', (_request, response) => response.writeHead(404).end('no'), {}, 1, 'the server answered 404'],
     ['the server fails', (_request, response) => response.writeHead(503).end(), {}, 2, 'the server answered 503'],
     ['other bytes', (_request, response) => response.end('other'), {}, 1, `not ${SHA256}`],
-    ['the server says nothing', () => {}, { silenceMs: 100 }, 2, 'said nothing for 0.1 s'],
+    ['the server says nothing', () => {}, { silenceMs: 100 }, 2, 'sent nothing for 0.1 s'],
     [
       'the server falls silent',
       (_request, response) => response.writeHead(200, { 'content-length': 9 }).write('some'),
       { silenceMs: 100 },
       3,
-      'said nothing for 0.1 s',
+      'sent nothing for 0.1 s',
     ],
     ['longer than it says', (_request, response) => response.end(BYTES), { bytesMax: 9 }, 1, 'more than 9 bytes'],
     ['endless', (_request, response) => void response.write(BYTES), { bytesMax: 9 }, 1, 'more than 9 bytes'],
-    ['a circle', (_request, response) => response.writeHead(302, { location: '/' }).end(), {}, 2, 'leads nowhere'],
+    ['a circle', (_request, response) => response.writeHead(302, { location: '/' }).end(), {}, 2, 'redirect loop'],
     [
       'elsewhere',
       (_request, response) => response.writeHead(302, { location: 'ftp://a/b' }).end(),
       {},
       1,
-      'leads nowhere',
+      'redirect to an unsupported URL',
     ],
   ]
   test.each(failures)('%s', async (_what, answer, changes, attemptsCount, words) => {
@@ -154,7 +154,7 @@ describe('a file that cannot be had is told of, and is not there', () => {
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', disk])
     onTestFinished(() => void execFileSync('umount', ['-l', disk]))
     const path = join(disk, 'data.bin')
-    const downloading = download({ name: 'data.bin', url }, path, new AbortController().signal, OPTIONS)
+    const downloading = downloadUrl({ name: 'data.bin', url }, path, new AbortController().signal, OPTIONS)
     await expect(downloading).rejects.toMatchObject({ code: 'DISK_FULL' })
     expect({ asked, left: readdirSync(disk) }).toEqual({ asked: [''], left: [] })
   })
@@ -163,7 +163,7 @@ describe('a file that cannot be had is told of, and is not there', () => {
     const { url } = await serveFile((_request, response) => response.end(BYTES))
     const path = join(temporaryDirectory(), 'data.bin')
     writeFileSync(path, 'mine')
-    await expect(download({ name: 'data.bin', url }, path, new AbortController().signal)).rejects.toThrow('EEXIST')
+    await expect(downloadUrl({ name: 'data.bin', url }, path, new AbortController().signal)).rejects.toThrow('EEXIST')
     expect(readFileSync(path, 'utf8')).toBe('mine')
   })
 })

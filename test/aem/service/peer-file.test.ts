@@ -6,7 +6,7 @@ import { fileAnswer, peerFile } from '../../../aem/service/peers/peer-file.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
-const OPTIONS = { silenceMs: 1_000, vainCountMax: 2, backoff: { firstMs: 1, lastMs: 1 }, bytesMax: 2 ** 20 }
+const OPTIONS = { silenceMs: 1_000, attemptsCountMax: 2, backoff: { firstMs: 1, lastMs: 1 }, bytesMax: 2 ** 20 }
 const TEXT = 'what a unit has left behind'
 
 let place: { there: string; here: string }
@@ -21,7 +21,7 @@ type Init = Parameters<Parameters<typeof peerFile>[1]>[0]
 /** Fetches the file as `answer` gives it, and says from where on it was asked for each time. */
 async function fetched(answer: (init: Init, askedCount: number) => Promise<Response>): Promise<(string | undefined)[]> {
   const ranges: (string | undefined)[] = []
-  const source = peerFile({ name: 'file', told: 'it' }, (init) => {
+  const source = peerFile({ name: 'file', label: 'it' }, (init) => {
     ranges.push(init.headers['range'])
     return answer(init, ranges.length)
   })

@@ -1,27 +1,31 @@
 import { Readable } from 'node:stream'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { Agent, interceptors, request } from 'undici'
+import {
+  download,
+  DownloadError,
+  HttpClient,
+  RETRY_OPTIONS,
+  type DownloadEvent,
+  type HttpResponse,
+} from '../../../../../http/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
 import { toldOf } from '../../place.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from '../site.ts'
-import { waryConnector } from './wary-connector.ts'
-
-/** How long a server may say nothing. */
-const SILENCE_MS = 60_000
-const REDIRECTIONS_COUNT_MAX = 5
-/** What breaks off is gone on with after waits that double, so often without anything new. */
-const VAIN_COUNT_MAX = 5
-const FIRST_WAIT_MS = 500
 
 /** What OpenSSL and Node.js call a certificate that they do not take. */
 const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/
 
-type Answer = Awaited<ReturnType<typeof request>>
-
 /** Files of web servers: `GET` reads one, `PUT` writes one, `DELETE` removes one (RFC 9110). Paths are URLs, and there are no directories. */
 export class WebSite implements Site {
   readonly atOnceCount = 1
-  readonly #agent = new Agent({ connect: waryConnector(SILENCE_MS) })
+  readonly #client = new HttpClient({
+    silenceMs: RETRY_OPTIONS.silenceMs,
+    // A remote server must not make the daemon copy a local service's data into a volume that others can read.
+    localAccess: 'if-first',
+    denied: (host) =>
+      new RoostError('DENIED', `refused a redirect to ${host}, which is the machine that runs the transfer`, {
+        hint: 'if this is intended, copy from that URL directly',
+      }),
+  })
 
   /** Nobody is asked: what may be read need not answer `HEAD`. */
   async look(): Promise<Thing> {
@@ -33,11 +37,10 @@ export class WebSite implements Site {
   }
 
   async open(url: string, signal: AbortSignal): Promise<OpenedFile> {
-    const first = await this.#get(url, {}, signal).catch(failed(url, signal))
-    if (first.statusCode !== 200) throw refused(url, first)
-    const length = Number(first.headers['content-length'])
-    const sizeBytes = Number.isSafeInteger(length) ? length : undefined
-    return { sizeBytes, bytes: this.#read(url, { first, sizeBytes }, signal) }
+    const options = { ...RETRY_OPTIONS, failsFast: true, isResumeOnly: true }
+    const events = download((headers) => this.#client.get(url, headers, signal), signal, options)
+    const { value: start } = await events.next().catch(failed(url, signal))
+    return { sizeBytes: start?.type === 'start' ? start.sizeBytes : undefined, bytes: readBody(url, events, signal) }
   }
 
   /** What breaks off is no whole request, and nothing to a server. */
@@ -47,11 +50,14 @@ export class WebSite implements Site {
     const body = Readable.from(bytes)
     // A server may answer before it has all, and then nobody listens to the rest.
     body.on('error', () => {})
-    await requireDone(url, await this.#ask(url, { method: 'PUT', body, headers, signal }).catch(failed(url, signal)))
+    requireSuccess(
+      url,
+      await this.#client.request(url, { method: 'PUT', body, headers, signal }).catch(failed(url, signal)),
+    )
   }
 
   async remove(url: string): Promise<void> {
-    await requireDone(url, await this.#ask(url, { method: 'DELETE' }).catch(failed(url)))
+    requireSuccess(url, await this.#client.request(url, { method: 'DELETE' }).catch(failed(url)))
   }
 
   async makeDirectory(url: string): Promise<void> {
@@ -73,95 +79,47 @@ export class WebSite implements Site {
   async discard(): Promise<void> {}
 
   close(): void {
-    void this.#agent.destroy()
+    void this.#client.close()
   }
+}
 
-  /** What breaks off goes on where it was, as long as the server says that it is still the same file. */
-  async *#read(
-    url: string,
-    { first, sizeBytes }: { readonly first: Answer; readonly sizeBytes: number | undefined },
-    signal: AbortSignal,
-  ): AsyncGenerator<Uint8Array, void, void> {
-    const validator = validatorOf(first.headers)
-    let answer: Answer | undefined = first
-    let from = 0
-    for (let vainCount = 0; ; vainCount++) {
-      let cause: unknown
-      try {
-        answer ??= await this.#get(url, { range: `bytes=${from}-`, 'if-range': validator! }, signal)
-        if (from > 0) requireRest(url, answer, from)
-        for await (const bytes of answer.body as AsyncIterable<Uint8Array>) {
-          from += bytes.length
-          vainCount = 0
-          yield bytes
-        }
-        if (sizeBytes === undefined) return
-      } catch (thrown) {
-        if (thrown instanceof RoostError) throw thrown
-        signal.throwIfAborted()
-        cause = thrown
-      }
-      if (from === sizeBytes) return
-      if (validator === undefined || from === 0 || vainCount === VAIN_COUNT_MAX)
-        throw unreachable(url, `it broke off after ${from} bytes`, cause)
-      await sleep(FIRST_WAIT_MS * 2 ** vainCount, undefined, { signal })
-      answer = undefined
+async function* readBody(
+  url: string,
+  events: AsyncIterable<DownloadEvent>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void, void> {
+  try {
+    for await (const event of events) {
+      if (event.type === 'start')
+        throw new RoostError(
+          'ESTALE',
+          `${toldOf({ url })} changed during the download, or the server cannot resume it`,
+          { hint: 'run the copy again' },
+        )
+      yield event.bytes
     }
-  }
-
-  #get(url: string, headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Answer> {
-    const dispatcher = this.#agent.compose(interceptors.redirect({ maxRedirections: REDIRECTIONS_COUNT_MAX }))
-    // The bytes themselves, and not packed ones.
-    return this.#ask(url, { dispatcher, headers: { ...headers, 'accept-encoding': 'identity' }, signal })
-  }
-
-  async #ask(url: string, { headers, ...options }: NonNullable<Parameters<typeof request>[1]>): Promise<Answer> {
-    const { username, password, origin, pathname, search } = new URL(url)
-    const account = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`).toString('base64')
-    const answer = await request(`${origin}${pathname}${search}`, {
-      dispatcher: this.#agent,
-      headersTimeout: SILENCE_MS,
-      bodyTimeout: SILENCE_MS,
-      ...options,
-      headers: {
-        ...(headers as Record<string, string>),
-        ...(username !== '' && { authorization: `Basic ${account}` }),
-      },
-    })
-    // Of what is not read nobody has to hear how it ended.
-    answer.body.on('error', () => {})
-    return answer
+  } catch (thrown) {
+    failed(url, signal)(thrown)
   }
 }
 
-async function requireDone(url: string, answer: Answer): Promise<void> {
-  if (answer.statusCode < 200 || answer.statusCode > 299) throw refused(url, answer)
-  await answer.body.dump()
+function requireSuccess(url: string, response: HttpResponse): void {
+  response.cancel()
+  if (response.statusCode < 200 || response.statusCode > 299) throw refused(url, response)
 }
 
-function requireRest(url: string, { statusCode, headers }: Answer, from: number): void {
-  const [, start] = /^bytes (\d+)-/.exec(String(headers['content-range'])) ?? []
-  if (statusCode >= 500) throw new Error(`the server answered ${statusCode}`)
-  if (statusCode !== 206 || Number(start) !== from)
-    throw new RoostError('ESTALE', `${toldOf({ url })} has become another file while it was read`, {
-      hint: 'copy it again',
-    })
-}
-
-/** What `If-Range` may hold: a strong entity tag, or else nothing that could be relied on. */
-function validatorOf({ etag }: Answer['headers']): string | undefined {
-  return typeof etag === 'string' && etag.startsWith('"') ? etag : undefined
-}
-
-function refused(url: string, { statusCode, headers, body }: Answer): RoostError {
-  body.destroy()
+function refused(
+  url: string,
+  { statusCode, headers }: HttpResponse,
+  reason = `the server answered ${statusCode}`,
+): RoostError {
   const told = toldOf({ url })
   const { location } = headers
   if (statusCode >= 300 && statusCode < 400 && typeof location === 'string')
     return new RoostError('TRANSFER_FAILED', `${told}: the server wants it at ${toldOf({ url: location })}`, {
       hint: 'name that address',
     })
-  const words = `${told}: the server answered ${statusCode}`
+  const words = `${told}: ${reason}`
   if (statusCode === 404 || statusCode === 410)
     return new RoostError('ENOENT', words, { hint: 'check the address, in a browser or with `curl`' })
   if (statusCode === 401 || statusCode === 403)
@@ -173,7 +131,9 @@ function refused(url: string, { statusCode, headers, body }: Answer): RoostError
 function failed(url: string, signal?: AbortSignal): (thrown: unknown) => never {
   return (thrown) => {
     if (thrown instanceof RoostError || signal?.aborted) throw thrown
-    const { message, code } = thrown as NodeJS.ErrnoException
+    if (thrown instanceof DownloadError && thrown.response) throw refused(url, thrown.response, thrown.message)
+    const { message, cause = thrown } = thrown as Error
+    const { code } = cause as NodeJS.ErrnoException
     if (UNTRUSTED.test(code ?? '')) throw untrusted(url, message, thrown)
     throw unreachable(url, message || String(code), thrown)
   }

@@ -1,0 +1,3 @@
+export { HttpClient, type HttpClientOptions } from './client.ts'
+export { download, RETRY_OPTIONS, type DownloadEvent, type Get, type RetryOptions } from './download.ts'
+export { DownloadError, type HttpResponse } from './response.ts'
