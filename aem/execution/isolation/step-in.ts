@@ -31,7 +31,7 @@ if ($own) {
   enter(ioctl $spaces[0], 0xb701, 0);
   enter(fileno $_) for @spaces, $own;
   my $child = fork;
-  require(defined $child, "fork");
+  demand(defined $child, "fork");
   if ($child) {
     $SIG{$_} = "IGNORE" for "INT", "QUIT";
     waitpid $child, 0;
@@ -45,7 +45,7 @@ syscall $prctl, 24, $_, 0, 0, 0 for 0 .. 63;
 if ($id) {
   ($(, $)) = ($id, "$id $id");
   ($<, $>) = ($id, $id);
-  require($> == $id, "setuid");
+  demand($> == $id, "setuid");
 }
 demand(chdir $cwd, $cwd);
 demand(syscall($prctl, 38, 1, 0, 0, 0) == 0, "PR_SET_NO_NEW_PRIVS");
