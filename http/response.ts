@@ -35,6 +35,7 @@ export function validatorOf({ headers: { etag, date, 'last-modified': modified }
 export function retryAfterMs({ headers: { date, 'retry-after': after } }: HttpResponse): number | undefined {
   if (typeof after !== 'string') return undefined
   if (/^\d+$/.test(after)) return Number(after) * 1_000
-  const delayMs = Date.parse(after) - (Date.parse(String(date)) || Date.now())
+  const serverMs = Date.parse(String(date))
+  const delayMs = Date.parse(after) - (Number.isNaN(serverMs) ? Date.now() : serverMs)
   return Number.isNaN(delayMs) ? undefined : Math.max(0, delayMs)
 }
