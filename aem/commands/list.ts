@@ -1,6 +1,6 @@
 import { parseDurationMs, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { isLabelName, JOB_STATES, LABEL_NAME_WORDS } from '../protocol/index.ts'
+import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
 import { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
 import { ask, pause } from './daemon.ts'
@@ -54,7 +54,7 @@ function label(text: string): string {
   const name = text.slice(0, Math.max(0, equals))
   if (!isLabelName(name))
     throw new RoostError('USAGE', `--label ${text}: a label is given as name=value`, {
-      hint: `a name has ${LABEL_NAME_WORDS}`,
+      hint: `a name has ${LABEL_NAME_RULE}`,
     })
   return `${name}=${encodeURIComponent(text.slice(equals + 1))}`
 }

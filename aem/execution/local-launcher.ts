@@ -12,7 +12,7 @@ import {
   OUTPUT_STREAMS,
   USER_IDS_ATTRIBUTE,
   type AttachedProcess,
-  type Lineup,
+  type PeerList,
   type OutputStream,
   type RecoveredUnit,
   type UnitExit,
@@ -177,7 +177,7 @@ export class LocalLauncher implements BackEnd {
     return unit?.state === 'running' && unit.directory?.suspendedAtS !== undefined
   }
 
-  async regroup(unitId: UnitId, lineup: Lineup): Promise<void> {
+  async regroup(unitId: UnitId, lineup: PeerList): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit?.state === 'running') await this.#setup.regroup(unit, lineup)
   }
@@ -233,7 +233,7 @@ export class LocalLauncher implements BackEnd {
     return recovered
   }
 
-  shelve(unitId: UnitId): void {
+  unload(unitId: UnitId): void {
     const unit = this.#units.get(unitId)
     if (unit?.directory === undefined || !hasEnded(unit)) return
     this.#shelved.add(unitId, unit.directory)

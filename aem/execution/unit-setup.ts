@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName, resolveWithin } from '../disk/index.ts'
-import type { Lineup, UnitId, UnitOrder } from '../protocol/index.ts'
+import type { PeerList, UnitId, UnitOrder } from '../protocol/index.ts'
 import { Confinements, type Occupants } from './confinement.ts'
 import { savedNumberOf, unitEnvironment } from './environment.ts'
 import {
@@ -192,7 +192,7 @@ export class UnitSetup {
   }
 
   /** Which others a unit's job has now; what is older than what it knows is no news. `STORE_FAILED` where it has to be told again. */
-  async regroup(unit: Unit, { asOf, peers, absent }: Lineup): Promise<void> {
+  async regroup(unit: Unit, { asOf, peers, absent }: PeerList): Promise<void> {
     if (unit.lineupAsOf >= asOf) return
     const before = unit.lineupAsOf
     unit.lineupAsOf = asOf

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HttpResponse } from '../../http/index.ts'
 import type { BorrowedVolume, GridFiles } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { Backoff, isPassing, volumePathOf, type RemoteFile, type UnitOrder } from '../protocol/index.ts'
+import { Backoff, isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../protocol/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
 /** Files of one directory that a unit begins with. */
@@ -73,7 +73,7 @@ async function patiently<Result>(label: string, ask: () => Promise<Result>, sign
     try {
       return await ask()
     } catch (thrown) {
-      if (!isPassing(thrown) || triesCount === DOWNLOAD_OPTIONS.attemptsCountMax)
+      if (!isTransient(thrown) || triesCount === DOWNLOAD_OPTIONS.attemptsCountMax)
         throw failed(label, asRoostError(thrown).message, thrown)
       await sleep(backoff.next(), undefined, { signal }).catch(() => {})
     }
@@ -85,7 +85,7 @@ function sourceOf(volume: BorrowedVolume, path: string, { name, url, sha256 }: R
   const label = `${url.slice(0, url.indexOf(':'))}:${path}`
   const orPassing = (thrown: unknown): never => {
     const { message } = asRoostError(thrown)
-    throw isPassing(thrown) ? new Error(message) : failed(label, message, thrown)
+    throw isTransient(thrown) ? new Error(message) : failed(label, message, thrown)
   }
   return {
     name,

@@ -5,23 +5,23 @@ import {
   Backoff,
   isFinal,
   noticesIn,
-  UNTOLD,
+  INITIAL_CURSOR,
   type JobId,
-  type JobService,
+  type JobAgent,
   type JobView,
   type Notice,
   type Notify,
-  type Told,
+  type NoticeCursor,
 } from '../protocol/index.ts'
-import type { ToldStore } from '../store/index.ts'
+import type { NoticeCursorStore } from '../store/index.ts'
 import { letterOf, Unwanted, type Letter } from './letter.ts'
 import { mail } from './mail.ts'
 import { post } from './web.ts'
 
 export interface NotifierDependencies {
   readonly host: Pick<Host, 'log' | 'runtime' | 'trust'>
-  readonly service: Pick<JobService, 'views' | 'view' | 'events'>
-  readonly store: ToldStore
+  readonly service: Pick<JobAgent, 'views' | 'view' | 'events'>
+  readonly store: NoticeCursorStore
   /** What sends mail: a text for the shell that reads a message. Without it none is sent. */
   readonly mailCommand: string | undefined
 }
@@ -89,22 +89,22 @@ export class Notifier {
     try {
       const before = await store.get(id)
       const sinceMs = before ? -Infinity : host.runtime.wallMs - TAKEN_OVER_MS
-      let told: Told = before ?? UNTOLD
+      let cursor: NoticeCursor = before ?? INITIAL_CURSOR
       let isKept = before !== undefined
       for (;;) {
-        const events = await service.events(id, Math.max(told.number, this.#done.get(id) ?? 0) + 1)
+        const events = await service.events(id, Math.max(cursor.number, this.#done.get(id) ?? 0) + 1)
         if (events.length === 0) return
         for (const event of events) {
           const isOld = event.atMs < sinceMs
           // Written down before anything is told: from here on it is this node's to tell, however long that takes.
-          if (!isOld && !isKept) await store.put(id, told, host.runtime)
+          if (!isOld && !isKept) await store.put(id, cursor, host.runtime)
           isKept ||= !isOld
-          const next = noticesIn(event, notify, told)
+          const next = noticesIn(event, notify, cursor)
           const notices = isOld ? [] : next.notices
           for (const notice of notices) await this.#tell(id, notify, notice)
           if (this.#stopping.signal.aborted) return
-          told = next.told
-          if (notices.length > 0) await store.put(id, told, host.runtime)
+          cursor = next.cursor
+          if (notices.length > 0) await store.put(id, cursor, host.runtime)
           this.#done.set(id, event.number)
         }
       }

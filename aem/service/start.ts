@@ -4,13 +4,13 @@ import { parseBytes, parseDurationMs, RoostError, type Attributes, type CallEnv 
 import { hostIn, type BackEnd, type FetchInput } from '../execution/index.ts'
 import { Notifier } from '../notices/index.ts'
 import {
-  BOARD_STATEMENT_BYTES_MAX,
-  Boards,
-  HOLDERS_COUNT_MAX,
+  REPLICATED_STATEMENT_BYTES_MAX,
+  LogGroups,
+  REPLICAS_COUNT_MAX,
   isFinal,
-  JobService,
+  JobAgent,
   jobWire,
-  LoneJobs,
+  LocalJobStore,
   publicEvent,
   submittedIdOf,
   VOLUMES_ATTRIBUTE,
@@ -24,12 +24,12 @@ import {
   DiskArchive,
   InputFiles,
   JOB_RETENTION,
-  openBoardMark,
+  openReplicationMarker,
   openDatabase,
-  openGovernorStore,
+  openControllerStore,
   openJobLogs,
   openUnitStore,
-  ToldStore,
+  NoticeCursorStore,
   UsageLedger,
   withArchive,
   withInputs,
@@ -44,19 +44,26 @@ import {
   SubmitApi,
   UnitApi,
   UsageAccounts,
-  Watch,
-  WhyNot,
+  TopSampler,
+  JobExplainer,
   type ApiDependencies,
 } from './api/index.ts'
 import { offerAttributes } from './attribute-offer.ts'
 import { openBackEnd } from './back-end.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
-import { checkWith, Growth, homeOf, keptForm, Readers } from './http/index.ts'
+import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/index.ts'
 import { checkJobRights } from './job-rights.ts'
-import { Controllers, JobRecords, JobsElsewhere } from './peers/index.ts'
+import { ControllerClient, DirectoryPublisher, RemoteJobs } from './peers/index.ts'
 import { asRoutes, jobRoutes } from './routes/index.ts'
-import { Checkpoints, jobInputs, PublishedOutputs, SandboxCopies, SandboxFiles, spreadInputs } from './staging/index.ts'
-import { PastUsage } from './usage-sync.ts'
+import {
+  Checkpoints,
+  jobInputs,
+  PublishedOutputs,
+  SandboxCopies,
+  SandboxFiles,
+  replicateInputs,
+} from './staging/index.ts'
+import { UsageSync } from './usage-sync.ts'
 
 /** Puts the deciding side of jobs (`aem/protocol`) on this machine's disks and processes, and on the daemon's network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
@@ -70,22 +77,27 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const archive = new DiskArchive(database, {
     ageMaxMs: Math.max(JOB_RETENTION.ageMaxMs, keep.keepMs ?? 0),
     wallMs: () => host.runtime.wallMs,
-    onTrouble: (error) => log.warn({ error }, 'old jobs stay in the archive'),
+    onError: (error) => log.warn({ error }, 'old jobs stay in the archive'),
   })
-  const loneJobs = new LoneJobs(withInputs(withArchive(jobLogs, archive), inputs), await openBoardMark(database))
+  const localJobs = new LocalJobStore(
+    withInputs(withArchive(jobLogs, archive), inputs),
+    await openReplicationMarker(database),
+  )
   const ledger = await UsageLedger.open(database)
-  const toldStore = await ToldStore.open(database, host.runtime)
+  const cursorStore = await NoticeCursorStore.open(database, host.runtime)
   const mailCommand = mailCommandOf(host)
-  const growth = new Growth()
-  const controllers: Controllers = new Controllers(host, (jobId, search) => service.findController(jobId, search))
+  const growth = new LogNotifier()
+  const controllers: ControllerClient = new ControllerClient(host, (jobId, search) =>
+    agent.findController(jobId, search),
+  )
   const check = checkWith(trust)
-  if (!loneJobs.isClosed) await forgetOldJobs(loneJobs, { wallMs: host.runtime.wallMs, log })
+  if (!localJobs.isClosed) await forgetOldJobs(localJobs, { wallMs: host.runtime.wallMs, log })
 
   const fetchInput: FetchInput = async (order, name, signal) => {
     const input = order.inputs.find((file) => file.name === name)!
-    const { controller: home, holders = [] } = order
+    const { controller: origin, holders: replicas = [] } = order
     const path = `/jobs/${order.jobId}/inputs/${encodeURIComponent(name)}`
-    return firstOf(new Set([service.controllerOf(home), home, ...holders]), async (node) => {
+    return firstOf(new Set([agent.controllerOf(origin), origin, ...replicas]), async (node) => {
       if (node === self) return inputs.read(submittedIdOf(order.jobId), input)
       return (await controllers.ask(node, path, { signal })).body ?? new Blob([]).stream()
     })
@@ -96,7 +108,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     sandboxSource: (order, file) => sandboxFiles.source(order, file),
     files,
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
-    onExit: (unitId, exit) => service.unitExited(unitId, exit),
+    onExit: (unitId, exit) => agent.unitExited(unitId, exit),
   })
   const checkpointFiles = new CheckpointFiles(join(dataDir, 'inputs'), checkpointBytesOf(host))
   await checkpointFiles.sweep()
@@ -105,8 +117,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     log,
     controllers,
     files: checkpointFiles,
-    view: (jobId) => service.view(jobId) ?? boards.view(jobId),
-    elsewhere: { look: (jobId) => elsewhere.look(jobId) },
+    view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    remoteJobs: { look: (jobId) => remoteJobs.look(jobId) },
     check,
     wallMs: () => host.runtime.wallMs,
   })
@@ -122,16 +134,16 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     saver: sandboxCopies,
     publisher: files && new PublishedOutputs(files, launcher),
     inputs: files && jobInputs(files, check),
-    ...(!loneJobs.isClosed && { jobs: loneJobs }),
+    ...(!localJobs.isClosed && { jobs: localJobs }),
     archive,
     units: openUnitStore(database),
-    governors: openGovernorStore(database),
+    registry: openControllerStore(database),
     ledger,
     check,
-    keeps: (jobId) => boards.keeps(jobId),
-    holdersOf: (home) => boards.holdersOf(home),
-    endElsewhere: (jobId) => elsewhere.end(jobId),
-    reservationElsewhere: (jobId) => elsewhere.reservation(jobId),
+    keeps: (jobId) => logGroups.keeps(jobId),
+    replicasOf: (origin) => logGroups.replicasOf(origin),
+    endElsewhere: (jobId) => remoteJobs.end(jobId),
+    reservationElsewhere: (jobId) => remoteJobs.reservation(jobId),
     capacity: capacityOf(host, launcher),
     preempts: preemptsOf(host),
     ...keep,
@@ -144,72 +156,72 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       notifier.happened(view)
       if (event.type === 'submitted') records.submitted(view)
     },
-    onTrouble: ({ about, error }) => log.warn({ about, error }, 'trouble with a job'),
+    onError: ({ about, error }) => log.warn({ about, error }, 'trouble with a job'),
   }
   // What is taken while this node is alone goes onto a board later.
-  const service = new JobService(ports, {
+  const agent = new JobAgent(ports, {
     ...leaseOf(host),
-    ...(copiesCount > 1 && { statementBytesMax: BOARD_STATEMENT_BYTES_MAX }),
+    ...(copiesCount > 1 && { statementBytesMax: REPLICATED_STATEMENT_BYTES_MAX }),
   })
-  const records = new JobRecords(host, service, controllers)
-  const notifier = new Notifier({ host, service, store: toldStore, mailCommand })
-  const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, service)
-  const elsewhere = new JobsElsewhere({ service, controllers, env, hints: host.events })
-  const boards = new Boards({
+  const records = new DirectoryPublisher(host, agent, controllers)
+  const notifier = new Notifier({ host, service: agent, store: cursorStore, mailCommand })
+  const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, agent)
+  const remoteJobs = new RemoteJobs({ agent, controllers, env, hints: host.events })
+  const logGroups = new LogGroups({
     host,
-    service,
+    agent,
     copiesCount,
-    loneJobs,
+    localJobs,
     jobLogs,
     inputs: {
-      spread: async (job, others) => spreadInputs(await keptForm(job, inputs), others, controllers),
+      spread: async (job, others) => replicateInputs(await keptForm(job, inputs), others, controllers),
       remove: (jobId) => inputs.remove(jobId),
     },
-    homeOf,
+    originOf,
     archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
   })
-  const sandboxFiles = new SandboxFiles({ self, launcher, controllers, elsewhere, check })
-  await service.start(env)
-  await boards.start(env)
+  const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
+  await agent.start(env)
+  await logGroups.start(env)
   // What a crash left of jobs that were never acknowledged. Of others' jobs it is their boards that know.
-  if (boards.isEmpty && !loneJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
+  if (logGroups.isEmpty && !localJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
   void records.refresh()
   void archive.trim()
-  checkpoints.tend(env).catch(() => {})
+  checkpoints.collectGarbage(env).catch(() => {})
 
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
   const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
-    ...offerOf(service, launcher, measured),
+    ...offerOf(agent, launcher, measured),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))
-  offerMetrics(host, service, growth)
+  offerMetrics(host, agent, growth)
   const api: ApiDependencies = {
     self,
-    service,
+    agent,
     launcher,
     inputs,
     controllers,
-    boards,
+    logGroups,
     archive,
     growth,
     check,
     sendsMail: mailCommand !== undefined,
-    readers: new Readers(check, host.runtime),
+    readers: new ReadAccess(check, host.runtime),
     crypto: host.runtime.crypto,
     hasVolumes: files !== undefined,
-    elsewhere,
+    remoteJobs,
     sessions: new ExecSessions(launcher, check, host.runtime.self),
   }
   const resolver = new JobResolver(api)
   const jobs = new JobApi(api, resolver)
   const localUnits = new LocalUnitApi(api)
   const { nodes, runtime } = host
-  const watch = new Watch({ self, nodes, service, launcher, controllers })
+  const watch = new TopSampler({ self, nodes, agent, launcher, controllers })
   const { crypto } = runtime
-  const pastUsage = new PastUsage({ self, ledger, controllers, crypto, runtime, log, kept: () => boards.kept })
+  const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
-  const whyNot = new WhyNot({ self, nodes, runtime, service, boards, controllers, jobs, localUnits })
+  const explainer = new JobExplainer({ self, nodes, runtime, agent, logGroups, controllers, jobs, localUnits })
   return {
     routes: asRoutes(
       jobRoutes({
@@ -219,7 +231,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         inJob: new InJobApi(api),
         units: new UnitApi(api, jobs, localUnits),
         localUnits,
-        whyNot,
+        explainer,
         accounts,
         watch,
         checkpoints,
@@ -228,14 +240,14 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       }),
     ),
     checks: () => [...launcher.checks(), ...checkJobRights(host.config, process.getuid?.())],
-    drain: () => service.drain(),
+    drain: () => agent.drain(),
     async stop() {
       stopWatching()
       stopOffering()
       records.stop()
       notifier.stop()
-      pastUsage.stop()
-      service.stop()
+      usageSync.stop()
+      agent.stop()
       launcher.close()
       await archive.close()
       await database.close()
@@ -260,9 +272,9 @@ const COPIES_COUNT = 3
 
 /** How many nodes are to keep the log of each job that is submitted here. */
 function copiesOf({ config: { copies = COPIES_COUNT } }: Host): number {
-  if (Number.isSafeInteger(copies) && (copies as number) >= 1 && (copies as number) <= HOLDERS_COUNT_MAX)
+  if (Number.isSafeInteger(copies) && (copies as number) >= 1 && (copies as number) <= REPLICAS_COUNT_MAX)
     return copies as number
-  throw new RoostError('CONFIG_MALFORMED', `plugins.aem.copies is a whole number from 1 to ${HOLDERS_COUNT_MAX}`)
+  throw new RoostError('CONFIG_MALFORMED', `plugins.aem.copies is a whole number from 1 to ${REPLICAS_COUNT_MAX}`)
 }
 
 /** How long units run on without a word from here. */
@@ -340,17 +352,17 @@ function capacityOf({ config }: Host, launcher: BackEnd): Capacity {
  * Searches therefore prefer nodes whose memory is really free. A node's queue admits units by allocation alone, so a job
  * that requests all of a machine's memory still starts.
  */
-function offerOf(service: JobService, launcher: BackEnd, measured: Attributes): Attributes {
-  const promised = service.attributes()
+function offerOf(agent: JobAgent, launcher: BackEnd, measured: Attributes): Attributes {
+  const allocated = agent.attributes()
   const given = launcher.attributes()
-  const least = (name: string): number => Math.min(promised[name]!, Number(given[name] ?? measured[name] ?? Infinity))
+  const least = (name: string): number => Math.min(allocated[name]!, Number(given[name] ?? measured[name] ?? Infinity))
   const free = { FreeCores: least('FreeCores'), FreeMemory: least('FreeMemory') }
-  return { ...promised, ...given, ...free, ...(free.FreeCores > 0 && { WaitTime: 0 }) }
+  return { ...allocated, ...given, ...free, ...(free.FreeCores > 0 && { WaitTime: 0 }) }
 }
 
-function offerMetrics(host: Host, service: JobService, growth: Growth): void {
-  const count = (isWanted: (state: ReturnType<JobService['views']>[number]['state']) => boolean): number =>
-    service.views().filter((view) => !view.reserved && isWanted(view.state)).length
+function offerMetrics(host: Host, agent: JobAgent, growth: LogNotifier): void {
+  const count = (isWanted: (state: ReturnType<JobAgent['views']>[number]['state']) => boolean): number =>
+    agent.views().filter((view) => !view.reserved && isWanted(view.state)).length
   host.metrics.gauge('jobs_running_count', 'Jobs that this node controls and that run', () =>
     count((state) => state === 'running'),
   )

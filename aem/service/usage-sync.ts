@@ -1,9 +1,9 @@
 import type { Log } from '../../overlay/contract/index.ts'
 import { asRoostError, type Crypto, type PeerId, type Runtime } from '../../overlay/index.ts'
-import { isTrueRecord, type UsageRecord } from '../protocol/index.ts'
+import { isAuthenticRecord, type UsageRecord } from '../protocol/index.ts'
 import type { UsageLedger } from '../store/index.ts'
 import { recordsIn } from './api/index.ts'
-import type { Controllers } from './peers/index.ts'
+import type { ControllerClient } from './peers/index.ts'
 
 /** A home whose jobs this node may control, and who else may. */
 export interface Kept {
@@ -11,10 +11,10 @@ export interface Kept {
   readonly holders: readonly PeerId[]
 }
 
-export interface PastUsageDependencies {
+export interface UsageSyncDependencies {
   readonly self: PeerId
   readonly ledger: UsageLedger
-  readonly controllers: Pick<Controllers, 'ask'>
+  readonly controllers: Pick<ControllerClient, 'ask'>
   readonly crypto: Pick<Crypto, 'verify'>
   readonly runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
   readonly log: Log
@@ -23,7 +23,7 @@ export interface PastUsageDependencies {
 
 const LOOK_MS = 30_000
 /** How soon a home that is new here is noticed: records that come before its past is fetched are fetched with it, and checked a second time. */
-const NEW_HOME_LOOK_MS = 1_000
+const NEW_ORIGIN_POLL_MS = 1_000
 /** Who is away for so long may have been replaced meanwhile, and come back later: then it has missed what others were told. */
 const AWAY_MS = 10 * 60_000
 /** A record may come long after its unit has ended, when the node that ran it is back. */
@@ -36,18 +36,18 @@ const BATCH_COUNT = 64
  * Fetches the usage records that a home's jobs had before this node came to keep them. New ones it is told with the others (`protocol/accounting/ledger.ts`): each lies with most of them, not with
  * all, so every other is asked. Until all have answered it is tried again, from where it broke off.
  */
-export class PastUsage {
-  readonly #dependencies: PastUsageDependencies
+export class UsageSync {
+  readonly #dependencies: UsageSyncDependencies
   readonly #timer: NodeJS.Timeout
   readonly #stopping = new AbortController()
   /** By home and node: up to when that one's records are here; without end where all are. */
   readonly #fetchedMs = new Map<string, number>()
-  #isLooking = false
-  #lastLook = { atMs: -Infinity, homesCount: 0 }
+  #isPolling = false
+  #lastLook = { atMs: -Infinity, originsCount: 0 }
 
-  constructor(dependencies: PastUsageDependencies) {
+  constructor(dependencies: UsageSyncDependencies) {
     this.#dependencies = dependencies
-    this.#timer = setInterval(() => this.#lookWhereDue(), NEW_HOME_LOOK_MS).unref()
+    this.#timer = setInterval(() => this.#lookWhereDue(), NEW_ORIGIN_POLL_MS).unref()
   }
 
   stop(): void {
@@ -56,71 +56,74 @@ export class PastUsage {
   }
 
   async look(): Promise<void> {
-    if (this.#isLooking) return
-    this.#isLooking = true
+    if (this.#isPolling) return
+    this.#isPolling = true
     try {
       for (const kept of this.#dependencies.kept()) if (!this.#stopping.signal.aborted) await this.#lookAt(kept)
     } catch (error) {
       this.#dependencies.log.warn({ error }, 'usage records of earlier times could not be kept')
     } finally {
-      this.#isLooking = false
+      this.#isPolling = false
     }
   }
 
   #lookWhereDue(): void {
     const { kept, runtime } = this.#dependencies
-    const now = { atMs: runtime.nowMs, homesCount: kept().length }
-    const isDue = now.homesCount > this.#lastLook.homesCount || now.atMs - this.#lastLook.atMs >= LOOK_MS
-    if (!isDue || this.#isLooking) return
+    const now = { atMs: runtime.nowMs, originsCount: kept().length }
+    const isDue = now.originsCount > this.#lastLook.originsCount || now.atMs - this.#lastLook.atMs >= LOOK_MS
+    if (!isDue || this.#isPolling) return
     this.#lastLook = now
     void this.look()
   }
 
-  async #lookAt({ home, holders }: Kept): Promise<void> {
+  async #lookAt({ home: origin, holders: replicas }: Kept): Promise<void> {
     const { self, ledger, runtime } = this.#dependencies
-    const others = holders.filter((holder) => holder !== self)
+    const others = replicas.filter((replica) => replica !== self)
     const { wallMs } = runtime
-    const wholeMs = await ledger.wholeUntil(home)
-    if (wholeMs !== undefined && wallMs - wholeMs < AWAY_MS / 2) return
-    if (wholeMs === undefined || wallMs - wholeMs > AWAY_MS) {
-      const sinceMs = Math.max(0, (wholeMs ?? 0) - LATE_MS)
-      const answers = await Promise.all(others.map((node) => this.#fetch(home, node, sinceMs)))
+    const completeMs = await ledger.completeUntil(origin)
+    if (completeMs !== undefined && wallMs - completeMs < AWAY_MS / 2) return
+    if (completeMs === undefined || wallMs - completeMs > AWAY_MS) {
+      const sinceMs = Math.max(0, (completeMs ?? 0) - LATE_MS)
+      const answers = await Promise.all(others.map((node) => this.#fetch(origin, node, sinceMs)))
       if (!answers.every(Boolean)) return
-      for (const node of others) this.#fetchedMs.delete(`${home} ${node}`)
+      for (const node of others) this.#fetchedMs.delete(`${origin} ${node}`)
     }
-    await ledger.markWhole(home, wallMs)
+    await ledger.markComplete(origin, wallMs)
   }
 
   /** Whether all that this one has is here now. */
-  async #fetch(home: PeerId, node: PeerId, sinceMs: number): Promise<boolean> {
+  async #fetch(origin: PeerId, node: PeerId, sinceMs: number): Promise<boolean> {
     const { controllers, log } = this.#dependencies
-    const key = `${home} ${node}`
+    const key = `${origin} ${node}`
     const fromMs = this.#fetchedMs.get(key) ?? sinceMs
     if (fromMs === Infinity) return true
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(ANSWER_MS)])
     try {
-      const query = new URLSearchParams({ format: 'json', home, fromMs: String(fromMs) })
+      const query = new URLSearchParams({ format: 'json', home: origin, fromMs: String(fromMs) })
       const response = await controllers.ask(node, `/usage/records?${query}`, { signal })
       let batch: UsageRecord[] = []
       for await (const record of recordsIn(response)) {
         batch.push(record)
         if (batch.length < BATCH_COUNT) continue
-        await this.#keep(home, batch)
+        await this.#keep(origin, batch)
         this.#fetchedMs.set(key, record.endedAtMs)
         batch = []
       }
-      await this.#keep(home, batch)
+      await this.#keep(origin, batch)
       this.#fetchedMs.set(key, Infinity)
       return true
     } catch (thrown) {
-      log.debug({ home, node, error: asRoostError(thrown) }, 'usage records of earlier times are asked for again')
+      log.debug(
+        { home: origin, node, error: asRoostError(thrown) },
+        'usage records of earlier times are asked for again',
+      )
       return false
     }
   }
 
   /** Only what the node that ran a unit has signed. */
-  async #keep(home: PeerId, records: readonly UsageRecord[]): Promise<void> {
+  async #keep(origin: PeerId, records: readonly UsageRecord[]): Promise<void> {
     const { crypto, ledger } = this.#dependencies
-    await ledger.put(records.filter((record) => record.home === home && isTrueRecord(record, crypto)))
+    await ledger.put(records.filter((record) => record.home === origin && isAuthenticRecord(record, crypto)))
   }
 }

@@ -1,9 +1,9 @@
-import type { BoardMark } from '../protocol/index.ts'
+import type { ReplicationMarker } from '../protocol/index.ts'
 import { storeError, type Database } from './database.ts'
 
 const MARK = 'on-board'
 
-export async function openBoardMark(database: Database): Promise<BoardMark> {
+export async function openReplicationMarker(database: Database): Promise<ReplicationMarker> {
   const marks = await database.keys({ gte: MARK, lt: `${MARK}!` })
   return {
     isSet: marks.length > 0,

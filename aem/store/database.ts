@@ -120,14 +120,14 @@ export class Database {
 
   async #reopen(): Promise<void> {
     if (this.#isClosed) throw new RoostError('STORE_FAILED', `the database ${this.#path} is closed`)
-    await this.#requireRoom()
+    await this.#requireSpace()
     await this.#level.close()
     await this.#level.open()
     this.#isTorn = false
   }
 
   /** A database that was closed and cannot be opened for want of space could not even be read. */
-  async #requireRoom(): Promise<void> {
+  async #requireSpace(): Promise<void> {
     let neededBytes = REOPEN_BYTES
     for (const name of await readdir(this.#path))
       if (name.endsWith('.log')) neededBytes += (await stat(join(this.#path, name))).size

@@ -2,7 +2,7 @@ import { decode, encode } from 'cborg'
 import { Mutex, RoostError } from '../../overlay/index.ts'
 import {
   parseJobEvent,
-  pastKeyOf,
+  archiveKeyOf,
   type JobArchive,
   type JobEvent,
   type JobId,
@@ -32,7 +32,7 @@ export interface ArchiveOptions {
   readonly bytesMax?: number
   readonly wallMs: () => number
   /** What is old could not be removed; it is tried again. */
-  readonly onTrouble: (error: unknown) => void
+  readonly onError: (error: unknown) => void
 }
 
 /** The logs of jobs that have ended and that their controllers have let go, each whole under its id. None of them takes memory. */
@@ -103,7 +103,7 @@ export class DiskArchive implements JobArchive {
     return this.#mutex
       .run(() => this.#removeOld())
       .then(() => this.#write())
-      .catch(this.#options.onTrouble)
+      .catch(this.#options.onError)
   }
 
   /** What was put is written when it resolves. */
@@ -184,7 +184,7 @@ export function withArchive(logs: JobStore, archive: DiskArchive): JobStore {
 type End = [logBytes: number, key: string | null]
 
 function keyIn([first]: readonly JobEvent[]): string | undefined {
-  return first?.type === 'submitted' ? pastKeyOf(first.controller, first) : undefined
+  return first?.type === 'submitted' ? archiveKeyOf(first.controller, first) : undefined
 }
 
 function endKey(atMs: number): string {

@@ -1,6 +1,6 @@
 import { decode, encode } from 'cborg'
 import { shape } from '../../overlay/index.ts'
-import type { JobId, Told } from '../protocol/index.ts'
+import type { JobId, NoticeCursor } from '../protocol/index.ts'
 import { storeError, type Database } from './database.ts'
 
 const PREFIX = 'told!'
@@ -9,7 +9,7 @@ const END = 'told"'
 /** What is older is not needed any more, whatever has become of the job: nothing of that time is told again. */
 const KEPT_MS = 86_400_000
 
-const entry: shape.Shape<Told & { readonly atMs: number }> = shape.record({
+const entry: shape.Shape<NoticeCursor & { readonly atMs: number }> = shape.record({
   number: shape.integer(),
   hasBegun: shape.boolean,
   count: shape.integer(),
@@ -17,28 +17,28 @@ const entry: shape.Shape<Told & { readonly atMs: number }> = shape.record({
 })
 
 /** How far jobs have told of themselves. */
-export class ToldStore {
+export class NoticeCursorStore {
   readonly #database: Database
 
   private constructor(database: Database) {
     this.#database = database
   }
 
-  static async open(database: Database, { wallMs }: { readonly wallMs: number }): Promise<ToldStore> {
+  static async open(database: Database, { wallMs }: { readonly wallMs: number }): Promise<NoticeCursorStore> {
     const rows = await database.entries({ gt: PREFIX, lt: END })
     const old = rows.filter(([, value]) => entry(decode(value), 'told').atMs < wallMs - KEPT_MS)
     await database.write(old.map(([key]) => ({ type: 'del', key })))
-    return new ToldStore(database)
+    return new NoticeCursorStore(database)
   }
 
-  async get(jobId: JobId): Promise<Told | undefined> {
+  async get(jobId: JobId): Promise<NoticeCursor | undefined> {
     const key = PREFIX + jobId
     const [row] = await this.#database.entries({ gte: key, lt: END, limit: 1 })
     return row?.[0] === key ? entry(decode(row[1]), 'told') : undefined
   }
 
-  async put(jobId: JobId, told: Told, { wallMs }: { readonly wallMs: number }): Promise<void> {
-    const { number, hasBegun, count } = told
+  async put(jobId: JobId, cursor: NoticeCursor, { wallMs }: { readonly wallMs: number }): Promise<void> {
+    const { number, hasBegun, count } = cursor
     const value = encode({ number, hasBegun, count, atMs: Math.floor(wallMs) })
     try {
       await this.#database.write([{ type: 'put', key: PREFIX + jobId, value }])

@@ -10,8 +10,8 @@ const DROPPED_COUNT = 5_000
 const PAGE_COUNT = 1_000
 
 const PREFIX = 'usage'
-const WHOLE_PREFIX = 'usage-whole!'
-const wholeUntil = shape.integer()
+const COMPLETE_PREFIX = 'usage-whole!'
+const completeUntil = shape.integer()
 
 export interface Period {
   /** By when units ended, in Unix time: from then on, and before that. */
@@ -56,14 +56,14 @@ export class UsageLedger implements LedgerStore {
   }
 
   /** Until when this node surely has what most of those had who keep the jobs of a home; undefined where it was never one of them. */
-  async wholeUntil(home: PeerId): Promise<number | undefined> {
-    const key = WHOLE_PREFIX + home
+  async completeUntil(origin: PeerId): Promise<number | undefined> {
+    const key = COMPLETE_PREFIX + origin
     const [row] = await this.#database.entries({ gte: key, lt: `${key}!`, limit: 1 })
-    return row && wholeUntil(decode(row[1]), 'wholeUntil')
+    return row && completeUntil(decode(row[1]), 'wholeUntil')
   }
 
-  async markWhole(home: PeerId, untilMs: number): Promise<void> {
-    await this.#database.write([{ type: 'put', key: WHOLE_PREFIX + home, value: encode(Math.floor(untilMs)) }])
+  async markComplete(origin: PeerId, untilMs: number): Promise<void> {
+    await this.#database.write([{ type: 'put', key: COMPLETE_PREFIX + origin, value: encode(Math.floor(untilMs)) }])
   }
 
   /** Those of a period, in the order in which their units ended. */

@@ -1,4 +1,4 @@
-import { boardNameOf, BOARDS_KIND, type JobBoard } from '../../aem/protocol/index.ts'
+import { logGroupNameOf, LOG_GROUP_KIND, type ReplicatedJobLog } from '../../aem/protocol/index.ts'
 import type { Crypto, PeerId } from '../../overlay/env/index.ts'
 import type { GroupDirectory, MachineGroups } from '../groups/index.ts'
 
@@ -25,19 +25,19 @@ export class Home {
   constructor(id: PeerId, crypto: Crypto, sight: HomeSight) {
     this.id = this.controller = id
     this.holders = [[id]]
-    this.#group = `${BOARDS_KIND}.${boardNameOf(id, crypto)}`
+    this.#group = `${LOG_GROUP_KIND}.${logGroupNameOf(id, crypto)}`
     this.#sight = sight
   }
 
   /** As the member has it that is up and has applied most. */
-  get board(): JobBoard | undefined {
+  get board(): ReplicatedJobLog | undefined {
     let furthest: { readonly groups: MachineGroups; readonly appliedIndex: number } | undefined
     for (const member of this.members) {
       const groups = this.#sight.groupsAt(member)
       const appliedIndex = groups?.list().find(({ id }) => id === this.#group)?.appliedIndex ?? -1
       if (appliedIndex > (furthest?.appliedIndex ?? -1)) furthest = { groups: groups!, appliedIndex }
     }
-    return furthest?.groups.serviceOf(this.#group) as JobBoard | undefined
+    return furthest?.groups.serviceOf(this.#group) as ReplicatedJobLog | undefined
   }
 
   /** Whether others may control its jobs. */

@@ -1,9 +1,9 @@
 import {
-  Boards,
+  LogGroups,
   jobIdOf,
-  JobService,
+  JobAgent,
   jobWire,
-  LoneJobs,
+  LocalJobStore,
   SUBMIT_ACTION,
   type CheckStatement,
   type JobEvent,
@@ -35,7 +35,7 @@ export interface Running {
 
 /** One life of a daemon, beside its service. */
 interface Daemon {
-  readonly boards: Boards
+  readonly boards: LogGroups
   readonly groups: MachineGroups
   isOpen: boolean
   /** What processes would tell it, while it stands still. */
@@ -48,7 +48,7 @@ interface Daemon {
  */
 export class JobNodes implements JobsGrid {
   readonly machines = new Map<PeerId, Machine>()
-  readonly services = new Map<PeerId, JobService>()
+  readonly services = new Map<PeerId, JobAgent>()
   readonly acknowledged = new Map<JobId, PeerId>()
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, readonly JobEvent[]>()
@@ -83,29 +83,29 @@ export class JobNodes implements JobsGrid {
     }
     const reach = (id: PeerId): Machine | undefined => (this.#reaches(self, id) ? this.machines.get(id) : undefined)
     const { jobs: jobLogs, ...parts } = machine.begin(env, onExit, reach)
-    const loneJobs = new LoneJobs(jobLogs, {
+    const localJobs = new LocalJobStore(jobLogs, {
       isSet: host.disk.read(ON_BOARD) !== undefined,
       set: async () => host.disk.write(ON_BOARD, true),
     })
-    const service: JobService = new JobService({
+    const service: JobAgent = new JobAgent({
       ...parts,
-      ...(!loneJobs.isClosed && { jobs: loneJobs }),
+      ...(!localJobs.isClosed && { jobs: localJobs }),
       nodes,
       check: believe,
       capacity: { cores, memoryBytes: MEMORY_BYTES },
-      holdersOf: (home) => boards.holdersOf(home),
-      onTrouble: ({ about, error }) => this.#noteFailure(about, error),
-      onJobEvent: (_event, { controller: home }) => this.#homeAt(home).noteWritten(self, boards.holdersOf(home)),
+      replicasOf: (home) => boards.replicasOf(home),
+      onError: ({ about, error }) => this.#noteFailure(about, error),
+      onJobEvent: (_event, { controller: home }) => this.#homeAt(home).noteWritten(self, boards.replicasOf(home)),
     })
     const groups = this.#mountGroups(host)
-    const boards: Boards = new Boards({
+    const boards: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
-      service,
+      agent: service,
       copiesCount: COPIES_COUNT,
-      loneJobs,
+      localJobs,
       jobLogs,
       inputs: { spread: async (_job, others) => others.length, remove: async () => {} },
-      homeOf: () => undefined,
+      originOf: () => undefined,
       archive: async () => {},
       expired: () => [],
     })
@@ -167,7 +167,7 @@ export class JobNodes implements JobsGrid {
     ask()
   }
 
-  holdersOf(home: PeerId): readonly (readonly PeerId[])[] {
+  replicasOf(home: PeerId): readonly (readonly PeerId[])[] {
     return this.#homeAt(home).holders
   }
 
@@ -232,7 +232,7 @@ export class JobNodes implements JobsGrid {
   async #handIn(at: PeerId, statement: Plain & {}): Promise<JobId> {
     const daemon = this.#daemons.get(at)
     if (!daemon?.isOpen || daemon.untold) throw new RoostError('PEER_UNREACHABLE', 'not now')
-    const holder = await daemon.boards.ownHolder()
+    const holder = await daemon.boards.ownLeader()
     const requireWay = (): void => {
       if (this.#daemons.get(at) !== daemon || !this.#reaches(at, holder))
         throw new RoostError('PEER_UNREACHABLE', 'not now')

@@ -2,14 +2,14 @@ import { RoostError, type CallEnv, type PeerId, type Rng } from '../../overlay/i
 import { LEASE_DRIFT_SHARE, LEASE_STOP_MS } from '../../aem/protocol/base/timing.ts'
 import {
   CHECKPOINTED_CODE,
-  type Governor,
-  type GovernorStore,
+  type ControllerEntry,
+  type ControllerStore,
   type JobEvent,
   type JobId,
   type JobStore,
   type Launcher,
   type LedgerStore,
-  type Lineup,
+  type PeerList,
   type MaintenanceWindow,
   type Saver,
   type Suspender,
@@ -56,7 +56,7 @@ export interface Process {
   /** How much of its work was done when it began. */
   readonly doneMs: number
   /** Which others its programs know of, where that has changed. */
-  lineup?: Lineup
+  lineup?: PeerList
 }
 
 /** What a machine keeps while its daemon comes and goes: two stores and the processes, which run on without it. */
@@ -66,7 +66,7 @@ export class Machine {
   readonly unitLogs = new Map<UnitId, UnitEvent[]>()
   /** When each unit was first written down, in the time of the simulation. */
   readonly confirmedMs = new Map<UnitId, number>()
-  readonly governors = new Map<PeerId, Governor>()
+  readonly registry = new Map<PeerId, ControllerEntry>()
   readonly ledger = new Map<UnitId, UsageRecord>()
   readonly processes = new Map<UnitId, Process>()
   /** Every process that ever began, in order. */
@@ -119,7 +119,7 @@ export class Machine {
   ): {
     jobs: JobStore
     units: UnitStore
-    governors: GovernorStore
+    registry: ControllerStore
     ledger: LedgerStore
     launcher: Launcher & Suspender
     saver: Saver
@@ -134,7 +134,7 @@ export class Machine {
         drops: this.#bugs.amnesia ? ['starting', 'started'] : [],
         onBegun: (unitId) => this.confirmedMs.set(unitId, this.#sim.nowMs),
       }),
-      governors: this.#governorStore(env),
+      registry: this.#governorStore(env),
       launcher: this.#launcher(env, reach),
       saver: saverOf(env, {
         work: this.work,
@@ -206,14 +206,14 @@ export class Machine {
     return kept
   }
 
-  #governorStore(env: MachineTime): GovernorStore {
+  #governorStore(env: MachineTime): ControllerStore {
     return {
       put: async (governor) => {
         await env.sleep(env.rng.below(40) / 10)
-        this.governors.set(governor.home, governor)
+        this.registry.set(governor.home, governor)
       },
-      list: async () => [...this.governors.values()],
-      remove: async (home) => void this.governors.delete(home),
+      list: async () => [...this.registry.values()],
+      remove: async (home) => void this.registry.delete(home),
     }
   }
 

@@ -5,15 +5,15 @@ import {
   groupsOf,
   indexesOf,
   isFinal,
-  lineupOf,
+  peerListOf,
   ownUnits,
   parseElementId,
   submittedIdOf,
   viewOf,
   type JobEvent,
   type JobId,
-  type JobService,
-  type Lineup,
+  type JobAgent,
+  type PeerList,
   type UnitEvent,
   type UnitId,
   type UnitOrder,
@@ -26,7 +26,7 @@ import { workKey } from './saved-work.ts'
 export interface JobsGrid {
   readonly machines: ReadonlyMap<PeerId, Machine>
   /** Of the daemons that are up. In the end those that are not are gone for good, and owe nothing. */
-  readonly services: ReadonlyMap<PeerId, JobService>
+  readonly services: ReadonlyMap<PeerId, JobAgent>
   /** Submissions that were acknowledged, with the node that did. */
   readonly acknowledged: ReadonlyMap<JobId, PeerId>
   /** Under which key each was submitted. */
@@ -34,7 +34,7 @@ export interface JobsGrid {
   /** What those got who watch a job. */
   readonly feeds: ReadonlyMap<JobId, readonly JobEvent[]>
   /** Who may control the jobs of a home, after those who could before. */
-  holdersOf(home: PeerId): readonly (readonly PeerId[])[]
+  replicasOf(home: PeerId): readonly (readonly PeerId[])[]
   /** What the disks have of a job. */
   logOf(jobId: JobId): readonly JobEvent[] | undefined
 }
@@ -194,7 +194,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
         const { unitId, controller: home } = process.order
         const recordsOf = (holders: readonly PeerId[]): UsageRecord[] =>
           holders.flatMap((holder) => grid.machines.get(holder)!.ledger.get(unitId) ?? [])
-        const keepers = grid.holdersOf(home).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
+        const keepers = grid.replicasOf(home).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
         if (keepers === undefined) return `most of those who control the jobs of ${home} have no record of ${unitId}`
         const kept = recordsOf(keepers)
         const told = new Set(kept.map((record) => JSON.stringify(record)))
@@ -218,7 +218,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     for (const { order, lineup } of startedOn(grid)) {
       const view = lineup && viewOf(logOf(grid, order.jobId).slice(0, lineup.asOf))
       const known = lineup && lineupText(lineup)
-      const told = view && lineupText(lineupOf(view)!)
+      const told = view && lineupText(peerListOf(view)!)
       if (known !== told) return `${order.unitId} knows of ${known}, and there are ${told}`
     }
     return undefined
@@ -344,7 +344,7 @@ function logOf(grid: JobsGrid, jobId: JobId): readonly JobEvent[] {
   return element === undefined ? log : elementEvents(log, element)
 }
 
-function lineupText({ peers, absent = [] }: Lineup): string {
+function lineupText({ peers, absent = [] }: PeerList): string {
   return peers.flatMap((node, index) => (absent.includes(index) ? [] : [`${index}:${node}`])).join(' ')
 }
 

@@ -6,7 +6,7 @@ import { RoostError, type Attributes, type PeerId } from '../../../overlay/index
 import { diskError } from '../../disk/index.ts'
 import type {
   Capacity,
-  Lineup,
+  PeerList,
   RecoveredUnit,
   UnitExit,
   UnitId,
@@ -170,7 +170,7 @@ export class BatchLauncher implements BackEnd {
     return recovered
   }
 
-  shelve(unitId: UnitId): void {
+  unload(unitId: UnitId): void {
     const unit = this.#units.get(unitId)
     if (unit?.directory === undefined || !hasEnded(unit)) return
     this.#shelved.add(unitId, unit.directory)
@@ -237,7 +237,7 @@ export class BatchLauncher implements BackEnd {
     return joinable(unit, this.#environmentOf(unit), this.#dependencies.queue)
   }
 
-  async regroup(unitId: UnitId, lineup: Lineup): Promise<void> {
+  async regroup(unitId: UnitId, lineup: PeerList): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit?.state === 'running') await this.#setup.regroup(unit, lineup)
   }

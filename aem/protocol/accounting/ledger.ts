@@ -1,7 +1,7 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, submittedIdOf, USAGE_GAP_MS, type JobId } from '../base/index.ts'
-import { allows, isTrueRecord, KEPT_COUNT_MAX, type Mandate, type UsageRecord } from '../model/index.ts'
-import { inBackground, type JobWorld, type LedgerStore, type Tenure } from '../ports/index.ts'
+import { allows, isAuthenticRecord, KEPT_COUNT_MAX, type Delegation, type UsageRecord } from '../model/index.ts'
+import { inBackground, type JobContext, type LedgerStore, type Leadership } from '../ports/index.ts'
 
 /** Records that wait to be written; beyond it their nodes are told to come again. */
 const WAITING_COUNT_MAX = 10_000
@@ -11,13 +11,13 @@ const WAITING_COUNT_MAX = 10_000
  * the node tells it until then; so it outlives whoever was told. Nothing has to be agreed on for that: a record never changes, and is the same wherever it lies.
  */
 export class Ledger {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #store: LedgerStore
   /** By home, while something is being written of it. */
   readonly #waiting = new Map<PeerId, Waiting[]>()
 
-  constructor(world: JobWorld, store: LedgerStore) {
-    this.#world = world
+  constructor(context: JobContext, store: LedgerStore) {
+    this.#context = context
     this.#store = store
   }
 
@@ -25,59 +25,65 @@ export class Ledger {
   async take(
     from: PeerId,
     record: UsageRecord,
-    { tenure, ownerOf }: { readonly tenure: Tenure; readonly ownerOf: (jobId: JobId) => string | undefined },
+    {
+      leadership,
+      ownerOf,
+    }: { readonly leadership: Leadership; readonly ownerOf: (jobId: JobId) => string | undefined },
   ): Promise<void> {
     const owner = ownerOf(submittedIdOf(parseUnitId(record.unitId)!.jobId))
-    const isOurs = record.node === from && record.home === tenure.home && (owner ?? record.owner) === record.owner
-    if (!isOurs || !isTrueRecord(record, this.#world.runtime.crypto))
-      return this.#world.trouble(
+    const isOurs = record.node === from && record.home === leadership.origin && (owner ?? record.owner) === record.owner
+    if (!isOurs || !isAuthenticRecord(record, this.#context.runtime.crypto))
+      return this.#context.onError(
         record.unitId,
         new RoostError('DENIED', `${from} gave a usage record that is not true`),
       )
-    const waiting = this.#waiting.get(tenure.home) ?? []
+    const waiting = this.#waiting.get(leadership.origin) ?? []
     if (waiting.length >= WAITING_COUNT_MAX) throw new RoostError('BUSY', 'too many usage records at once')
     const kept = Promise.withResolvers<void>()
     waiting.push({ record, kept })
-    if (!this.#waiting.has(tenure.home)) {
-      this.#waiting.set(tenure.home, waiting)
-      inBackground(this.#world, tenure.home, this.#writeAll(waiting, tenure))
+    if (!this.#waiting.has(leadership.origin)) {
+      this.#waiting.set(leadership.origin, waiting)
+      inBackground(this.#context, leadership.origin, this.#writeAll(waiting, leadership))
     }
     return kept.promise
   }
 
   /** From who controls the jobs of a home, to who may do so after it. */
-  async keep(from: PeerId, { mandate, records }: { mandate: Mandate; records: readonly UsageRecord[] }): Promise<void> {
-    const { crypto, self } = this.#world.runtime
-    if (!mandate.holders.includes(self) || !allows(mandate, from, crypto))
-      throw new RoostError('DENIED', `no usage records of ${mandate.home} are kept here for ${from}`)
-    if (!records.every((record) => record.home === mandate.home && isTrueRecord(record, crypto)))
+  async keep(
+    from: PeerId,
+    { mandate: delegation, records }: { mandate: Delegation; records: readonly UsageRecord[] },
+  ): Promise<void> {
+    const { crypto, self } = this.#context.runtime
+    if (!delegation.holders.includes(self) || !allows(delegation, from, crypto))
+      throw new RoostError('DENIED', `no usage records of ${delegation.home} are kept here for ${from}`)
+    if (!records.every((record) => record.home === delegation.home && isAuthenticRecord(record, crypto)))
       throw new RoostError('DENIED', 'a usage record was not signed by its node')
     await this.#store.put(records)
   }
 
   /** What comes while others are written, or just after, is written next, together. */
-  async #writeAll(waiting: Waiting[], tenure: Tenure): Promise<void> {
+  async #writeAll(waiting: Waiting[], leadership: Leadership): Promise<void> {
     while (waiting.length > 0) {
       const batch = waiting.splice(0, KEPT_COUNT_MAX)
       const records = batch.map(({ record }) => record)
       try {
-        await this.#write(records, tenure)
+        await this.#write(records, leadership)
         for (const { kept } of batch) kept.resolve()
       } catch (thrown) {
         for (const { kept } of batch) kept.reject(thrown)
       }
       // When the daemon stops, those who wait still get their answer.
-      if (waiting.length < KEPT_COUNT_MAX) await this.#world.sleep(USAGE_GAP_MS).catch(() => {})
+      if (waiting.length < KEPT_COUNT_MAX) await this.#context.sleep(USAGE_GAP_MS).catch(() => {})
     }
-    this.#waiting.delete(tenure.home)
+    this.#waiting.delete(leadership.origin)
   }
 
-  async #write(records: readonly UsageRecord[], { mandate }: Tenure): Promise<void> {
-    const { self } = this.#world.runtime
-    const others = mandate?.holders.filter((holder) => holder !== self) ?? []
+  async #write(records: readonly UsageRecord[], { delegation }: Leadership): Promise<void> {
+    const { self } = this.#context.runtime
+    const others = delegation?.holders.filter((replica) => replica !== self) ?? []
     const copies = [
       this.#store.put(records),
-      ...others.map((holder) => this.#world.ask(holder, { type: 'keep-usage', mandate: mandate!, records })),
+      ...others.map((replica) => this.#context.ask(replica, { type: 'keep-usage', mandate: delegation!, records })),
     ]
     await most(copies)
   }

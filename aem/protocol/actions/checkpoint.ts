@@ -3,11 +3,11 @@ import { shorten } from '../base/index.ts'
 import {
   checkpointNumber,
   hasSavedItself,
-  isGoingOn,
+  isActive,
   isRunning,
   ownUnits,
   type CheckpointSequel,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
 } from '../model/index.ts'
 
@@ -18,7 +18,7 @@ const restartBody = shape.record({ checkpoint: shape.optional(checkpointNumber) 
 export const readMigration = (value: unknown): { readonly to?: PeerId } => migrateBody(value, 'wish')
 export const readRestart = (value: unknown): { readonly checkpoint?: number } => restartBody(value, 'wish')
 
-export interface CheckpointWish {
+export interface CheckpointRequest {
   readonly reason: string
   readonly by?: string
   readonly sequel?: CheckpointSequel
@@ -26,28 +26,28 @@ export interface CheckpointWish {
 }
 
 /** The next checkpoint of a job that runs; nothing where one is being made that will do. `CONFLICT` where none can be made now. */
-export function nextCheckpoint(view: JobView, { reason, ...wish }: CheckpointWish): JobHappening | undefined {
+export function nextCheckpoint(view: JobView, { reason, ...request }: CheckpointRequest): JobEventPayload | undefined {
   if (!view.description.checkpoint)
     throw new RoostError('CONFLICT', `job ${view.id} did not say that it can go on from a checkpoint`, {
       hint: 'submit it with `checkpoint: true`: docs/checkpoints.md says what that asks of its program',
     })
   if (!isRunning(view)) throw new RoostError('CONFLICT', `job ${view.id} does not run: it is ${view.state}`)
   const { making, lastNumber = 0 } = view.checkpoints ?? {}
-  if (making === undefined) return checkpointing(view, { reason, ...wish })
-  if (wish.sequel === undefined || making.sequel === 'elsewhere') return undefined
+  if (making === undefined) return checkpointing(view, { reason, ...request })
+  if (request.sequel === undefined || making.sequel === 'elsewhere') return undefined
   throw new RoostError('CONFLICT', `checkpoint ${lastNumber} of job ${view.id} is being made`, {
     hint: 'try again when it is there: `roost events -f JOB` tells',
   })
 }
 
 /** That of a job whose units have ended to be started again. */
-export function lastCheckpoint(view: JobView): JobHappening | undefined {
+export function lastCheckpoint(view: JobView): JobEventPayload | undefined {
   const reason = 'its program has written its state, and wants to be started again'
   return view.checkpoints?.making ? undefined : checkpointing(view, { reason, sequel: 'anew' })
 }
 
-function checkpointing({ checkpoints }: JobView, { reason, ...wish }: CheckpointWish): JobHappening {
-  return { type: 'checkpointing', checkpoint: (checkpoints?.lastNumber ?? 0) + 1, reason: shorten(reason), ...wish }
+function checkpointing({ checkpoints }: JobView, { reason, ...request }: CheckpointRequest): JobEventPayload {
+  return { type: 'checkpointing', checkpoint: (checkpoints?.lastNumber ?? 0) + 1, reason: shorten(reason), ...request }
 }
 
 /**
@@ -61,8 +61,8 @@ export function checkpointGapMs({ submittedAtMs }: JobView, wallMs: number): num
 const CHECKPOINTS_PER_AGE = 4_000
 
 /** Has a job begin anew with a checkpoint that it has: the newest where none is named. */
-export function restarted(view: JobView, checkpoint: number | undefined): JobHappening {
-  if (!isGoingOn(view)) throw new RoostError('CONFLICT', `job ${view.id} does not run: it is ${view.state}`)
+export function restarted(view: JobView, checkpoint: number | undefined): JobEventPayload {
+  if (!isActive(view)) throw new RoostError('CONFLICT', `job ${view.id} does not run: it is ${view.state}`)
   const numbers = (view.checkpoints?.kept ?? []).map(({ number }) => number)
   const chosen = checkpoint ?? numbers.at(-1)
   if (chosen === undefined || !numbers.includes(chosen))
@@ -81,6 +81,6 @@ export function restarted(view: JobView, checkpoint: number | undefined): JobHap
  * Whether all units have ended to be started again. Where some of them have ended otherwise, nobody is there for the others to go on with, and
  * they have failed.
  */
-export function isLeftToBeSaved(view: JobView): boolean {
-  return isGoingOn(view) && ownUnits(view).every((unit) => hasSavedItself(view, unit))
+export function awaitsFinalCheckpoint(view: JobView): boolean {
+  return isActive(view) && ownUnits(view).every((unit) => hasSavedItself(view, unit))
 }

@@ -1,6 +1,6 @@
 export {
+  awaitsFinalCheckpoint,
   checkpointGapMs,
-  isLeftToBeSaved,
   lastCheckpoint,
   nextCheckpoint,
   readMigration,
@@ -8,7 +8,7 @@ export {
   restarted,
 } from './checkpoint.ts'
 export { EXEC_ACTION, readExec, readTerminalSize, type Exec, type TerminalSize } from './exec.ts'
-export { JOB_ACTIONS, readEvent, readSignal, readWish, signedNameOf, type JobAction } from './job-actions.ts'
+export { JOB_ACTIONS, readActionBody, readEvent, readSignal, signedNameOf, type JobAction } from './job-actions.ts'
 export { modifiedSpan, readModification, type Modification } from './modify.ts'
 export { READ_ACTION, readReading } from './read.ts'
 export { resized, type Asker } from './resize.ts'

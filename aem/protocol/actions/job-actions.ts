@@ -80,11 +80,11 @@ export function signedNameOf(action: JobAction): string {
   return `job.${action}`
 }
 
-const wishBody = shape.record({ jobId: placedJobId, reason: shape.optional(shape.text(REASON_CHARS_MAX)) })
+const actionBody = shape.record({ jobId: placedJobId, reason: shape.optional(shape.text(REASON_CHARS_MAX)) })
 
 /** What an owner signs about a job that is there, or `MESSAGE_MALFORMED`. */
-export function readWish(value: unknown): { readonly jobId: JobId; readonly reason?: string } {
-  return wishBody(value, 'wish')
+export function readActionBody(value: unknown): { readonly jobId: JobId; readonly reason?: string } {
+  return actionBody(value, 'wish')
 }
 
 const eventBody = shape.record({ name: eventName, data: shape.optional(eventData) })

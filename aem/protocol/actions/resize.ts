@@ -1,10 +1,10 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { NODES_MAX, type JobId } from '../base/index.ts'
 import {
-  isGoingOn,
+  isActive,
   isUnitOver,
   runningUnits,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
   type Size,
   type UnitView,
@@ -17,9 +17,9 @@ export type Asker = { readonly wish: JobId } & ({ readonly by: string } | { read
  * What a job's new size means for it; nothing where it has that size. Units that are still looked for are given up first, then those with the highest
  * indexes. `CONFLICT` where it cannot have that size, or none can be given to it now.
  */
-export function resized(view: JobView, size: Size, asker: Asker): JobHappening | undefined {
+export function resized(view: JobView, size: Size, asker: Asker): JobEventPayload | undefined {
   if (view.resizes?.includes(asker.wish)) return undefined
-  if (!isGoingOn(view))
+  if (!isActive(view))
     throw refusal(`job ${view.id} does not run: it is ${view.state}`, 'a job that waits starts as it was submitted')
   if (view.description.attached) throw refusal('a process that was attached is one unit, and stays so', HINT)
   const running = runningUnits(view)

@@ -1,12 +1,12 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import type { Controller } from '../controller/index.ts'
-import type { Tenure, TenureWorld } from '../ports/index.ts'
+import type { JobController } from '../controller/index.ts'
+import type { Leadership, LeaderContext } from '../ports/index.ts'
 
 /** The jobs of one home, controlled here. */
 export interface HostedController {
-  readonly tenure: Tenure
-  readonly world: TenureWorld
-  readonly controller: Controller
+  readonly leadership: Leadership
+  readonly context: LeaderContext
+  readonly controller: JobController
   /** Whether it knows all of them yet. */
   isReady: boolean
 }
@@ -17,42 +17,42 @@ export class ControllerSet {
   readonly #held = new Map<PeerId, HostedController>()
 
   add(held: HostedController): void {
-    this.#held.set(held.tenure.home, held)
+    this.#held.set(held.leadership.origin, held)
   }
 
-  get(home: PeerId): HostedController | undefined {
-    return this.#held.get(home)
+  get(origin: PeerId): HostedController | undefined {
+    return this.#held.get(origin)
   }
 
-  has(home: PeerId): boolean {
-    return this.#held.has(home)
+  has(origin: PeerId): boolean {
+    return this.#held.has(origin)
   }
 
   /** Leaves the jobs of a home to whoever controls them now. */
-  yield(home: PeerId): void {
-    this.#held.get(home)?.world.end()
-    this.#held.delete(home)
+  yield(origin: PeerId): void {
+    this.#held.get(origin)?.context.end()
+    this.#held.delete(origin)
   }
 
   /** By what right which homes' jobs are controlled here. */
-  get tenures(): readonly Tenure[] {
-    return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ tenure }) => tenure)
+  get leaderships(): readonly Leadership[] {
+    return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ leadership }) => leadership)
   }
 
-  ready(): readonly Controller[] {
+  ready(): readonly JobController[] {
     return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ controller }) => controller)
   }
 
-  requireHome(home: PeerId, self: PeerId): HostedController {
-    if (home === self || this.#held.has(home)) return this.requireTenure(home)
-    throw new RoostError('DENIED', `this job was signed for ${home} to control, not for ${self}`, {
+  requireOrigin(origin: PeerId, self: PeerId): HostedController {
+    if (origin === self || this.#held.has(origin)) return this.requireLeadership(origin)
+    throw new RoostError('DENIED', `this job was signed for ${origin} to control, not for ${self}`, {
       hint: 'submit it at that node, or sign it anew',
     })
   }
 
-  requireTenure(home: PeerId): HostedController {
-    const held = this.#held.get(home)
-    if (!held?.isReady) throw new RoostError('CONTROLLER_SUPERSEDED', `the jobs of ${home} are not controlled here`)
+  requireLeadership(origin: PeerId): HostedController {
+    const held = this.#held.get(origin)
+    if (!held?.isReady) throw new RoostError('CONTROLLER_SUPERSEDED', `the jobs of ${origin} are not controlled here`)
     return held
   }
 }

@@ -2,29 +2,29 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { Ledger } from '../accounting/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
-import type { JobPorts, JobWorld } from '../ports/index.ts'
+import type { JobPorts, JobContext } from '../ports/index.ts'
 import type { UnitHost } from '../worker/index.ts'
 import type { ControllerSet } from './controller-set.ts'
 
 /** Routes each request of the job protocol to this node's worker or to one of its controllers. */
 export class RequestDispatcher {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: JobPorts
   readonly #controllers: ControllerSet
   readonly #answersFor: (jobId: JobId) => Promise<boolean>
   readonly #ledger: Ledger
 
   constructor(
-    world: JobWorld,
+    context: JobContext,
     ports: JobPorts,
     controllers: ControllerSet,
     answersFor: (jobId: JobId) => Promise<boolean>,
   ) {
-    this.#world = world
+    this.#context = context
     this.#ports = ports
     this.#controllers = controllers
     this.#answersFor = answersFor
-    this.#ledger = new Ledger(world, ports.ledger)
+    this.#ledger = new Ledger(context, ports.ledger)
   }
 
   async dispatch(host: UnitHost, from: PeerId, request: JobRequest): Promise<JobReply> {
@@ -62,30 +62,30 @@ export class RequestDispatcher {
       case 'unit-events':
         return host.events(from, request)
       case 'govern':
-        return host.govern(from, request)
+        return host.register(from, request)
       case 'unit-report':
         // Without a tenure nobody here knows what became of the job: no reason to end a unit of it.
-        return this.#takeReport(from, request)
+        return this.#applyReport(from, request)
       case 'unit-sample':
-        return this.#controllers.requireTenure(request.home).controller.requests.unitSample(from, request)
+        return this.#controllers.requireLeadership(request.home).controller.requests.unitSample(from, request)
       case 'keep-usage':
         await this.#ledger.keep(from, request)
         return { type: 'noted' }
       case 'unit-event':
-        return this.#controllers.requireTenure(request.home).controller.requests.unitEvent(from, request)
+        return this.#controllers.requireLeadership(request.home).controller.requests.unitEvent(from, request)
       case 'unit-resize':
-        return this.#controllers.requireTenure(request.home).controller.requests.unitResize(from, request)
+        return this.#controllers.requireLeadership(request.home).controller.requests.unitResize(from, request)
       case 'unit-move':
-        return this.#controllers.requireTenure(request.home).controller.requests.unitMove(from, request)
+        return this.#controllers.requireLeadership(request.home).controller.requests.unitMove(from, request)
       case 'unit-preempt':
-        return this.#controllers.requireTenure(request.home).controller.requests.unitPreempt(from, request)
+        return this.#controllers.requireLeadership(request.home).controller.requests.unitPreempt(from, request)
       case 'renew':
-        return this.#controllers.requireTenure(request.home).controller.requests.renew(from, request)
+        return this.#controllers.requireLeadership(request.home).controller.requests.renew(from, request)
       case 'who-controls': {
-        const holders = this.#controllers.has(request.home) ? [] : (this.#ports.holdersOf?.(request.home) ?? [])
-        if (holders.length > 0) return { type: 'holders', holders }
-        const { epoch, mandate } = this.#controllers.requireTenure(request.home).tenure
-        return { type: 'controls', epoch, ...(mandate && { mandate }) }
+        const replicas = this.#controllers.has(request.home) ? [] : (this.#ports.replicasOf?.(request.home) ?? [])
+        if (replicas.length > 0) return { type: 'holders', holders: replicas }
+        const { epoch, delegation } = this.#controllers.requireLeadership(request.home).leadership
+        return { type: 'controls', epoch, ...(delegation && { mandate: delegation }) }
       }
       case 'who-has': {
         const isController = await this.#answersFor(request.jobId)
@@ -96,12 +96,12 @@ export class RequestDispatcher {
   }
 
   /** Its node tells it again until both its log and its usage record are kept. */
-  async #takeReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
-    const { controller, tenure } = this.#controllers.requireTenure(report.home ?? this.#world.runtime.self)
+  async #applyReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
+    const { controller, leadership } = this.#controllers.requireLeadership(report.home ?? this.#context.runtime.self)
     const ownerOf = (jobId: JobId): string | undefined => controller.jobs.view(jobId)?.owner
     const [reply] = await Promise.all([
       controller.reports.unitReport(from, report),
-      report.record && this.#ledger.take(from, report.record, { tenure, ownerOf }),
+      report.record && this.#ledger.take(from, report.record, { leadership, ownerOf }),
     ])
     return reply
   }

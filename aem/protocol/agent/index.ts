@@ -1,1 +1,1 @@
-export { JobService } from './job-agent.ts'
+export { JobAgent } from './job-agent.ts'

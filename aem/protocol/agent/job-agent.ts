@@ -9,8 +9,8 @@ import {
 } from '../../../overlay/index.ts'
 import type { JobAction } from '../actions/index.ts'
 import { CALL_MS, isJobId, jobIdOf, submittedIdOf, type JobId, type UnitExit, type UnitId } from '../base/index.ts'
-import { Controller, Ends, type JobOptions } from '../controller/index.ts'
-import { PastJobs } from '../log/index.ts'
+import { JobController, EndWatcher, type JobOptions } from '../controller/index.ts'
+import { ArchivedJobs } from '../log/index.ts'
 import {
   jobNotFound,
   VerifiedSubmission,
@@ -24,8 +24,8 @@ import {
   type UnitOrder,
   type UnitStatus,
 } from '../model/index.ts'
-import { BadNodes, PREEMPTS_ATTRIBUTE, type Avoided } from '../placement/index.ts'
-import { TenureWorld, type JobPorts, type JobStore, type JobWorld, type Tenure } from '../ports/index.ts'
+import { NodeBlocklist, PREEMPTS_ATTRIBUTE, type Avoided } from '../placement/index.ts'
+import { LeaderContext, type JobPorts, type JobStore, type JobContext, type Leadership } from '../ports/index.ts'
 import { findController, type SearchPorts } from '../watch/index.ts'
 import { Refusals, type CapacityReport, type Refusal } from '../why/index.ts'
 import { startOf, UnitHost } from '../worker/index.ts'
@@ -34,41 +34,41 @@ import { RequestDispatcher } from './dispatcher.ts'
 import { SubmissionIntake } from './submission-intake.ts'
 
 /** Everything about jobs on one node: the units that it runs and the jobs that it controls, its own and those of homes that it stands in for. */
-export class JobService implements Service<JobRequest, JobReply> {
+export class JobAgent implements Service<JobRequest, JobReply> {
   readonly #ports: JobPorts
   readonly #options: JobOptions
-  readonly #past: PastJobs
+  readonly #archived: ArchivedJobs
   readonly #controllers = new ControllerSet()
   #dispatcher: RequestDispatcher | undefined
   #intake: SubmissionIntake | undefined
   #host: UnitHost | undefined
-  #world: JobWorld | undefined
+  #context: JobContext | undefined
   #refusals: Refusals | undefined
-  #ends: Ends | undefined
-  #badNodes: BadNodes | undefined
+  #ends: EndWatcher | undefined
+  #blocklist: NodeBlocklist | undefined
   #isOpen = false
   #unwatch: (() => void) | undefined
 
   constructor(ports: JobPorts, options: JobOptions = {}) {
     this.#ports = ports
     this.#options = options
-    this.#past = new PastJobs(ports.archive)
+    this.#archived = new ArchivedJobs(ports.archive)
   }
 
   /** Takes up what an earlier life left, then opens; before that everything but reading is `BUSY`. */
   async start(env: CallEnv<JobRequest, JobReply>): Promise<void> {
     const refusals = (this.#refusals = new Refusals(() => env.nowMs))
-    this.#badNodes = new BadNodes(() => env.nowMs)
-    const world: JobWorld = (this.#world = {
+    this.#blocklist = new NodeBlocklist(() => env.nowMs)
+    const context: JobContext = (this.#context = {
       runtime: env,
       ask: refusals.watching((to, request) =>
         to === env.self ? this.answer(to, request) : env.call(to, request, { timeoutMs: CALL_MS }),
       ),
       sleep: (delayMs, woken) => env.sleep(delayMs, woken),
-      trouble: (about, error) => this.#ports.onTrouble?.({ about, error }),
+      onError: (about, error) => this.#ports.onError?.({ about, error }),
     })
-    this.#ends = new Ends({
-      world,
+    this.#ends = new EndWatcher({
+      context,
       here: (jobId) => this.view(jobId),
       elsewhere:
         this.#ports.endElsewhere ??
@@ -76,10 +76,10 @@ export class JobService implements Service<JobRequest, JobReply> {
           throw jobNotFound(jobId)
         }),
     })
-    this.#dispatcher = new RequestDispatcher(world, this.#ports, this.#controllers, (jobId) => this.answersFor(jobId))
-    this.#intake = new SubmissionIntake(env, this.#controllers, this.#past, this.#options)
-    const host = (this.#host = new UnitHost(world, this.#ports))
-    const own = this.#ports.jobs && this.#hold({ home: env.self, epoch: 1 }, this.#ports.jobs)
+    this.#dispatcher = new RequestDispatcher(context, this.#ports, this.#controllers, (jobId) => this.answersFor(jobId))
+    this.#intake = new SubmissionIntake(env, this.#controllers, this.#archived, this.#options)
+    const host = (this.#host = new UnitHost(context, this.#ports))
+    const own = this.#ports.jobs && this.#hold({ origin: env.self, epoch: 1 }, this.#ports.jobs)
     await own?.controller.jobs.recover()
     await host.recover()
     this.#isOpen = true
@@ -88,36 +88,36 @@ export class JobService implements Service<JobRequest, JobReply> {
       for (const controller of this.#controllers.ready()) controller.nodeChanged(node.id)
       if (node.state === 'alive') host.nodeIsBack(node.id)
     })
-    own?.controller.lifecycle.goOn()
+    own?.controller.lifecycle.resumeAll()
   }
 
   /** Takes up the jobs of a home, with the log that its board has of them. Whoever did so before on this node ends. */
-  async lead(tenure: Tenure, jobs: JobStore): Promise<void> {
-    this.yield(tenure.home)
-    const held = this.#hold(tenure, jobs)
+  async lead(leadership: Leadership, jobs: JobStore): Promise<void> {
+    this.yield(leadership.origin)
+    const held = this.#hold(leadership, jobs)
     await held.controller.jobs.recover()
     held.isReady = true
-    held.controller.lifecycle.goOn()
+    held.controller.lifecycle.resumeAll()
   }
 
   /** Leaves the jobs of a home to whoever controls them now. */
-  yield(home: PeerId): void {
-    this.#controllers.yield(home)
+  yield(origin: PeerId): void {
+    this.#controllers.yield(origin)
   }
 
   /** By what right which homes' jobs are controlled here. */
-  get tenures(): readonly Tenure[] {
-    return this.#controllers.tenures
+  get leaderships(): readonly Leadership[] {
+    return this.#controllers.leaderships
   }
 
   /** Who controls the jobs of a home, as far as this node was told. */
-  controllerOf(home: PeerId): PeerId {
-    return this.#controllers.has(home) ? this.#world!.runtime.self : (this.#host?.controllerOf(home) ?? home)
+  controllerOf(origin: PeerId): PeerId {
+    return this.#controllers.has(origin) ? this.#context!.runtime.self : (this.#host?.controllerOf(origin) ?? origin)
   }
 
   /** Who controls a job, wherever that is. Fails as `findController` does. */
   findController(jobId: JobId, ports: SearchPorts): Promise<PeerId> {
-    return findController(jobId, this.#world!, ports)
+    return findController(jobId, this.#context!, ports)
   }
 
   /** Units of others are held here no more. */
@@ -188,10 +188,10 @@ export class JobService implements Service<JobRequest, JobReply> {
   ): Promise<void> {
     const order = this.#openHost().get(unitId)?.order
     if (!order) throw new RoostError('UNIT_NOT_FOUND', `no unit ${unitId} runs here`)
-    const { crypto, rng } = this.#world!.runtime
-    const wish = jobIdOf([unitId, rng.real(), rng.real()], crypto)
-    const request = requestOf({ unitId, home: order.controller, wish })
-    const reply = await this.#world!.ask(this.controllerOf(order.controller), request)
+    const { crypto, rng } = this.#context!.runtime
+    const requestId = jobIdOf([unitId, rng.real(), rng.real()], crypto)
+    const request = requestOf({ unitId, home: order.controller, wish: requestId })
+    const reply = await this.#context!.ask(this.controllerOf(order.controller), request)
     if (reply.type !== 'noted')
       throw new RoostError('CONFLICT', 'reason' in reply ? reply.reason : 'the job does not take that')
   }
@@ -211,12 +211,12 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Whether a job is controlled here, or in the archive. */
   async answersFor(jobId: JobId): Promise<boolean> {
-    return this.view(jobId) !== undefined || this.#past.has(jobId)
+    return this.view(jobId) !== undefined || this.#archived.has(jobId)
   }
 
   /** A job that this node answers for, or any element of one; `JOB_NOT_FOUND`. */
   async find(jobId: JobId): Promise<JobView> {
-    return (this.#holderOf(jobId)?.jobs ?? this.#past).find(jobId)
+    return (this.#findController(jobId)?.jobs ?? this.#archived).find(jobId)
   }
 
   views(): JobView[] {
@@ -238,7 +238,7 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Durable events from this number on, at most `EVENTS_COUNT_MAX`; none where there are none yet; `JOB_NOT_FOUND`. */
   async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
-    return (this.#holderOf(jobId)?.jobs ?? this.#past).events(jobId, fromNumber)
+    return (this.#findController(jobId)?.jobs ?? this.#archived).events(jobId, fromNumber)
   }
 
   /** A unit that this node has confirmed, runs or ran. */
@@ -272,17 +272,17 @@ export class JobService implements Service<JobRequest, JobReply> {
 
   /** Nodes that get no jobs from here for a while, since jobs fail there one after another. */
   get avoided(): ReadonlyMap<PeerId, Avoided> {
-    return this.#badNodes?.avoided ?? new Map()
+    return this.#blocklist?.avoided ?? new Map()
   }
 
   /** Takes a node again that was avoided; false where it was not. */
   forgive(node: PeerId): boolean {
-    return this.#badNodes?.clear(node) === true
+    return this.#blocklist?.clear(node) === true
   }
 
   /** What this node has promised to units, and until when. */
-  room(): CapacityReport {
-    return this.#openHost().resources.room
+  capacityReport(): CapacityReport {
+    return this.#openHost().resources.capacityReport
   }
 
   /** The live part of this node's attributes (DESIGN, section 4). */
@@ -300,17 +300,17 @@ export class JobService implements Service<JobRequest, JobReply> {
     }
   }
 
-  #hold(tenure: Tenure, jobs: JobStore): HostedController {
-    const world = new TenureWorld(this.#world!, tenure)
+  #hold(leadership: Leadership, jobs: JobStore): HostedController {
+    const context = new LeaderContext(this.#context!, leadership)
     const ports = {
       ...this.#ports,
       jobs,
       ends: this.#ends!,
-      badNodes: this.#badNodes!,
+      blocklist: this.#blocklist!,
       reservationOf: async (jobId: JobId) => this.view(jobId) ?? this.#reservationElsewhere(jobId),
     }
-    const controller = new Controller(world, ports, tenure, this.#options)
-    const held: HostedController = { tenure, world, controller, isReady: false }
+    const controller = new JobController(context, ports, leadership, this.#options)
+    const held: HostedController = { leadership, context, controller, isReady: false }
     this.#controllers.add(held)
     return held
   }
@@ -320,13 +320,13 @@ export class JobService implements Service<JobRequest, JobReply> {
     return this.#ports.reservationElsewhere(jobId)
   }
 
-  #controllerOf(jobId: JobId): Controller {
-    const controller = this.#holderOf(jobId)
+  #controllerOf(jobId: JobId): JobController {
+    const controller = this.#findController(jobId)
     if (!controller) throw jobNotFound(jobId)
     return controller
   }
 
-  #holderOf(jobId: JobId): Controller | undefined {
+  #findController(jobId: JobId): JobController | undefined {
     this.#openHost()
     return this.#controllers.ready().find((one) => one.jobs.view(submittedIdOf(jobId)))
   }

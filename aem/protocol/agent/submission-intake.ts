@@ -1,7 +1,7 @@
 import { RoostError, type Plain, type Runtime } from '../../../overlay/index.ts'
-import { BOARD_STATEMENT_BYTES_MAX, jobIdOf, plainBytes, STATEMENT_BYTES_MAX, type JobId } from '../base/index.ts'
+import { REPLICATED_STATEMENT_BYTES_MAX, jobIdOf, plainBytes, STATEMENT_BYTES_MAX, type JobId } from '../base/index.ts'
 import type { JobOptions } from '../controller/index.ts'
-import { keyOf, type PastJobs } from '../log/index.ts'
+import { keyOf, type ArchivedJobs } from '../log/index.ts'
 import type { JobView, VerifiedSubmission } from '../model/index.ts'
 import type { ControllerSet } from './controller-set.ts'
 
@@ -9,7 +9,7 @@ import type { ControllerSet } from './controller-set.ts'
 export class SubmissionIntake {
   readonly #runtime: Pick<Runtime, 'self' | 'crypto'>
   readonly #controllers: ControllerSet
-  readonly #past: PastJobs
+  readonly #archived: ArchivedJobs
   readonly #options: JobOptions
   /** Submissions that used their nonce but could not be written to the log. The client may send them again. */
   readonly #retryable = new Set<JobId>()
@@ -17,27 +17,27 @@ export class SubmissionIntake {
   constructor(
     runtime: Pick<Runtime, 'self' | 'crypto'>,
     controllers: ControllerSet,
-    past: PastJobs,
+    past: ArchivedJobs,
     options: JobOptions,
   ) {
     this.#runtime = runtime
     this.#controllers = controllers
-    this.#past = past
+    this.#archived = past
     this.#options = options
   }
 
   async submit(verified: VerifiedSubmission): Promise<JobView> {
     const { statement, submission } = verified
-    requireShort(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
+    requireSizeLimit(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
     const jobId = jobIdOf(statement, this.#runtime.crypto)
     const existing = this.#findControlled(jobId, verified)
     if (existing) return existing
     // These checks come before the nonce is used, because a submission that fails them may be sent again.
-    const { controller, tenure } = this.#controllers.requireHome(submission.controller, this.#runtime.self)
-    if (tenure.mandate) requireShort(statement, BOARD_STATEMENT_BYTES_MAX)
+    const { controller, leadership } = this.#controllers.requireOrigin(submission.controller, this.#runtime.self)
+    if (leadership.delegation) requireSizeLimit(statement, REPLICATED_STATEMENT_BYTES_MAX)
     if (!this.#retryable.has(jobId)) verified.consumeNonce()
     this.#retryable.add(jobId)
-    if (this.#retryable.size > CHECKED_COUNT_MAX) this.#retryable.delete(this.#retryable.keys().next().value!)
+    if (this.#retryable.size > RETRYABLE_COUNT_MAX) this.#retryable.delete(this.#retryable.keys().next().value!)
     const view = await controller.jobs.accept(jobId, verified)
     this.#retryable.delete(jobId)
     return view
@@ -46,7 +46,7 @@ export class SubmissionIntake {
   async submitted(verified: VerifiedSubmission): Promise<JobView | undefined> {
     const { crypto } = this.#runtime
     const jobId = jobIdOf(verified.statement, crypto)
-    return this.#findControlled(jobId, verified) ?? this.#past.submitted(jobId, verified, crypto)
+    return this.#findControlled(jobId, verified) ?? this.#archived.submitted(jobId, verified, crypto)
   }
 
   /** Looks for a job with the same id or idempotency key among the jobs that this node controls. */
@@ -61,7 +61,7 @@ export class SubmissionIntake {
   }
 }
 
-function requireShort(statement: NonNullable<Plain>, bytesMax: number): void {
+function requireSizeLimit(statement: NonNullable<Plain>, bytesMax: number): void {
   if (plainBytes(statement, bytesMax) > bytesMax)
     throw new RoostError('JOB_MALFORMED', `a signed job has at most ${bytesMax} bytes`, {
       data: { path: [] },
@@ -70,4 +70,4 @@ function requireShort(statement: NonNullable<Plain>, bytesMax: number): void {
 }
 
 /** Submissions that failed for want of a disk or a group; the oldest is forgotten first, and then has to be signed anew. */
-const CHECKED_COUNT_MAX = 1_000
+const RETRYABLE_COUNT_MAX = 1_000

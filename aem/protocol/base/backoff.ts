@@ -18,9 +18,9 @@ export class Backoff {
   }
 
   next(): number {
-    const wholeMs = this.#nextMs
-    this.#nextMs = Math.min(this.#lastMs, wholeMs * 2)
-    return Math.ceil(wholeMs * (0.5 + this.#rng.real() / 2))
+    const ceilingMs = this.#nextMs
+    this.#nextMs = Math.min(this.#lastMs, ceilingMs * 2)
+    return Math.ceil(ceilingMs * (0.5 + this.#rng.real() / 2))
   }
 
   reset(): void {

@@ -15,7 +15,6 @@ export {
 export {
   APPEND_BYTES_MAX,
   attemptNumber,
-  BOARD_STATEMENT_BYTES_MAX,
   ELEMENT_INDEX_MAX,
   EVENT_DATA_CHARS_MAX,
   eventData,
@@ -30,6 +29,7 @@ export {
   plainBytes,
   publishedTo,
   REASON_CHARS_MAX,
+  REPLICATED_STATEMENT_BYTES_MAX,
   shorten,
   signalName,
   statement,
@@ -44,13 +44,14 @@ export {
   AVOID_MS,
   BAD_NODE_MS,
   CALL_MS,
+  CANDIDATE_TTL_MS,
   CONFIRMED_ASK_MS,
   CONFIRMED_MS_MAX,
   EVICT_MS,
   EXPIRY_GAP_MS,
   FIND_MS,
   FOLLOW_MS,
-  GANG_STAND_MS,
+  GANG_QUEUE_REFRESH_MS,
   GRACE_MS,
   HOLD_MS,
   INPUT_PLACES_MS_MAX,
@@ -71,9 +72,10 @@ export {
   OFFER_SILENCE_MS,
   PLACE_BACKOFF,
   PREEMPT_GAP_MS,
-  PREEMPT_WORD_MS,
+  PREEMPT_TTL_MS,
   PUBLISH_MS_MAX,
   QUEUE_LOOK_MS,
+  QUEUE_REFRESH_MS,
   QUEUED_EVENT_GAP_MS,
   QUICK_FAILURE_MS,
   REPEAT_BACKOFF,
@@ -84,14 +86,12 @@ export {
   SAVE_SILENCE_MS,
   SEEK_BACKOFF,
   SEEK_GAP_MS,
-  STAND_MS,
-  STARTED_TELL_MS,
+  START_REPORT_DELAY_MS,
   STORE_RETRY_MS,
   USAGE_GAP_MS,
-  VACANCY_MS,
   WRITTEN_LOOK_MS,
 } from './timing.ts'
 export { OUTPUT_STREAMS, unitEndFields, unitExit, type OutputStream, type UnitEnd, type UnitExit } from './unit-exit.ts'
 export { cpuMsOf, mostOf, unitUsage, type UnitUsage } from './unit-usage.ts'
 export { parseUtc, utcText } from './utc.ts'
-export { Waker, Wishes, type Sleep } from './waiting.ts'
+export { RecentRequests, Waker, type Sleep } from './waiting.ts'

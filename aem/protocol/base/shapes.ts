@@ -18,7 +18,7 @@ export const EVENTS_COUNT_MAX = 500
 /** The encoded length that a signed statement may have. With the peers of a gang it must fit one message. */
 export const STATEMENT_BYTES_MAX = 128 * 1024
 /** Where a board keeps the job: its first event, with the body once more, is one command of a replica group (`COMMAND_WEIGHT_MAX`). */
-export const BOARD_STATEMENT_BYTES_MAX = 28 * 1024
+export const REPLICATED_STATEMENT_BYTES_MAX = 28 * 1024
 /** Events that go onto a board together weigh at most this, or are one alone: half of such a command. */
 export const APPEND_BYTES_MAX = 32 * 1024
 const STATEMENT_DEPTH_MAX = 32

@@ -10,10 +10,10 @@ export const HOLD_MS = 15_000
 export const FIND_MS = 5_000
 
 /** How long the nodes that one job has found are tried by the next of its kind. Longer searches less, and asks more that have changed. */
-export const VACANCY_MS = 500
+export const CANDIDATE_TTL_MS = 500
 
 /** How long a node waits to tell that a unit has begun: of a short one it tells the end with it, which saves the controller a write. */
-export const STARTED_TELL_MS = 25
+export const START_REPORT_DELAY_MS = 25
 
 /** Between two writes of usage records: no job waits for them, and many cost little more than one. */
 export const USAGE_GAP_MS = 100
@@ -26,8 +26,8 @@ export const PLACE_BACKOFF = { firstMs: 250, lastMs: 10_000 } as const
  * come more often: when their nodes will have room changes, and they have to agree. However many wait, a controller looks for nodes no more
  * often than every `LOOK_GAP_MS` because of them.
  */
-export const STAND_MS = 600_000
-export const GANG_STAND_MS = 30_000
+export const QUEUE_REFRESH_MS = 600_000
+export const GANG_QUEUE_REFRESH_MS = 30_000
 export const LOOK_GAP_MS = 1_000
 
 /** The same between two looks of jobs of one kind that can wait in no queue. */
@@ -55,7 +55,7 @@ export const QUEUE_LOOK_MS = 5_000
 export const PREEMPT_GAP_MS = 250
 
 /** How long it holds that a node would make room, or a unit leave. It is said again with every look at the queue; one or two may be lost. */
-export const PREEMPT_WORD_MS = 3 * QUEUE_LOOK_MS
+export const PREEMPT_TTL_MS = 3 * QUEUE_LOOK_MS
 
 /** Between attempts of a job that fails: one that can never succeed must not keep the grid busy with beginning anew. */
 export const RETRY_BACKOFF = { firstMs: 1_000, lastMs: 60_000 } as const

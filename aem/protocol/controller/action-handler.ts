@@ -7,17 +7,17 @@ import {
   readModification,
   readRestart,
   readSignal,
-  readWish,
+  readActionBody,
   restarted,
   signedNameOf,
   type JobAction,
 } from '../actions/index.ts'
 import { jobIdOf, submittedIdOf, type JobId } from '../base/index.ts'
-import type { Decision, JobRecord } from '../log/index.ts'
+import type { Decision, ControlledJob } from '../log/index.ts'
 import {
   countOf,
   isFinal,
-  isGoingOn,
+  isActive,
   isRunning,
   jobNotFound,
   readSize,
@@ -25,7 +25,7 @@ import {
   type UnitView,
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
-import { isStopping, type JobWorld } from '../ports/index.ts'
+import { isStopping, type JobContext } from '../ports/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
@@ -35,7 +35,7 @@ interface AuthorisedAction {
   /** The job or array element that the request names. */
   readonly jobId: JobId
   /** The submitted job: for an element, its array. */
-  readonly owned: JobRecord
+  readonly owned: ControlledJob
   readonly by: string
   readonly reason: string | undefined
   readonly body: Plain
@@ -46,13 +46,13 @@ interface AuthorisedAction {
 
 /** Carries out the actions of `JOB_ACTIONS`, with one method per action. */
 export class ActionHandler {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: ControllerPorts
   readonly #table: JobTable
   readonly #placer: Placer
 
-  constructor(world: JobWorld, ports: ControllerPorts, table: JobTable, placer: Placer) {
-    this.#world = world
+  constructor(context: JobContext, ports: ControllerPorts, table: JobTable, placer: Placer) {
+    this.#context = context
     this.#ports = ports
     this.#table = table
     this.#placer = placer
@@ -82,14 +82,14 @@ export class ActionHandler {
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is held with its array, not alone')
     await job.append((view) => (isHoldable(view) ? { type: 'held', by, reason } : undefined))
     if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} does not wait: it is ${job.view.state}`)
-    for (const one of [job, ...this.#table.under(job, jobId)]) one.placing.poke()
+    for (const one of [job, ...this.#table.targetsOf(job, jobId)]) one.placing.wake()
     return job.view
   }
 
   protected async release({ jobId, owned: job, by }: AuthorisedAction): Promise<JobView> {
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is released with its array, not alone')
     await job.append((view) => (view.held && !isFinal(view.state) ? { type: 'released', by } : undefined))
-    for (const one of [job, ...this.#table.under(job, jobId)]) one.placing.poke()
+    for (const one of [job, ...this.#table.targetsOf(job, jobId)]) one.placing.wake()
     return job.view
   }
 
@@ -105,7 +105,7 @@ export class ActionHandler {
   }
 
   protected async resume({ jobId, owned, by }: AuthorisedAction): Promise<JobView> {
-    for (const job of this.#table.under(owned, jobId)) {
+    for (const job of this.#table.targetsOf(owned, jobId)) {
       const isNew = await job.append((view) =>
         isRunning(view) && view.suspension?.isOn ? { type: 'resumed', by } : undefined,
       )
@@ -118,29 +118,29 @@ export class ActionHandler {
    * Sends a signal to the units that run, or to some of them: all have it when this resolves. `PEER_UNREACHABLE` where a node did not answer: the
    * others have it.
    */
-  protected async signal({ jobId, requestId: wish, owned, by, body }: AuthorisedAction): Promise<JobView> {
+  protected async signal({ jobId, requestId, owned, by, body }: AuthorisedAction): Promise<JobView> {
     const { signal, units: wanted } = readSignal(body)
     const silent: PeerId[] = []
-    const isMeant = ({ index, state }: UnitView): boolean =>
+    const isSelected = ({ index, state }: UnitView): boolean =>
       state === 'running' && (wanted === undefined || wanted.includes(index))
     const jobs = this.#requireRunning(owned, jobId)
-    if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isMeant)))
+    if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isSelected)))
       throw new RoostError('CONFLICT', `job ${jobId} has no unit ${wanted.join(' or ')} that runs`)
     for (const job of jobs) {
       const units: number[] = []
-      const tell = async ({ index, unitId, node }: UnitView): Promise<void> => {
+      const sendSignal = async ({ index, unitId, node }: UnitView): Promise<void> => {
         try {
-          const reply = await this.#world.ask(node!, { type: 'signal', unitId: unitId!, signal, wish })
+          const reply = await this.#context.ask(node!, { type: 'signal', unitId: unitId!, signal, wish: requestId })
           if (reply.type === 'noted') units.push(index)
         } catch (thrown) {
           if (isStopping(thrown)) throw thrown
           silent.push(node!)
         }
       }
-      await Promise.all(job.view.units.filter(isMeant).map(tell))
-      const told = units.toSorted((one, other) => one - other)
+      await Promise.all(job.view.units.filter(isSelected).map(sendSignal))
+      const signalled = units.toSorted((one, other) => one - other)
       await job.append((view) =>
-        isFinal(view.state) || told.length === 0 ? undefined : { type: 'signalled', by, signal, units: told },
+        isFinal(view.state) || signalled.length === 0 ? undefined : { type: 'signalled', by, signal, units: signalled },
       )
     }
     if (silent.length > 0)
@@ -152,27 +152,27 @@ export class ActionHandler {
 
   /** Writes an event of its owner into the log of a job, or of each element of an array that has begun: whoever listens has it from there. */
   protected async event({ jobId, owned, by, body }: AuthorisedAction): Promise<JobView> {
-    const happening = { type: 'sent', by, ...readEvent(body) } as const
-    const jobs = this.#table.under(owned, jobId).filter(({ view }) => !isFinal(view.state))
+    const payload = { type: 'sent', by, ...readEvent(body) } as const
+    const jobs = this.#table.targetsOf(owned, jobId).filter(({ view }) => !isFinal(view.state))
     if (jobs.length === 0)
       throw new RoostError('CONFLICT', `nothing of job ${jobId} listens: it has ended, or not begun`)
     for (const job of jobs) {
-      const refusal = await appendSentEvent(job, happening)
+      const refusal = await appendSentEvent(job, payload)
       if (refusal !== undefined) throw new RoostError('CONFLICT', refusal)
     }
     return this.#table.find(jobId)
   }
 
   /** Gives a running job another size, for its owner: in its log when this resolves. The same wish again changes nothing. */
-  protected async resize({ requestId: wish, owned, by, body }: AuthorisedAction): Promise<JobView> {
-    await resizeJob(owned, readSize(body), { by, wish })
+  protected async resize({ requestId, owned, by, body }: AuthorisedAction): Promise<JobView> {
+    await resizeJob(owned, readSize(body), { by, wish: requestId })
     return owned.view
   }
 
   /** Gives a reservation another time, for its owner: all of its nodes have it when this resolves. `CONFLICT` where it stays as it is. */
   protected async modify({ jobId, statement, owned: job, body }: AuthorisedAction): Promise<JobView> {
     const { reserved } = readModification(body)
-    if (!job.view.reserved || !isGoingOn(job.view))
+    if (!job.view.reserved || !isActive(job.view))
       throw new RoostError('CONFLICT', `${jobId} is no reservation that is confirmed: it is ${job.view.state}`)
     const reason = await this.#placer.move(job, { reserved, statement })
     if (reason !== undefined) throw new RoostError('CONFLICT', reason)
@@ -193,8 +193,8 @@ export class ActionHandler {
     body,
     reason = 'its owner moves it',
   }: AuthorisedAction): Promise<JobView> {
-    const wish = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
-    return this.#change(owned, jobId, (view) => nextCheckpoint(view, wish))
+    const request = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
+    return this.#change(owned, jobId, (view) => nextCheckpoint(view, request))
   }
 
   /** Has it begin anew with a checkpoint that it has. */
@@ -207,11 +207,11 @@ export class ActionHandler {
     const { appliesToReservations, isApplied } = JOB_ACTIONS[action]
     const owned = this.#table.get(submittedIdOf(jobId))
     if (!owned) throw jobNotFound(jobId)
-    const requestId = jobIdOf(statement, this.#world.runtime.crypto)
+    const requestId = jobIdOf(statement, this.#context.runtime.crypto)
     const view = this.#table.view(jobId)
     const isRetry = view !== undefined && isApplied?.(view, requestId) === true
     const { owner: by, body } = this.#ports.check(statement, signedNameOf(action), { fresh: !isRetry })
-    const signed = readWish(body)
+    const signed = readActionBody(body)
     if (signed.jobId !== jobId) throw new RoostError('DENIED', 'what was signed is about another job')
     if (by !== owned.view.owner) throw new RoostError('DENIED', `job ${jobId} belongs to another user`)
     if (owned.view.reserved && !appliesToReservations)
@@ -223,13 +223,13 @@ export class ActionHandler {
   }
 
   /** Writes down what is wanted of a job that runs, or of each element of an array that does. */
-  async #change(owned: JobRecord, jobId: JobId, decide: Decision): Promise<JobView> {
+  async #change(owned: ControlledJob, jobId: JobId, decide: Decision): Promise<JobView> {
     for (const job of this.#requireRunning(owned, jobId)) if (await job.append(decide)) job.wakeAll()
     return this.#table.find(jobId)
   }
 
-  #requireRunning(owned: JobRecord, jobId: JobId): readonly JobRecord[] {
-    const running = this.#table.under(owned, jobId).filter(({ view }) => isRunning(view))
+  #requireRunning(owned: ControlledJob, jobId: JobId): readonly ControlledJob[] {
+    const running = this.#table.targetsOf(owned, jobId).filter(({ view }) => isRunning(view))
     if (running.length === 0)
       throw new RoostError(
         'CONFLICT',

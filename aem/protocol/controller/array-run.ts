@@ -1,5 +1,5 @@
 import { elementIdOf, FOLLOW_MS, parseElementId, type JobId } from '../base/index.ts'
-import { ElementLog, JobRecord, submissionOf } from '../log/index.ts'
+import { ElementLog, ControlledJob, submissionOf } from '../log/index.ts'
 import {
   countOf,
   isFinal,
@@ -8,18 +8,18 @@ import {
   stateAt,
   type ArrayProgress,
   type JobEvent,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
 } from '../model/index.ts'
-import { inBackground, surely, type JobWorld } from '../ports/index.ts'
+import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
 
 /** Elements of one array that look for nodes at the same time: the others wait their turn, and cost nothing. */
 export const ELEMENTS_PLACING_MAX = 16
 
 export interface ArrayRunPorts {
-  readonly world: JobWorld
+  readonly context: JobContext
   /** Brings an element to its end, as a single job. */
-  readonly drive: (element: JobRecord) => Promise<void>
+  readonly drive: (element: ControlledJob) => Promise<void>
 }
 
 /**
@@ -28,17 +28,17 @@ export interface ArrayRunPorts {
  * not ended are more than a byte here.
  */
 export class ArrayRun {
-  readonly #array: JobRecord
+  readonly #array: ControlledJob
   readonly #ports: ArrayRunPorts
   readonly #log: ElementLog
-  readonly #active = new Map<JobId, JobRecord>()
-  readonly #driven = new WeakSet<JobRecord>()
+  readonly #active = new Map<JobId, ControlledJob>()
+  readonly #driven = new WeakSet<ControlledJob>()
   readonly #first: JobEvent
   /** Every element at a lower position has begun. */
   #nextPosition = 0
 
   /** `log` is that of the array so far. */
-  constructor(array: JobRecord, log: readonly JobEvent[], ports: ArrayRunPorts) {
+  constructor(array: ControlledJob, log: readonly JobEvent[], ports: ArrayRunPorts) {
     this.#array = array
     this.#ports = ports
     this.#log = new ElementLog(array)
@@ -47,11 +47,11 @@ export class ArrayRun {
   }
 
   /** Elements that have begun and not ended. */
-  get active(): Iterable<JobRecord> {
+  get active(): Iterable<ControlledJob> {
     return this.#active.values()
   }
 
-  element(id: JobId): JobRecord | undefined {
+  element(id: JobId): ControlledJob | undefined {
     return this.#active.get(id)
   }
 
@@ -80,7 +80,8 @@ export class ArrayRun {
       if (this.#array.view.cancelling) await this.#cancelActive()
       else if (!this.#array.view.held) this.#beginSome()
       const hasEnded =
-        this.#active.size === 0 && (await surely(this.#ports.world, this.#array.id, () => this.#array.append(ending)))
+        this.#active.size === 0 &&
+        (await retryForever(this.#ports.context, this.#array.id, () => this.#array.append(ending)))
       if (!hasEnded) await this.#array.placing.wait(FOLLOW_MS)
     }
   }
@@ -106,8 +107,8 @@ export class ArrayRun {
 
   async #cancelActive(): Promise<void> {
     const { cancelling } = this.#array.view
-    const cancel = async (element: JobRecord): Promise<void> => {
-      const isNew = await surely(this.#ports.world, element.id, () =>
+    const cancel = async (element: ControlledJob): Promise<void> => {
+      const isNew = await retryForever(this.#ports.context, element.id, () =>
         element.append((view) => cancelled(view, cancelling!)),
       )
       if (isNew) element.wakeAll()
@@ -119,26 +120,26 @@ export class ArrayRun {
   #putBack(id: JobId, position: number): void {
     this.#active.delete(id)
     this.#nextPosition = Math.min(this.#nextPosition, position)
-    this.#array.placing.poke()
+    this.#array.placing.wake()
   }
 
-  #drive(element: JobRecord): void {
+  #drive(element: ControlledJob): void {
     if (this.#driven.has(element)) return
     this.#driven.add(element)
-    inBackground(this.#ports.world, element.id, this.#ports.drive(element))
+    inBackground(this.#ports.context, element.id, this.#ports.drive(element))
   }
 
-  #keep(element: number, events: readonly JobEvent[]): JobRecord {
-    const { runtime, sleep } = this.#ports.world
+  #keep(element: number, events: readonly JobEvent[]): ControlledJob {
+    const { runtime, sleep } = this.#ports.context
     const id = elementIdOf(this.#array.id, element)
     const onEvent = ({ type }: JobEvent): void => {
       if (type === 'ended') this.#active.delete(id)
-      if (type === 'ended' || type === 'placed') this.#array.placing.poke()
+      if (type === 'ended' || type === 'placed') this.#array.placing.wake()
     }
     const store = { append: (_id: JobId, said: readonly JobEvent[]) => this.#log.append(element, said) }
     const atMs = events[0]?.atMs ?? Math.floor(runtime.wallMs)
     const submitted = submissionOf(this.#first, { element, atMs })
-    const record = new JobRecord([submitted, ...events], { store, runtime, sleep, onEvent })
+    const record = new ControlledJob([submitted, ...events], { store, runtime, sleep, onEvent })
     this.#active.set(id, record)
     return record
   }
@@ -146,7 +147,7 @@ export class ArrayRun {
 
 type Cancelling = NonNullable<JobView['cancelling']>
 
-function cancelled(view: JobView, { by, reason }: Cancelling): JobHappening | undefined {
+function cancelled(view: JobView, { by, reason }: Cancelling): JobEventPayload | undefined {
   return isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason }
 }
 
@@ -165,7 +166,7 @@ function unfinished(log: readonly JobEvent[]): ReadonlyMap<number, readonly JobE
 }
 
 /** The end of an array none of whose elements is under way; nothing while its owner holds the others. */
-function ending(view: JobView): JobHappening | undefined {
+function ending(view: JobView): JobEventPayload | undefined {
   const isOver = view.cancelling !== undefined || countOf(view.array!, 'queued') === 0
   return isFinal(view.state) || !isOver ? undefined : { type: 'ended', ...outcomeOf(view) }
 }

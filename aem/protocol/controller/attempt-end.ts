@@ -1,4 +1,4 @@
-import { isLeftToBeSaved, lastCheckpoint } from '../actions/index.ts'
+import { awaitsFinalCheckpoint, lastCheckpoint } from '../actions/index.ts'
 import { shorten } from '../base/index.ts'
 import {
   exitCodeOf,
@@ -8,7 +8,7 @@ import {
   isUnitOver,
   outcomeOf,
   ownUnits,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
   type UnitView,
 } from '../model/index.ts'
@@ -20,17 +20,17 @@ import {
  *
  * Units that have ended to be started again are saved first, together, and the next attempt comes with that (`checkpointer.ts`).
  */
-export function afterUnits(view: JobView): JobHappening | undefined {
+export function afterUnits(view: JobView): JobEventPayload | undefined {
   if (view.placement !== 'placed' || isFinal(view.state)) return undefined
   const retry = retryOf(view)
   if (retry) return { type: 'retrying', attempt: view.attempt, ...retry }
   if (!view.units.every(isUnitOver)) return undefined
-  if (view.retrying && !view.cancelling && view.units.every(isSurelyOver)) {
+  if (view.retrying && !view.cancelling && view.units.every(isKnownStopped)) {
     const { cause, reason } = view.retrying
     const how = cause === 'node-loss' || cause === 'exit' ? 'failed' : 'is over'
     return { type: 'queued', reason: shorten(`attempt ${view.attempt} ${how}: ${reason}`) }
   }
-  if (isLeftToBeSaved(view)) return lastCheckpoint(view)
+  if (awaitsFinalCheckpoint(view)) return lastCheckpoint(view)
   return { type: 'ended', ...outcomeOf(view) }
 }
 
@@ -41,10 +41,10 @@ function retryOf(view: JobView): JobView['retrying'] {
   const gone = units.filter(isLost)
   const [lost] = gone
   if (lost) {
-    const isLeft = view.retried.nodeLoss < retries.nodeLoss && gone.every(isSurelyOver)
+    const isLeft = view.retried.nodeLoss < retries.nodeLoss && gone.every(isKnownStopped)
     return isLeft ? { cause: 'node-loss', reason: reasonOf(lost) } : undefined
   }
-  const isAwaited = isLeftToBeSaved(view) || !units.every(isUnitOver)
+  const isAwaited = awaitsFinalCheckpoint(view) || !units.every(isUnitOver)
   const isFailed = (unit: UnitView): boolean => exitCodeOf(unit) !== 0 && !(isAwaited && hasSavedItself(view, unit))
   // One such code is enough: the others of a gang often fail in other ways because of it, and may be heard of first.
   const isChosen = (unit: UnitView): boolean => retries.codes?.includes(exitCodeOf(unit)) ?? true
@@ -53,7 +53,7 @@ function retryOf(view: JobView): JobView['retrying'] {
 }
 
 /** A node that has told the end of its unit knows; one that is away has ended it if the unit ran under a lease. */
-function isSurelyOver({ state, leaseMs }: UnitView): boolean {
+function isKnownStopped({ state, leaseMs }: UnitView): boolean {
   return state === 'exited' || leaseMs !== undefined
 }
 

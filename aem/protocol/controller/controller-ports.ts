@@ -1,6 +1,6 @@
-import type { BadNodes, ReservedNodesPorts } from '../placement/index.ts'
+import type { NodeBlocklist, ReservedNodesPorts } from '../placement/index.ts'
 import type { JobPorts, JobStore } from '../ports/index.ts'
-import type { Ends } from './end-watcher.ts'
+import type { EndWatcher } from './end-watcher.ts'
 
 export interface JobOptions {
   /** How long a node may be away before its units count as lost; `GRACE_MS` where it is not given. */
@@ -13,6 +13,6 @@ export interface JobOptions {
 
 export interface ControllerPorts extends ReservedNodesPorts, Pick<JobPorts, 'check' | 'onJobEvent'> {
   readonly jobs: JobStore
-  readonly badNodes: BadNodes
-  readonly ends: Ends
+  readonly blocklist: NodeBlocklist
+  readonly ends: EndWatcher
 }

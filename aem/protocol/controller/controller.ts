@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { GRACE_MS, LEASE_MS } from '../base/index.ts'
 import { Placer } from '../placement/index.ts'
-import type { JobWorld, Tenure } from '../ports/index.ts'
+import type { JobContext, Leadership } from '../ports/index.ts'
 import { ActionHandler } from './action-handler.ts'
 import type { ControllerPorts, JobOptions } from './controller-ports.ts'
 import { JobTable } from './job-table.ts'
@@ -14,7 +14,7 @@ import { WaitQueue } from './wait-queue.ts'
  * Controls the jobs submitted at one node, their origin. That is usually this node; after a failover it is another one.
  * The job log is the only source of truth, so a new controller can resume every unfinished job from the log alone.
  */
-export class Controller {
+export class JobController {
   readonly jobs: JobTable
   readonly lifecycle: JobLifecycle
   readonly queue: WaitQueue
@@ -22,20 +22,20 @@ export class Controller {
   readonly reports: UnitReports
   readonly requests: UnitRequests
 
-  constructor(world: JobWorld, ports: ControllerPorts, tenure: Tenure, options: JobOptions = {}) {
+  constructor(context: JobContext, ports: ControllerPorts, leadership: Leadership, options: JobOptions = {}) {
     const { graceMs = GRACE_MS, leaseMs = LEASE_MS } = options
-    const placer = new Placer(world, ports, tenure, { leaseMs })
-    const table = (this.jobs = new JobTable(world, ports, tenure, (job) => this.lifecycle.drive(job)))
-    const queue = (this.queue = new WaitQueue(world, tenure, table, placer))
-    const reports = (this.reports = new UnitReports({ world, ports, table, placer, queue }))
-    this.lifecycle = new JobLifecycle({ world, ports, tenure, table, placer, queue, reports, graceMs })
-    this.actions = new ActionHandler(world, ports, table, placer)
+    const placer = new Placer(context, ports, leadership, { leaseMs })
+    const table = (this.jobs = new JobTable(context, ports, leadership, (job) => this.lifecycle.drive(job)))
+    const queue = (this.queue = new WaitQueue(context, leadership, table, placer))
+    const reports = (this.reports = new UnitReports({ context, ports, table, placer, queue }))
+    this.lifecycle = new JobLifecycle({ context, ports, leadership, table, placer, queue, reports, graceMs })
+    this.actions = new ActionHandler(context, ports, table, placer)
     this.requests = new UnitRequests(ports, table)
   }
 
   /** Reacts to a change in a node's membership state or attributes. */
   nodeChanged(node: PeerId): void {
-    this.jobs.wakeFollowersAt(node)
+    this.jobs.wakeMonitorsAt(node)
     this.queue.nodeChanged(node)
   }
 }

@@ -1,9 +1,9 @@
 import { Backoff, FOLLOW_MS, SEEK_BACKOFF, Waker, type JobId } from '../base/index.ts'
 import { isFinal, type FinalState, type JobView } from '../model/index.ts'
-import { isStopping, type JobWorld } from '../ports/index.ts'
+import { isStopping, type JobContext } from '../ports/index.ts'
 
-export interface EndsPorts {
-  readonly world: JobWorld
+export interface EndWatcherPorts {
+  readonly context: JobContext
   /** A job that this node controls at the moment. */
   readonly here: (jobId: JobId) => JobView | undefined
   /** How a job ends that another node controls, once it has; rejects where nobody can say at the moment. */
@@ -14,11 +14,11 @@ export interface EndsPorts {
  * Tells how jobs end, whoever controls them and however often that changes. Each is watched once, however many wait for it: a job that
  * a thousand others come after costs the grid what one watcher does.
  */
-export class Ends {
-  readonly #ports: EndsPorts
+export class EndWatcher {
+  readonly #ports: EndWatcherPorts
   readonly #waiting = new Map<JobId, { readonly waker: Waker; readonly end: Promise<FinalState> }>()
 
-  constructor(ports: EndsPorts) {
+  constructor(ports: EndWatcherPorts) {
     this.#ports = ports
   }
 
@@ -26,7 +26,7 @@ export class Ends {
   of(jobId: JobId): Promise<FinalState> {
     const waiting = this.#waiting.get(jobId)
     if (waiting) return waiting.end
-    const waker = new Waker((delayMs, woken) => this.#ports.world.sleep(delayMs, woken))
+    const waker = new Waker((delayMs, woken) => this.#ports.context.sleep(delayMs, woken))
     const end = this.#watch(jobId, waker).finally(() => this.#waiting.delete(jobId))
     this.#waiting.set(jobId, { waker, end })
     return end
@@ -34,12 +34,12 @@ export class Ends {
 
   /** A job that this node controls has ended. */
   ended(jobId: JobId): void {
-    this.#waiting.get(jobId)?.waker.poke()
+    this.#waiting.get(jobId)?.waker.wake()
   }
 
   async #watch(jobId: JobId, waker: Waker): Promise<FinalState> {
-    const { world, here, elsewhere } = this.#ports
-    const backoff = new Backoff(world.runtime.rng, SEEK_BACKOFF)
+    const { context, here, elsewhere } = this.#ports
+    const backoff = new Backoff(context.runtime.rng, SEEK_BACKOFF)
     for (;;) {
       const view = here(jobId)
       if (view && isFinal(view.state)) return view.state

@@ -1,13 +1,13 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { resized, type Asker } from '../actions/index.ts'
-import type { JobRecord } from '../log/index.ts'
-import { isFinal, type JobHappening, type Size } from '../model/index.ts'
+import type { ControlledJob } from '../log/index.ts'
+import { isFinal, type JobEventPayload, type Size } from '../model/index.ts'
 
 /** Events that owner and programs of one job may send: its log is kept whole. */
 export const SENT_COUNT_MAX = 10_000
 
 /** Records a new size, requested by the owner or by a program in the job. */
-export async function resizeJob(job: JobRecord, size: Size, asker: Asker): Promise<void> {
+export async function resizeJob(job: ControlledJob, size: Size, asker: Asker): Promise<void> {
   if (job.view.description.array)
     throw new RoostError('CONFLICT', 'the elements of an array keep the size that they began with')
   if (await job.append((view) => resized(view, size, asker))) job.wakeAll()
@@ -15,11 +15,11 @@ export async function resizeJob(job: JobRecord, size: Size, asker: Asker): Promi
 
 /** Why it cannot be. */
 export async function appendSentEvent(
-  job: JobRecord,
-  happening: JobHappening & { type: 'sent' },
+  job: ControlledJob,
+  payload: JobEventPayload & { type: 'sent' },
 ): Promise<string | undefined> {
   const isSent = await job.append((view) =>
-    isFinal(view.state) || (view.sentCount ?? 0) >= SENT_COUNT_MAX ? undefined : happening,
+    isFinal(view.state) || (view.sentCount ?? 0) >= SENT_COUNT_MAX ? undefined : payload,
   )
   if (isSent) return undefined
   return isFinal(job.view.state) ? 'the job has ended' : `${SENT_COUNT_MAX} events were sent already`

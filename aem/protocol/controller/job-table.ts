@@ -1,6 +1,6 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { EVENTS_COUNT_MAX, parseElementId, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../base/index.ts'
-import { JobRecord, keyOf, Keys, PastElements } from '../log/index.ts'
+import { ControlledJob, keyOf, IdempotencyKeys, InactiveElements } from '../log/index.ts'
 import {
   isFinal,
   isUnplaced,
@@ -11,7 +11,7 @@ import {
   type JobView,
   type VerifiedSubmission,
 } from '../model/index.ts'
-import { inBackground, surely, type JobWorld, type Tenure } from '../ports/index.ts'
+import { inBackground, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import { ArrayRun } from './array-run.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { EndedJobs } from './ended-jobs.ts'
@@ -21,15 +21,15 @@ export const JOBS_COUNT_MAX = 10_000
 
 /** Holds the jobs of one controller in memory: loads them from the log, accepts new ones, and evicts finished ones. */
 export class JobTable {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: ControllerPorts
-  readonly #tenure: Tenure
-  readonly #drive: (job: JobRecord) => Promise<void>
-  readonly #jobs = new Map<JobId, JobRecord>()
+  readonly #leadership: Leadership
+  readonly #drive: (job: ControlledJob) => Promise<void>
+  readonly #jobs = new Map<JobId, ControlledJob>()
   /** Arrays that have not ended. */
   readonly #arrays = new Map<JobId, ArrayRun>()
-  readonly #pastElements = new PastElements()
-  readonly #keys: Keys
+  readonly #pastElements = new InactiveElements()
+  readonly #keys: IdempotencyKeys
   /** Submissions whose first event is being written. */
   readonly #accepting = new Map<JobId, Promise<JobView>>()
   /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
@@ -38,12 +38,17 @@ export class JobTable {
   readonly #placed = new Set<JobId>()
   readonly #ended = new EndedJobs()
 
-  constructor(world: JobWorld, ports: ControllerPorts, tenure: Tenure, drive: (job: JobRecord) => Promise<void>) {
-    this.#world = world
+  constructor(
+    context: JobContext,
+    ports: ControllerPorts,
+    leadership: Leadership,
+    drive: (job: ControlledJob) => Promise<void>,
+  ) {
+    this.#context = context
     this.#ports = ports
-    this.#tenure = tenure
+    this.#leadership = leadership
     this.#drive = drive
-    this.#keys = new Keys(world.runtime.crypto)
+    this.#keys = new IdempotencyKeys(context.runtime.crypto)
   }
 
   /** Takes up the jobs of an earlier life, before anything is answered. */
@@ -62,11 +67,11 @@ export class JobTable {
   }
 
   /** Returns a submitted job or array. To look up array elements too, use `record`. */
-  get(jobId: JobId): JobRecord | undefined {
+  get(jobId: JobId): ControlledJob | undefined {
     return this.#jobs.get(jobId)
   }
 
-  all(): Iterable<JobRecord> {
+  all(): Iterable<ControlledJob> {
     return this.#jobs.values()
   }
 
@@ -79,17 +84,17 @@ export class JobTable {
   }
 
   /** Wakes the monitor of every unit on this node. */
-  wakeFollowersAt(node: PeerId): void {
-    for (const id of this.#placed) this.#jobs.get(id)!.wakeFollowersAt(node)
-    for (const array of this.#arrays.values()) for (const element of array.active) element.wakeFollowersAt(node)
+  wakeMonitorsAt(node: PeerId): void {
+    for (const id of this.#placed) this.#jobs.get(id)!.wakeMonitorsAt(node)
+    for (const array of this.#arrays.values()) for (const element of array.active) element.wakeMonitorsAt(node)
   }
 
-  record(jobId: JobId): JobRecord | undefined {
+  record(jobId: JobId): ControlledJob | undefined {
     return this.#jobs.get(jobId) ?? this.#arrays.get(submittedIdOf(jobId))?.element(jobId)
   }
 
   /** The job whose attempt has this unit on that node. */
-  withUnit(unitId: UnitId, node: PeerId): JobRecord | undefined {
+  withUnit(unitId: UnitId, node: PeerId): ControlledJob | undefined {
     const { jobId, index } = parseUnitId(unitId)!
     const job = this.record(jobId)
     const unit = job?.view.units[index]
@@ -97,7 +102,7 @@ export class JobTable {
   }
 
   /** What is meant by a job: of an array each element that has begun and not ended. */
-  under(owned: JobRecord, jobId: JobId): readonly JobRecord[] {
+  targetsOf(owned: ControlledJob, jobId: JobId): readonly ControlledJob[] {
     if (!owned.view.array) return [owned]
     const active = [...(this.#arrays.get(owned.id)?.active ?? [])]
     return jobId === owned.id ? active : active.filter(({ id }) => id === jobId)
@@ -171,49 +176,49 @@ export class JobTable {
 
   async #accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
     const { owner, body, statement } = checked
-    this.#makeRoom()
+    this.#evictIfFull()
     const event: JobEvent = {
       type: 'submitted',
       jobId,
       owner,
-      controller: this.#tenure.home,
+      controller: this.#leadership.origin,
       body,
       statement,
       number: 1,
-      atMs: Math.floor(this.#world.runtime.wallMs),
+      atMs: Math.floor(this.#context.runtime.wallMs),
     }
     try {
       await this.#ports.jobs.append(jobId, [event])
     } catch (thrown) {
       // Its key may be used for another statement once it surely stands nowhere.
-      if (keyOf(checked) !== undefined) await surely(this.#world, jobId, () => this.#ports.jobs.remove(jobId))
+      if (keyOf(checked) !== undefined) await retryForever(this.#context, jobId, () => this.#ports.jobs.remove(jobId))
       const { code, message, data } = asRoostError(thrown)
       // Whether it landed shows after the next restart; the same statement sent again is the same job either way.
       throw new RoostError(code, message, { cause: thrown, certain: false, ...(data && { data }) })
     }
     const job = this.#keep([this.#ports.jobs.held?.(jobId, 1) ?? event])
     this.#ports.onJobEvent?.(event, job.view)
-    inBackground(this.#world, jobId, this.#drive(job))
+    inBackground(this.#context, jobId, this.#drive(job))
     return job.view
   }
 
-  #makeRoom(): void {
+  #evictIfFull(): void {
     if (this.#jobs.size + this.#accepting.size < JOBS_COUNT_MAX) return
     const { oldest } = this.#ended
     if (!oldest) throw new RoostError('BUSY', `this node controls ${JOBS_COUNT_MAX} unfinished jobs already`)
     // Here it is gone at once; nobody has to wait until it is from the disk.
-    inBackground(this.#world, oldest, this.forget(oldest))
+    inBackground(this.#context, oldest, this.forget(oldest))
   }
 
-  #keep(events: readonly JobEvent[]): JobRecord {
-    const { runtime, sleep } = this.#world
-    const job = new JobRecord(events, { store: this.#ports.jobs, runtime, sleep, onEvent: this.#onEvent })
+  #keep(events: readonly JobEvent[]): ControlledJob {
+    const { runtime, sleep } = this.#context
+    const job = new ControlledJob(events, { store: this.#ports.jobs, runtime, sleep, onEvent: this.#onEvent })
     this.#count(job.view)
     this.#jobs.set(job.id, job)
     const [first] = events
     if (first?.type === 'submitted') this.#keys.keep(job.id, first)
     if (job.view.array && !isFinal(job.view.state))
-      this.#arrays.set(job.id, new ArrayRun(job, events, { world: this.#world, drive: (one) => this.#drive(one) }))
+      this.#arrays.set(job.id, new ArrayRun(job, events, { context: this.#context, drive: (one) => this.#drive(one) }))
     return job
   }
 

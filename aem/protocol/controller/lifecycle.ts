@@ -8,32 +8,32 @@ import {
   shorten,
   submittedIdOf,
 } from '../base/index.ts'
-import type { JobRecord } from '../log/index.ts'
+import type { ControlledJob } from '../log/index.ts'
 import {
   EXIT_CODES,
   isFinal,
-  isGoingOn,
-  isLooking,
+  isActive,
+  needsNodes,
   isUnitOver,
   isUnplaced,
   outcomeOf,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
-import { inBackground, surely, type JobWorld, type Tenure } from '../ports/index.ts'
+import { inBackground, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import { Checkpointer } from './checkpointer.ts'
 import type { ControllerPorts } from './controller-ports.ts'
-import { Gate } from './dependency-waiter.ts'
+import { DependencyWaiter } from './dependency-waiter.ts'
 import type { JobTable } from './job-table.ts'
-import { Follower } from './unit-monitor.ts'
+import { UnitMonitor } from './unit-monitor.ts'
 import type { UnitReports } from './unit-reports.ts'
 import type { WaitQueue } from './wait-queue.ts'
 
 interface JobLifecycleDependencies {
-  readonly world: JobWorld
+  readonly context: JobContext
   readonly ports: ControllerPorts
-  readonly tenure: Tenure
+  readonly leadership: Leadership
   readonly table: JobTable
   readonly placer: Placer
   readonly queue: WaitQueue
@@ -47,67 +47,67 @@ interface JobLifecycleDependencies {
  * after a restart or failover.
  */
 export class JobLifecycle {
-  readonly #world: JobWorld
-  readonly #tenure: Tenure
+  readonly #context: JobContext
+  readonly #leadership: Leadership
   readonly #table: JobTable
   readonly #placer: Placer
   readonly #queue: WaitQueue
   readonly #reports: UnitReports
-  readonly #gate: Gate
-  readonly #follower: Follower
+  readonly #dependencyWaiter: DependencyWaiter
+  readonly #monitor: UnitMonitor
   readonly #checkpointer: Checkpointer
 
-  constructor({ world, ports, tenure, table, placer, queue, reports, graceMs }: JobLifecycleDependencies) {
-    this.#world = world
-    this.#tenure = tenure
+  constructor({ context, ports, leadership, table, placer, queue, reports, graceMs }: JobLifecycleDependencies) {
+    this.#context = context
+    this.#leadership = leadership
     this.#table = table
     this.#placer = placer
     this.#queue = queue
     this.#reports = reports
-    this.#gate = new Gate(world, ports.ends)
-    this.#checkpointer = new Checkpointer(world, tenure)
-    this.#follower = new Follower(
+    this.#dependencyWaiter = new DependencyWaiter(context, ports.ends)
+    this.#checkpointer = new Checkpointer(context, leadership)
+    this.#monitor = new UnitMonitor(
       {
-        world,
+        context,
         nodes: ports.nodes,
-        onNews: (job, unit, news) => this.#reports.takeNews(job, unit, news),
-        onLost: (job) => inBackground(world, job.id, this.#reports.advance(job)),
+        onUnitEvents: (job, unit, unitEvents) => this.#reports.applyUnitEvents(job, unit, unitEvents),
+        onLost: (job) => inBackground(context, job.id, this.#reports.advance(job)),
       },
       { graceMs },
     )
   }
 
   /** Goes on with everything that is unfinished. */
-  goOn(): void {
+  resumeAll(): void {
     for (const job of this.#table.all())
-      if (!isFinal(job.view.state)) inBackground(this.#world, job.id, this.#takeUp(job))
+      if (!isFinal(job.view.state)) inBackground(this.#context, job.id, this.#resumeJob(job))
   }
 
   /** Its log says that it is in other hands, before anything else. Thousands may wait: they take turns, and those that run are not behind them. */
-  async #takeUp(job: JobRecord): Promise<void> {
-    const { predecessor: from } = this.#tenure
+  async #resumeJob(job: ControlledJob): Promise<void> {
+    const { predecessor: from } = this.#leadership
     if (from !== undefined) {
-      const event = { type: 'taken-over', from, controller: this.#world.runtime.self } as const
+      const event = { type: 'taken-over', from, controller: this.#context.runtime.self } as const
       const say = (): Promise<unknown> =>
-        surely(this.#world, job.id, () => job.append((view) => (isFinal(view.state) ? undefined : event)))
+        retryForever(this.#context, job.id, () => job.append((view) => (isFinal(view.state) ? undefined : event)))
       await (isUnplaced(job.view) && !job.view.array ? this.#queue.throttle(say) : say())
     }
     await this.drive(job)
   }
 
   /** Brings a job from wherever it stands to its end, or until it is parked. `saidMs`: when its log last said why it waits. */
-  async drive(job: JobRecord, saidMs = -Infinity): Promise<void> {
+  async drive(job: ControlledJob, loggedMs = -Infinity): Promise<void> {
     const array = this.#table.arrayRun(job.id)
     if (array) {
-      await this.#gate.pass(job)
+      await this.#dependencyWaiter.pass(job)
       await array.run()
       this.#table.dropArrayRun(job.id)
       return
     }
-    const backoff = new Backoff(this.#world.runtime.rng, RETRY_BACKOFF)
-    const { runtime } = this.#world
-    for (; ; saidMs = -Infinity) {
-      if ((await this.#place(job, saidMs)) === 'parked') return
+    const backoff = new Backoff(this.#context.runtime.rng, RETRY_BACKOFF)
+    const { runtime } = this.#context
+    for (; ; loggedMs = -Infinity) {
+      if ((await this.#place(job, loggedMs)) === 'parked') return
       const beganMs = runtime.nowMs
       await Promise.all([
         this.#run(job),
@@ -116,36 +116,36 @@ export class JobLifecycle {
       await this.#reports.advance(job)
       if (isFinal(job.view.state)) return
       // One that goes on with a checkpoint has come further, unless it does little else.
-      const restMs = isGettingOn(job.view)
+      const restMs = madeProgress(job.view)
         ? Math.max(backoff.next(), checkpointGapMs(job.view, runtime.wallMs)) - (runtime.nowMs - beganMs)
         : backoff.next()
-      await this.#rest(job, restMs)
+      await this.#waitBeforeRetry(job, restMs)
     }
   }
 
   /** Between two attempts, unless the job is cancelled. */
-  async #rest(job: JobRecord, restMs: number): Promise<void> {
-    const { runtime } = this.#world
+  async #waitBeforeRetry(job: ControlledJob, restMs: number): Promise<void> {
+    const { runtime } = this.#context
     const untilMs = runtime.nowMs + restMs
     while (!job.view.cancelling && runtime.nowMs < untilMs) await job.placing.wait(untilMs - runtime.nowMs)
   }
 
   /** Until the job has nodes, or has ended without. */
-  async #place(job: JobRecord, saidMs: number): Promise<'parked' | undefined> {
+  async #place(job: ControlledJob, loggedMs: number): Promise<'parked' | undefined> {
     let waitingSinceMs = this.#waitingSinceMs(job.view)
     let timeoutMs = this.#queueTimeoutMs(job.view)
-    const backoff = new Backoff(this.#world.runtime.rng, PLACE_BACKOFF)
+    const backoff = new Backoff(this.#context.runtime.rng, PLACE_BACKOFF)
     // An attempt of an earlier life: some node may have confirmed, none was told to start. It ends here, and its nodes hear so when they ask.
     if (job.view.placement === 'matched')
-      await surely(this.#world, job.id, () =>
+      await retryForever(this.#context, job.id, () =>
         job.append(queuedFor('its controller restarted, or was taken over, while it was being placed')),
       )
     while (isUnplaced(job.view)) {
-      if (!isLooking(job.view)) this.#placer.leaveQueues(job)
-      await this.#gate.pass(job)
+      if (!needsNodes(job.view)) this.#placer.leaveQueues(job)
+      await this.#dependencyWaiter.pass(job)
       await this.#whileArrayIsHeld(job)
       if (job.view.cancelling) {
-        await surely(this.#world, job.id, () => job.append(endedUnplaced))
+        await retryForever(this.#context, job.id, () => job.append(endedUnplaced))
         continue
       }
       if (this.#waitingSinceMs(job.view) !== waitingSinceMs) {
@@ -153,28 +153,28 @@ export class JobLifecycle {
         waitingSinceMs = this.#waitingSinceMs(job.view)
         timeoutMs = this.#queueTimeoutMs(job.view)
       }
-      const reason = await this.#queue.seek(job)
-      if (!isLooking(job.view)) continue
-      const { nowMs } = this.#world.runtime
+      const reason = await this.#queue.tryPlacing(job)
+      if (!needsNodes(job.view)) continue
+      const { nowMs } = this.#context.runtime
       if (nowMs >= timeoutMs) {
-        await surely(this.#world, job.id, () => job.append((view) => timedOut(view, reason)))
+        await retryForever(this.#context, job.id, () => job.append((view) => timedOut(view, reason)))
         continue
       }
-      if (reason !== undefined && isWorthSaying(job.view, reason, nowMs - saidMs)) {
-        await surely(this.#world, job.id, () => job.append(queuedFor(reason)))
-        saidMs = nowMs
+      if (reason !== undefined && shouldLogReason(job.view, reason, nowMs - loggedMs)) {
+        await retryForever(this.#context, job.id, () => job.append(queuedFor(reason)))
+        loggedMs = nowMs
       }
-      const restMs = await this.#queue.lineUp(job, backoff, timeoutMs)
+      const restMs = await this.#queue.enqueue(job, backoff, timeoutMs)
       // Of an element its array awaits the end, and who has run before has a pause between attempts to remember.
-      if (restMs === undefined && job.view.attempt === 0 && this.#table.get(job.id)) return this.#parkJob(job, saidMs)
-      await this.#queue.standBy(job, restMs)
+      if (restMs === undefined && job.view.attempt === 0 && this.#table.get(job.id)) return this.#parkJob(job, loggedMs)
+      await this.#queue.waitForTurn(job, restMs)
     }
     this.#placer.leaveQueues(job)
     return undefined
   }
 
   /** An element looks for no nodes while its array is held. */
-  async #whileArrayIsHeld(job: JobRecord): Promise<void> {
+  async #whileArrayIsHeld(job: ControlledJob): Promise<void> {
     const array = this.#table.get(submittedIdOf(job.id))
     while (array?.view.array && array.view.held && !job.view.cancelling) {
       this.#placer.leaveQueues(job)
@@ -183,29 +183,29 @@ export class JobLifecycle {
   }
 
   /** Follows the units of a placed job to their ends, from this one on, and those that join it. */
-  async #run(job: JobRecord, first = 0): Promise<void> {
+  async #run(job: ControlledJob, first = 0): Promise<void> {
     if (job.view.units.some(({ state }) => state === 'waiting'))
-      await surely(this.#world, job.id, () =>
+      await retryForever(this.#context, job.id, () =>
         job.append(delayedFor('its controller restarted, or was taken over, while more units were to join')),
       )
-    const following = job.view.units.slice(first).map(({ index }) => this.#follower.follow(job, index))
+    const following = job.view.units.slice(first).map(({ index }) => this.#monitor.follow(job, index))
     await Promise.all([...following, this.#grow(job)])
   }
 
   /** Finds nodes for more units where the job is to have some, as long as it runs. */
-  async #grow(job: JobRecord): Promise<void> {
-    const backoff = new Backoff(this.#world.runtime.rng, PLACE_BACKOFF)
+  async #grow(job: ControlledJob): Promise<void> {
+    const backoff = new Backoff(this.#context.runtime.rng, PLACE_BACKOFF)
     const { length: unitsCount } = job.view.units
-    let saidMs = -Infinity
+    let loggedMs = -Infinity
     const hasMore = (): boolean =>
       job.view.units.slice(unitsCount).some(({ state, isGivenBack }) => state !== 'waiting' && !isGivenBack)
-    while (isGoingOn(job.view) && (job.view.reserved || !job.view.units.every(isUnitOver))) {
+    while (isActive(job.view) && (job.view.reserved || !job.view.units.every(isUnitOver))) {
       if (job.view.reserved) await this.#reports.advance(job)
-      const isSeeking = isLooking(job.view)
-      const reason = isSeeking ? await this.#queue.seek(job) : undefined
+      const isSeeking = needsNodes(job.view)
+      const reason = isSeeking ? await this.#queue.tryPlacing(job) : undefined
       if (hasMore()) {
         // The others are to hear of them.
-        job.wakeFollowers()
+        job.wakeMonitors()
         return this.#run(job, unitsCount)
       }
       if (!isSeeking) {
@@ -213,17 +213,17 @@ export class JobLifecycle {
         await job.placing.wait(FOLLOW_MS)
         continue
       }
-      if (!isLooking(job.view)) continue
-      const { nowMs } = this.#world.runtime
+      if (!needsNodes(job.view)) continue
+      const { nowMs } = this.#context.runtime
       if (
         reason !== undefined &&
         job.view.growth!.reason !== shorten(reason) &&
-        nowMs - saidMs >= QUEUED_EVENT_GAP_MS
+        nowMs - loggedMs >= QUEUED_EVENT_GAP_MS
       ) {
-        await surely(this.#world, job.id, () => job.append(delayedFor(reason)))
-        saidMs = nowMs
+        await retryForever(this.#context, job.id, () => job.append(delayedFor(reason)))
+        loggedMs = nowMs
       }
-      await this.#queue.standBy(job, await this.#queue.lineUp(job, backoff, Infinity))
+      await this.#queue.waitForTurn(job, await this.#queue.enqueue(job, backoff, Infinity))
     }
     this.#placer.leaveQueues(job)
     await this.#reports.advance(job)
@@ -231,7 +231,7 @@ export class JobLifecycle {
 
   /** When a job has waited for nodes long enough. What it waited in an earlier life, or elsewhere, is known by clocks that may be wrong. */
   #queueTimeoutMs(view: JobView): number {
-    const { nowMs, wallMs } = this.#world.runtime
+    const { nowMs, wallMs } = this.#context.runtime
     return nowMs + (view.description.queueTimeoutMs ?? Infinity) - Math.max(0, wallMs - this.#waitingSinceMs(view))
   }
 
@@ -241,36 +241,36 @@ export class JobLifecycle {
   }
 
   /** Parks a job. This is a separate method so that the closure does not retain the caller's local variables. */
-  #parkJob(job: JobRecord, saidMs: number): 'parked' {
-    return this.#queue.park(job, () => this.drive(job, saidMs))
+  #parkJob(job: ControlledJob, loggedMs: number): 'parked' {
+    return this.#queue.park(job, () => this.drive(job, loggedMs))
   }
 }
 
 /** Whether the last attempt has left a checkpoint. */
-function isGettingOn({ attempt, checkpoints }: JobView): boolean {
+function madeProgress({ attempt, checkpoints }: JobView): boolean {
   return checkpoints?.kept.at(-1)?.attempt === attempt
 }
 
-function endedUnplaced(view: JobView): JobHappening | undefined {
+function endedUnplaced(view: JobView): JobEventPayload | undefined {
   return isUnplaced(view) ? { type: 'ended', ...outcomeOf(view) } : undefined
 }
 
 /** `reason` is what the last attempt lacked. */
-function timedOut(view: JobView, reason = view.reason): JobHappening | undefined {
+function timedOut(view: JobView, reason = view.reason): JobEventPayload | undefined {
   if (!isUnplaced(view) || view.cancelling || view.held) return undefined
   const waited = `it could not start within ${view.description.queueTimeoutMs! / 1_000} s`
   return { type: 'ended', state: 'timeout', exitCode: EXIT_CODES.neverStarted, reason: shorten(`${waited}: ${reason}`) }
 }
 
-function queuedFor(reason: string): (view: JobView) => JobHappening | undefined {
+function queuedFor(reason: string): (view: JobView) => JobEventPayload | undefined {
   return (view) => (isUnplaced(view) && !view.cancelling ? { type: 'queued', reason: shorten(reason) } : undefined)
 }
 
-function delayedFor(reason: string): (view: JobView) => JobHappening | undefined {
+function delayedFor(reason: string): (view: JobView) => JobEventPayload | undefined {
   return (view) =>
     view.placement === 'placed' && !isFinal(view.state) ? { type: 'delayed', reason: shorten(reason) } : undefined
 }
 
-function isWorthSaying(view: JobView, reason: string, sinceMs: number): boolean {
+function shouldLogReason(view: JobView, reason: string, sinceMs: number): boolean {
   return view.state !== 'queued' || (view.reason !== shorten(reason) && sinceMs >= QUEUED_EVENT_GAP_MS)
 }

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { nextCheckpoint } from '../actions/index.ts'
 import { shorten } from '../base/index.ts'
-import { isGoingOn, isRunning, type JobHappening, type JobView } from '../model/index.ts'
+import { isActive, isRunning, type JobEventPayload, type JobView } from '../model/index.ts'
 import { RETRIES_COUNT_MAX } from '../spec/index.ts'
 
 /**
@@ -9,8 +9,8 @@ import { RETRIES_COUNT_MAX } from '../spec/index.ts'
  * saved if it can be, and begins anew, whole, without using up its retries. One that must not run a second time is cancelled, as is one that has
  * begun so often that its log would grow without end.
  */
-export function preempted(view: JobView, { by, reason }: { by: PeerId; reason: string }): JobHappening | undefined {
-  if (!isGoingOn(view) || view.checkpoints?.making) return undefined
+export function preempted(view: JobView, { by, reason }: { by: PeerId; reason: string }): JobEventPayload | undefined {
+  if (!isActive(view) || view.checkpoints?.making) return undefined
   if (canBeSaved(view)) return nextCheckpoint(view, { reason, sequel: 'anew' })
   if (view.description.retries.nodeLoss > 0 && view.attempt <= RETRIES_COUNT_MAX)
     return { type: 'retrying', attempt: view.attempt, cause: 'preemption', reason }

@@ -4,7 +4,7 @@ import {
   isUnitOver,
   outcomeOf,
   ownUnits,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
   type UnitView,
 } from '../model/index.ts'
@@ -13,7 +13,7 @@ import {
  * What follows of a reservation that has its nodes, as `attempt-end.ts` says it of jobs. Its units are no gang any more: where one node is gone the others keep their room, and
  * another node is looked for in its place. It ends when its time is over, with the nodes that it has then.
  */
-export function afterReserved(view: JobView, wallMs: number): JobHappening | undefined {
+export function afterReserved(view: JobView, wallMs: number): JobEventPayload | undefined {
   if (view.placement !== 'placed' || isFinal(view.state)) return undefined
   const units = ownUnits(view)
   if (view.cancelling || view.reserved!.untilMs <= wallMs || units.some(isDone)) {

@@ -1,17 +1,17 @@
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
 import { Backoff, FOLLOW_MS, REPEAT_BACKOFF, shorten, utcText } from '../base/index.ts'
-import type { JobRecord } from '../log/index.ts'
+import type { ControlledJob } from '../log/index.ts'
 import {
   isFinal,
   isUnitOver,
-  lineupOf,
-  type JobHappening,
+  peerListOf,
+  type JobEventPayload,
   type JobReply,
   type JobView,
-  type UnitNews,
+  type ReportedEvent,
   type UnitView,
 } from '../model/index.ts'
-import { isStopping, surely, type JobWorld, type NodesPort } from '../ports/index.ts'
+import { isStopping, retryForever, type JobContext, type NodesPort } from '../ports/index.ts'
 
 /**
  * Follows the units of placed jobs to their ends. Nodes report what happens; the follower repeats what must get through (start, stop), reads
@@ -22,26 +22,26 @@ import { isStopping, surely, type JobWorld, type NodesPort } from '../ports/inde
  * such an answer. What follows is for `attempt-end.ts` to say. A node that comes back while the attempt still counts brings its unit back
  * with it, as whatever it has become; one that comes back later is told to end it.
  */
-export class Follower {
-  readonly #world: JobWorld
+export class UnitMonitor {
+  readonly #context: JobContext
   readonly #nodes: NodesPort
   readonly #graceMs: number
-  readonly #onNews: (job: JobRecord, unit: UnitView, news: readonly UnitNews[]) => Promise<unknown>
-  readonly #onLost: (job: JobRecord) => void
+  readonly #onUnitEvents: (job: ControlledJob, unit: UnitView, unitEvents: readonly ReportedEvent[]) => Promise<unknown>
+  readonly #onLost: (job: ControlledJob) => void
 
-  constructor({ world, nodes, onNews, onLost }: FollowerPorts, { graceMs }: { graceMs: number }) {
-    this.#world = world
+  constructor({ context, nodes, onUnitEvents, onLost }: UnitMonitorPorts, { graceMs }: { graceMs: number }) {
+    this.#context = context
     this.#nodes = nodes
     this.#graceMs = graceMs
-    this.#onNews = onNews
+    this.#onUnitEvents = onUnitEvents
     this.#onLost = onLost
   }
 
   /** Until the unit has exited or its attempt is over. */
-  async follow(job: JobRecord, index: number): Promise<void> {
+  async follow(job: ControlledJob, index: number): Promise<void> {
     const waker = job.following[index]!
-    const backoff = new Backoff(this.#world.runtime.rng, REPEAT_BACKOFF)
-    const told: Told = { start: false, stop: false, isSuspended: undefined, asOf: undefined }
+    const backoff = new Backoff(this.#context.runtime.rng, REPEAT_BACKOFF)
+    const acknowledged: Acknowledged = { start: false, stop: false, isSuspended: undefined, asOf: undefined }
     const { unitId } = job.view.units[index]!
     let awaySinceMs: number | undefined
     for (;;) {
@@ -51,14 +51,14 @@ export class Follower {
         await waker.wait(FOLLOW_MS)
         continue
       }
-      const failure = await this.#ask(job, unit, told)
+      const failure = await this.#ask(job, unit, acknowledged)
       if (failure === undefined) {
         awaySinceMs = undefined
         backoff.reset()
-        if (isAllTold(job.view, index, told)) await waker.wait(FOLLOW_MS)
+        if (isFullyReported(job.view, index, acknowledged)) await waker.wait(FOLLOW_MS)
         continue
       }
-      const { nowMs } = this.#world.runtime
+      const { nowMs } = this.#context.runtime
       awaySinceMs = this.#isAway(unit, job.view) ? (awaySinceMs ?? nowMs) : undefined
       const givenUpMs = this.#givenUpMs(job, index, awaySinceMs)
       if (nowMs >= givenUpMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, awaySinceMs))
@@ -68,7 +68,7 @@ export class Follower {
   }
 
   /** Until when a unit whose node does not answer is waited for. */
-  #givenUpMs(job: JobRecord, index: number, awaySinceMs = Infinity): number {
+  #givenUpMs(job: ControlledJob, index: number, awaySinceMs = Infinity): number {
     if (isLeased(job.view, index)) return job.leaseEndsMs(index)
     // Nothing of it runs that could come to an end meanwhile: its owner is told at once.
     if (job.view.reserved) return awaySinceMs
@@ -77,34 +77,34 @@ export class Follower {
   }
 
   /** Says to the unit's node what it must hear, or reads its log; a failure with `lost` is one that no repetition mends. */
-  async #ask(job: JobRecord, unit: UnitView, told: Told): Promise<{ lost?: string } | undefined> {
+  async #ask(job: ControlledJob, unit: UnitView, acknowledged: Acknowledged): Promise<{ lost?: string } | undefined> {
     const unitId = unit.unitId!
     const node = unit.node!
     try {
       const ending = endingOf(job.view, unit)
-      if (ending && !told.stop) {
-        await this.#world.ask(node, { type: 'stop', unitId, reason: ending.reason })
-        told.stop = true
-      } else if (unit.state === 'starting' && !told.start) {
-        const reply = await this.#world.ask(node, { type: 'start', unitId })
+      if (ending && !acknowledged.stop) {
+        await this.#context.ask(node, { type: 'stop', unitId, reason: ending.reason })
+        acknowledged.stop = true
+      } else if (unit.state === 'starting' && !acknowledged.start) {
+        const reply = await this.#context.ask(node, { type: 'start', unitId })
         if (reply.type === 'refused') return { lost: `${node} did not start it: ${reply.reason}` }
-        told.start = true
+        acknowledged.start = true
         return undefined
-      } else if (!ending && unit.state === 'running' && told.isSuspended !== job.view.suspension?.isOn) {
+      } else if (!ending && unit.state === 'running' && acknowledged.isSuspended !== job.view.suspension?.isOn) {
         const { isOn } = job.view.suspension!
-        const reply = await this.#world.ask(node, { type: 'suspend', unitId, isOn })
+        const reply = await this.#context.ask(node, { type: 'suspend', unitId, isOn })
         if (reply.type === 'refused') return {}
-        told.isSuspended = isOn
+        acknowledged.isSuspended = isOn
         return undefined
-      } else if (!ending && unit.state === 'running' && told.asOf !== job.view.lineupNumber) {
-        const lineup = lineupOf(job.view)!
-        const reply = await this.#world.ask(node, { type: 'regroup', unitId, ...lineup })
+      } else if (!ending && unit.state === 'running' && acknowledged.asOf !== job.view.peerListNumber) {
+        const peerList = peerListOf(job.view)!
+        const reply = await this.#context.ask(node, { type: 'regroup', unitId, ...peerList })
         if (reply.type === 'refused') return {}
-        told.asOf = lineup.asOf
+        acknowledged.asOf = peerList.asOf
         return undefined
       }
-      const reply: JobReply = await this.#world.ask(node, { type: 'unit-events', unitId, from: 1 })
-      if (reply.type === 'events') await this.#onNews(job, unit, reply.events)
+      const reply: JobReply = await this.#context.ask(node, { type: 'unit-events', unitId, from: 1 })
+      if (reply.type === 'events') await this.#onUnitEvents(job, unit, reply.events)
       return undefined
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
@@ -113,8 +113,8 @@ export class Follower {
     }
   }
 
-  async #lose(job: JobRecord, { index, unitId, node, attempt }: UnitView, reason: string): Promise<void> {
-    const lost: JobHappening = {
+  async #lose(job: ControlledJob, { index, unitId, node, attempt }: UnitView, reason: string): Promise<void> {
+    const lost: JobEventPayload = {
       type: 'unit-lost',
       unit: index,
       node: node!,
@@ -125,50 +125,50 @@ export class Follower {
       const unit = view.units[index]
       if (isFinal(view.state) || !unit || unit.unitId !== unitId || isUnitOver(unit)) return false
       // It may have been renewed a moment ago.
-      return !isLeased(view, index) || this.#world.runtime.nowMs >= job.leaseEndsMs(index)
+      return !isLeased(view, index) || this.#context.runtime.nowMs >= job.leaseEndsMs(index)
     }
-    await surely(this.#world, job.id, () => job.append((view) => (isStill(view) ? lost : undefined)))
+    await retryForever(this.#context, job.id, () => job.append((view) => (isStill(view) ? lost : undefined)))
     this.#onLost(job)
   }
 
   /** A cluster goes on without the machine that speaks for it: as long as that one is remembered, only who wants the unit no more gives it up. */
   #isAway(unit: UnitView, view: JobView): boolean {
-    if (unit.node === this.#world.runtime.self) return false
+    if (unit.node === this.#context.runtime.self) return false
     const { state, attributes } = this.#nodes.get(unit.node!) ?? {}
     if (attributes?.['BatchSystem'] !== undefined && !isUnwanted(view, unit)) return false
     return state !== 'alive' && state !== 'suspect'
   }
 
   #silenceOf(node: PeerId, awaySinceMs: number | undefined): string {
-    const { nowMs, wallMs } = this.#world.runtime
+    const { nowMs, wallMs } = this.#context.runtime
     if (awaySinceMs === undefined) return `${node} does not answer`
     return `${node} has been away since ${utcText(wallMs - (nowMs - awaySinceMs))}`
   }
 }
 
-export interface FollowerPorts {
-  readonly world: JobWorld
+export interface UnitMonitorPorts {
+  readonly context: JobContext
   readonly nodes: NodesPort
   /** Takes what a unit's log says, wherever it was heard. */
-  readonly onNews: (job: JobRecord, unit: UnitView, news: readonly UnitNews[]) => Promise<unknown>
+  readonly onUnitEvents: (job: ControlledJob, unit: UnitView, unitEvents: readonly ReportedEvent[]) => Promise<unknown>
   /** A unit was lost: perhaps the last one that the job waited for. */
-  readonly onLost: (job: JobRecord) => void
+  readonly onLost: (job: ControlledJob) => void
 }
 
 /** What the node has acknowledged in this life of the controller; the rest is said again, which does no harm. */
-interface Told {
+interface Acknowledged {
   start: boolean
   stop: boolean
   isSuspended: boolean | undefined
   asOf: number | undefined
 }
 
-function isAllTold(view: JobView, index: number, told: Told): boolean {
+function isFullyReported(view: JobView, index: number, acknowledged: Acknowledged): boolean {
   const unit = view.units[index]
   if (!unit) return false
-  if (endingOf(view, unit)) return told.stop
+  if (endingOf(view, unit)) return acknowledged.stop
   if (unit.state !== 'running') return true
-  return told.isSuspended === view.suspension?.isOn && told.asOf === view.lineupNumber
+  return acknowledged.isSuspended === view.suspension?.isOn && acknowledged.asOf === view.peerListNumber
 }
 
 /** Whether its owner has taken back that it runs: nothing is lost then with its node. */

@@ -28,7 +28,7 @@ export class UnitRequests {
    * outlast what his follower waits for.
    */
   async renew(from: PeerId, { units }: JobRequest & { type: 'renew' }): Promise<JobReply> {
-    await this.#ports.jobs.requireHeld?.()
+    await this.#ports.jobs.requireLeader?.()
     const areWanted = await Promise.all(
       units.map((unitId) => {
         const { jobId, index } = parseUnitId(unitId)!
@@ -39,17 +39,20 @@ export class UnitRequests {
   }
 
   /** The same for a program that runs in one of its units. */
-  async unitResize(from: PeerId, { unitId, size, wish }: JobRequest & { type: 'unit-resize' }): Promise<JobReply> {
+  async unitResize(
+    from: PeerId,
+    { unitId, size, wish: requestId }: JobRequest & { type: 'unit-resize' },
+  ): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
-    return this.#answering(() => resizeJob(job, size, { fromUnit: parseUnitId(unitId)!.index, wish }))
+    return this.#replyTo(() => resizeJob(job, size, { fromUnit: parseUnitId(unitId)!.index, wish: requestId }))
   }
 
   /** A node that is to be empty asks to have a job go on elsewhere. */
   async unitMove(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-move' }): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
-    return this.#answering(async () => {
+    return this.#replyTo(async () => {
       if (await job.append((view) => nextCheckpoint(view, { reason, sequel: 'elsewhere' }))) job.wakeAll()
     })
   }
@@ -65,10 +68,13 @@ export class UnitRequests {
   }
 
   /** The same of a program that runs in one of its units. */
-  async unitEvent(from: PeerId, { unitId, name, data, wish }: JobRequest & { type: 'unit-event' }): Promise<JobReply> {
+  async unitEvent(
+    from: PeerId,
+    { unitId, name, data, wish: requestId }: JobRequest & { type: 'unit-event' },
+  ): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
-    if (!job.sent.isNew(wish)) return { type: 'noted' }
+    if (!job.sent.isNew(requestId)) return { type: 'noted' }
     const reason = await appendSentEvent(job, { type: 'sent', fromUnit: parseUnitId(unitId)!.index, name, data })
     return reason === undefined ? { type: 'noted' } : { type: 'refused', reason }
   }
@@ -86,7 +92,7 @@ export class UnitRequests {
   }
 
   /** `refused` where the job cannot do what is asked of it. */
-  async #answering(work: () => Promise<void>): Promise<JobReply> {
+  async #replyTo(work: () => Promise<void>): Promise<JobReply> {
     try {
       await work()
       return { type: 'noted' }

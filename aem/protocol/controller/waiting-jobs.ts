@@ -1,5 +1,5 @@
-import type { JobRecord } from '../log/index.ts'
-import { lackOf } from '../model/index.ts'
+import type { ControlledJob } from '../log/index.ts'
+import { shortfallOf } from '../model/index.ts'
 import { whereOf } from '../placement/index.ts'
 
 /**
@@ -7,19 +7,19 @@ import { whereOf } from '../placement/index.ts'
  * first of them finds nothing the others seldom would, which says nothing of any other kind.
  */
 export class WaitingJobs {
-  readonly #waiting = new Map<JobRecord, { readonly dueMs: number; readonly kind: Kind }>()
+  readonly #waiting = new Map<ControlledJob, { readonly dueMs: number; readonly kind: Kind }>()
   readonly #kinds = new Map<string, Kind>()
 
   get count(): number {
     return this.#waiting.size
   }
 
-  jobs(): Iterable<JobRecord> {
+  jobs(): Iterable<ControlledJob> {
     return this.#waiting.keys()
   }
 
   /** Until it is to look again, at `dueMs`. */
-  add(job: JobRecord, dueMs: number): void {
+  add(job: ControlledJob, dueMs: number): void {
     this.delete(job)
     const name = kindOf(job)
     const kind = this.#kinds.get(name) ?? { name, jobs: new Set() }
@@ -28,13 +28,13 @@ export class WaitingJobs {
     this.#waiting.set(job, { dueMs, kind })
   }
 
-  delete(job: JobRecord): void {
+  delete(job: ControlledJob): void {
     const { kind } = this.#waiting.get(job) ?? {}
     this.#waiting.delete(job)
     if (kind?.jobs.delete(job) && kind.jobs.size === 0) this.#kinds.delete(kind.name)
   }
 
-  due(nowMs: number): JobRecord[] {
+  due(nowMs: number): ControlledJob[] {
     return [...this.#waiting].filter(([, { dueMs }]) => dueMs <= nowMs).map(([job]) => job)
   }
 
@@ -43,13 +43,13 @@ export class WaitingJobs {
   }
 
   /** Who is to look when one of this kind has found room. Of other kinds two, so that one that finds none does not end it. */
-  after(kind: string): JobRecord[] {
+  after(kind: string): ControlledJob[] {
     const jobs = this.#kinds.get(kind)?.jobs
     return jobs ? [firstIn(jobs)] : this.firsts(2)
   }
 
   /** The first of each kind, in their turn. Of more than `countMax` half are the very first, the others those that have not looked for longest. */
-  firsts(countMax: number): JobRecord[] {
+  firsts(countMax: number): ControlledJob[] {
     const all = new Set([...this.#kinds.values()].map(({ jobs }) => firstIn(jobs)))
     const chosen = new Set([...all].sort(inTurn).slice(0, countMax / 2))
     for (const job of this.jobs()) if (chosen.size < countMax && all.has(job)) chosen.add(job)
@@ -59,21 +59,21 @@ export class WaitingJobs {
 
 interface Kind {
   readonly name: string
-  readonly jobs: Set<JobRecord>
+  readonly jobs: Set<ControlledJob>
 }
 
 /** The same text for jobs that ask the same of as many nodes. */
-export function kindOf({ view }: JobRecord): string {
+export function kindOf({ view }: ControlledJob): string {
   const { arrangement, reservation = '' } = view.description
-  return `${lackOf(view).countMin} ${reservation} ${JSON.stringify(arrangement)} ${whereOf(view.description)}`
+  return `${shortfallOf(view).countMin} ${reservation} ${JSON.stringify(arrangement)} ${whereOf(view.description)}`
 }
 
-function firstIn(jobs: ReadonlySet<JobRecord>): JobRecord {
+function firstIn(jobs: ReadonlySet<ControlledJob>): ControlledJob {
   return [...jobs].reduce((first, job) => (inTurn(job, first) < 0 ? job : first))
 }
 
 /** By priority, then by how long they have waited. */
-function inTurn({ view: one }: JobRecord, { view: other }: JobRecord): number {
+function inTurn({ view: one }: ControlledJob, { view: other }: ControlledJob): number {
   const difference = (other.description.priority ?? 0) - (one.description.priority ?? 0)
-  return difference || lackOf(one).sinceMs - lackOf(other).sinceMs
+  return difference || shortfallOf(one).sinceMs - shortfallOf(other).sinceMs
 }

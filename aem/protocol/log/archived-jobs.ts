@@ -11,16 +11,16 @@ import {
 } from '../model/index.ts'
 import type { JobArchive } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
-import { keyOf, Keys } from './idempotency-keys.ts'
+import { keyOf, IdempotencyKeys } from './idempotency-keys.ts'
 
 /** A key holds at one home, and an archive has the jobs of several. */
-export function pastKeyOf(home: PeerId, job: CheckedStatement): string | undefined {
+export function archiveKeyOf(origin: PeerId, job: CheckedStatement): string | undefined {
   const key = keyOf(job)
-  return key && `${home} ${key}`
+  return key && `${origin} ${key}`
 }
 
 /** Jobs that have ended and that no controller holds any more. Nothing happens to them, so whoever has the log of one answers for it. */
-export class PastJobs {
+export class ArchivedJobs {
   readonly #archive: JobArchive | undefined
 
   constructor(archive: JobArchive | undefined) {
@@ -34,11 +34,11 @@ export class PastJobs {
   /** The job with this id, or else the one under the key of this statement; fails as `Keys.find` does. */
   async submitted(jobId: JobId, signed: VerifiedSubmission, crypto: Crypto): Promise<JobView | undefined> {
     if (await this.has(jobId)) return this.find(jobId)
-    const key = keyOf(signed) && pastKeyOf(signed.submission.controller, signed)
+    const key = keyOf(signed) && archiveKeyOf(signed.submission.controller, signed)
     const keyedId = key && (await this.#archive?.keyed(key))
     if (!keyedId) return undefined
     const [first] = await this.#log(keyedId)
-    const keys = new Keys(crypto)
+    const keys = new IdempotencyKeys(crypto)
     keys.keep(keyedId, first as JobEvent & { readonly type: 'submitted' })
     return this.find(keys.find(signed)!)
   }

@@ -1,13 +1,21 @@
 import { Mutex, type PeerId, type Plain, type Runtime } from '../../../overlay/index.ts'
-import { LEASE_DRIFT_SHARE, LEASE_STOP_MS, Waker, Wishes, type JobId, type Sleep, type UnitId } from '../base/index.ts'
-import { applyEvent, isUnitWanted, viewOf, type JobEvent, type JobHappening, type JobView } from '../model/index.ts'
+import {
+  LEASE_DRIFT_SHARE,
+  LEASE_STOP_MS,
+  Waker,
+  RecentRequests,
+  type JobId,
+  type Sleep,
+  type UnitId,
+} from '../base/index.ts'
+import { applyEvent, isUnitWanted, viewOf, type JobEvent, type JobEventPayload, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 
 /** What is to be written about a job that stands so; nothing where it does not apply any more. */
-export type Decision = (view: JobView) => JobHappening | undefined
+export type Decision = (view: JobView) => JobEventPayload | undefined
 
 /** One job at its controller: its view as far as the log is durable, and who waits for something about it. */
-export class JobRecord {
+export class ControlledJob {
   readonly id: JobId
   /** What the user signed: shown to every node that is asked to confirm a unit. */
   readonly statement: NonNullable<Plain>
@@ -22,13 +30,13 @@ export class JobRecord {
   /** Wakes who makes its checkpoints. */
   readonly saving: Waker
   /** Events that units have sent. */
-  readonly sent = new Wishes()
+  readonly sent = new RecentRequests()
   /** Wake who follow its units. */
   readonly following: Waker[]
   /** When the lease of each unit was renewed for the last time. What an earlier life has granted began before this one. */
   readonly #leasedMs: number[]
 
-  constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: JobRecordPorts) {
+  constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: ControlledJobPorts) {
     const [first] = events
     if (first?.type !== 'submitted' || first.statement === undefined)
       throw new TypeError('a log begins with a signed submission')
@@ -60,9 +68,9 @@ export class JobRecord {
       const steps: { readonly event: JobEvent; readonly view: JobView }[] = []
       let view = this.#view
       for (const decide of decisions) {
-        const happening = decide(view)
-        if (!happening) continue
-        const event: JobEvent = { ...happening, number: view.lastNumber + 1, atMs }
+        const payload = decide(view)
+        if (!payload) continue
+        const event: JobEvent = { ...payload, number: view.lastNumber + 1, atMs }
         view = applyEvent(view, event)
         steps.push({ event, view })
       }
@@ -78,7 +86,7 @@ export class JobRecord {
 
   #take({ event, view }: { readonly event: JobEvent; readonly view: JobView }): void {
     this.#view = view
-    this.#makeRoom()
+    this.#trackNewUnits()
     // Every node has confirmed by now, and counts from then.
     if (event.type === 'placed') this.#leasedMs.fill(this.#runtime.nowMs)
     if (event.type === 'joined') for (const index of event.units) this.#leasedMs[index] = this.#runtime.nowMs
@@ -105,7 +113,7 @@ export class JobRecord {
   }
 
   /** For units that have come. */
-  #makeRoom(): void {
+  #trackNewUnits(): void {
     while (this.following.length < this.#view.units.length) {
       this.following.push(new Waker(this.#sleep))
       this.#leasedMs.push(this.#runtime.nowMs)
@@ -114,23 +122,23 @@ export class JobRecord {
 
   /** Everybody who waits for something about this job looks again. */
   wakeAll(): void {
-    this.placing.poke()
-    this.saving.poke()
-    this.wakeFollowers()
+    this.placing.wake()
+    this.saving.wake()
+    this.wakeMonitors()
   }
 
   /** Who follow its units, which may have to be told something. */
-  wakeFollowers(): void {
-    for (const waker of this.following) waker.poke()
+  wakeMonitors(): void {
+    for (const waker of this.following) waker.wake()
   }
 
   /** Of those, who follow a unit on this node. */
-  wakeFollowersAt(node: PeerId): void {
-    for (const unit of this.#view.units) if (unit.node === node) this.following[unit.index]!.poke()
+  wakeMonitorsAt(node: PeerId): void {
+    for (const unit of this.#view.units) if (unit.node === node) this.following[unit.index]!.wake()
   }
 }
 
-export interface JobRecordPorts {
+export interface ControlledJobPorts {
   readonly store: Pick<JobStore, 'append'>
   readonly runtime: Runtime
   readonly sleep: Sleep

@@ -1,7 +1,7 @@
 import type { Plain } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, elementIdOf, plainBytes } from '../base/index.ts'
 import { ELEMENT_EVENTS_COUNT_MAX, EXIT_CODES, isFinal, type ElementEvent, type JobEvent } from '../model/index.ts'
-import type { JobRecord } from './controlled-job.ts'
+import type { ControlledJob } from './controlled-job.ts'
 
 /**
  * The log of an array as its elements write it. Each element keeps a log as a single job does; here they become one. What is said while a
@@ -9,24 +9,24 @@ import type { JobRecord } from './controlled-job.ts'
  * Systems", 1984), so that ten thousand elements cost their array few writes.
  */
 export class ElementLog {
-  readonly #array: JobRecord
+  readonly #array: ControlledJob
   #filling: Batch | undefined
 
-  constructor(array: JobRecord) {
+  constructor(array: ControlledJob) {
     this.#array = array
   }
 
   /** Durable when it resolves; fails as the store of the array does, and for all who wrote at the same time. */
   append(element: number, events: readonly JobEvent[]): Promise<void> {
-    const said = events.map((event) => ({ element, event }))
-    const bytes = plainBytes(said as unknown as Plain, APPEND_BYTES_MAX)
+    const entries = events.map((event) => ({ element, event }))
+    const bytes = plainBytes(entries as unknown as Plain, APPEND_BYTES_MAX)
     const batch = this.#filling
-    const hasRoom =
+    const hasSpace =
       batch !== undefined &&
-      batch.events.length + said.length <= ELEMENT_EVENTS_COUNT_MAX &&
+      batch.events.length + entries.length <= ELEMENT_EVENTS_COUNT_MAX &&
       batch.bytes + bytes <= APPEND_BYTES_MAX
-    if (!hasRoom) return this.#begin(said, bytes)
-    batch.events.push(...said)
+    if (!hasSpace) return this.#begin(entries, bytes)
+    batch.events.push(...entries)
     batch.bytes += bytes
     return batch.landed
   }
@@ -58,7 +58,7 @@ interface Batch {
 export function elementReader(element: number): (event: JobEvent) => readonly JobEvent[] {
   let submitted: JobEvent | undefined
   let last: JobEvent | undefined
-  const told = (event: JobEvent): readonly JobEvent[] => {
+  const extract = (event: JobEvent): readonly JobEvent[] => {
     if (event.type === 'elements') return event.events.filter((one) => one.element === element).map((one) => one.event)
     if (event.type !== 'ended' || last?.type === 'ended') return []
     const { atMs, reason } = event
@@ -67,7 +67,7 @@ export function elementReader(element: number): (event: JobEvent) => readonly Jo
   }
   return (event) => {
     if (event.type === 'submitted') submitted = event
-    const events = told(event)
+    const events = extract(event)
     const [first] = events
     if (!first) return []
     const isFirst = last === undefined

@@ -1,11 +1,11 @@
 import type { Crypto, GroupAsker, Groups, Log, Nodes, PeerId, Runtime } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobView } from '../model/index.ts'
-import type { JobStore, Tenure } from '../ports/index.ts'
-import type { BoardCommand, BoardReply } from './replicated-log.ts'
+import type { JobStore, Leadership } from '../ports/index.ts'
+import type { LogCommand, LogReply } from './replicated-log.ts'
 
 /** What boards need of the node that keeps them. */
-export interface BoardHost {
+export interface LogHost {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'list' | 'get'>
   readonly groups: Groups
@@ -14,13 +14,13 @@ export interface BoardHost {
 }
 
 /** What replica groups of boards are called. */
-export const BOARDS_KIND = 'jobs'
+export const LOG_GROUP_KIND = 'jobs'
 
-export type GroupOfBoard = GroupAsker<BoardCommand, BoardReply, Record<string, never>>
+export type LogGroupClient = GroupAsker<LogCommand, LogReply, Record<string, never>>
 
 /** The name of a home's board among groups: hexadecimal digits of the home's hash. */
-export function boardNameOf(home: PeerId, crypto: Pick<Crypto, 'hash'>): string {
-  const digits = Array.from(crypto.hash(['board', home]), (byte) => byte.toString(16).padStart(2, '0'))
+export function logGroupNameOf(origin: PeerId, crypto: Pick<Crypto, 'hash'>): string {
+  const digits = Array.from(crypto.hash(['board', origin]), (byte) => byte.toString(16).padStart(2, '0'))
   return digits.join('').slice(0, NAME_DIGITS)
 }
 
@@ -28,9 +28,9 @@ const NAME_DIGITS = 20
 
 /** Starts and stops this node's job controllers as the leadership of job log groups changes. */
 export interface ControllerHost {
-  readonly tenures: readonly Tenure[]
-  lead(tenure: Tenure, jobs: JobStore): Promise<void>
-  yield(home: PeerId): void
+  readonly leaderships: readonly Leadership[]
+  lead(leadership: Leadership, jobs: JobStore): Promise<void>
+  yield(origin: PeerId): void
   views(): readonly JobView[]
   forget(jobId: JobId): Promise<void>
 }

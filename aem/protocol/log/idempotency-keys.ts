@@ -6,7 +6,7 @@ import type { CheckedStatement } from '../model/index.ts'
  * Jobs by the keys that their owners gave them, so that a program that does not know whether it has submitted a job may do so again. A key
  * stands in what was signed, and so in the job's log: it lives as long as the job is kept, here and then in archives.
  */
-export class Keys {
+export class IdempotencyKeys {
   readonly #crypto: Pick<Crypto, 'hash'>
   /** With the digest of what is to be run. */
   readonly #jobs = new Map<string, { readonly jobId: JobId; readonly digest: string }>()

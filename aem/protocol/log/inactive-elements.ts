@@ -6,7 +6,7 @@ import { elementEvents, submissionOf } from './element-log.ts'
  * Elements that are not under way, as the log of their array tells them. The log that was read last is kept: who wants one element's output
  * mostly wants that of the others too.
  */
-export class PastElements {
+export class InactiveElements {
   #log: readonly JobEvent[] = []
 
   /** `read` gives the log of the array. */

@@ -4,7 +4,7 @@ import type { JobEvent } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 
 /** What stands on the disk once the board has the jobs. */
-export interface BoardMark {
+export interface ReplicationMarker {
   /** When the daemon started. */
   readonly isSet: boolean
   /** On the disk when it resolves. */
@@ -15,13 +15,13 @@ export interface BoardMark {
  * The logs of the jobs that this node keeps alone. Its board takes them over once and for good, which is written down before it has the first: from then on
  * a controller that still believes in them is refused, and a node that has lost its board does not take itself for one without jobs.
  */
-export class LoneJobs implements JobStore {
+export class LocalJobStore implements JobStore {
   readonly #logs: JobStore
-  readonly #mark: BoardMark
+  readonly #mark: ReplicationMarker
   readonly #writing = new Set<Promise<void>>()
   #isClosed: boolean
 
-  constructor(logs: JobStore, mark: BoardMark) {
+  constructor(logs: JobStore, mark: ReplicationMarker) {
     this.#logs = logs
     this.#mark = mark
     this.#isClosed = mark.isSet

@@ -7,22 +7,22 @@ import {
   type Plain,
 } from '../../../overlay/index.ts'
 import {
-  BOARD_STATEMENT_BYTES_MAX,
+  REPLICATED_STATEMENT_BYTES_MAX,
   jobIdOf,
   parseElementId,
   plainBytes,
   submittedIdOf,
   type JobId,
 } from '../base/index.ts'
-import { isFinal, viewOf, type JobEvent, type JobView, type Mandate } from '../model/index.ts'
+import { isFinal, viewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
-import { boardNameOf, BOARDS_KIND, type BoardHost, type ControllerHost, type GroupOfBoard } from './group.ts'
-import { BoardKeeper, type BoardReplica } from './leader-watcher.ts'
-import type { LoneJobs } from './local-store.ts'
+import { logGroupNameOf, LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
+import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
+import type { LocalJobStore } from './local-store.ts'
 import { describeUnavailableLog, type JobLogStatus } from './log-status.ts'
-import { oddUpTo, OwnBoard } from './own-group.ts'
-import { boardReply, inAppends, JobBoard, type BoardHears } from './replicated-log.ts'
+import { oddUpTo, OwnLogGroup } from './own-group.ts'
+import { logReply, inAppends, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 
 /** How long a submission waits for somebody who controls the jobs of this node. On a busy machine an election alone may take 13 s. */
 const READY_MS_MAX = 30_000
@@ -30,27 +30,27 @@ const READY_MS_MAX = 30_000
 const TAKE_UP_MS_MAX = 3_000
 const POLL_MS = 25
 /** How long submissions wait for this node's board to be made; after that they are taken with one copy, and go onto it when it is there. */
-const FOUND_MS_MAX = 2_000
+const CREATE_MS_MAX = 2_000
 /** How often boards are looked after, and how often between this node looks whether somebody else leads its own too early. */
-const TEND_MS = 10_000
-const ASTRAY_MS = 1_000
+const MAINTENANCE_MS = 10_000
+const LEADER_CHECK_MS = 1_000
 /** Jobs that go onto the board at the same time. */
 const ADOPTED_COUNT_MAX = 64
 
 type Sleeper = Pick<CallEnv<never, never>, 'sleep'>
 
-export interface BoardsDependencies {
-  readonly host: BoardHost
-  readonly service: ControllerHost
+export interface LogGroupsDependencies {
+  readonly host: LogHost
+  readonly agent: ControllerHost
   /** Nodes that are to keep the log of each job, this one among them. */
   readonly copiesCount: number
   /** Jobs that this node keeps alone, as long as it has no board. */
-  readonly loneJobs: LoneJobs
+  readonly localJobs: LocalJobStore
   /** The same logs, for what the board has taken over to be removed from. */
   readonly jobLogs: JobStore
-  readonly inputs: BoardInputs
+  readonly inputs: InputReplicator
   /** For which home a statement says to be signed; whether it is, is not looked into. */
-  readonly homeOf: (statement: Plain & {}) => unknown
+  readonly originOf: (statement: Plain & {}) => unknown
   /** Takes the log of a job that leaves a board. */
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
   /** Those of a board's jobs that have ended which are to leave it. */
@@ -58,7 +58,7 @@ export interface BoardsDependencies {
 }
 
 /** The files that jobs came with. */
-export interface BoardInputs {
+export interface InputReplicator {
   /** Gives those of a job to others, and says how many of these have them then. */
   spread(
     job: Pick<JobView, 'id' | 'inputs'> & { readonly statement: Plain & {} },
@@ -71,33 +71,33 @@ export interface BoardInputs {
  * The boards that this node has replicas of: its own, made with the first job that is submitted here while there are nodes enough, and those of
  * others that chose this node to keep theirs. While this node leads a board's group it controls its jobs (`BoardKeeper`).
  */
-export class Boards {
-  readonly #dependencies: BoardsDependencies
+export class LogGroups {
+  readonly #dependencies: LogGroupsDependencies
   readonly #own: string
-  readonly #boards = new Map<string, JobBoard>()
-  readonly #askers = new Map<string, GroupOfBoard>()
-  readonly #ownBoard: OwnBoard
+  readonly #logs = new Map<string, ReplicatedJobLog>()
+  readonly #clients = new Map<string, LogGroupClient>()
+  readonly #ownGroup: OwnLogGroup
   #env: Sleeper | undefined
-  #keeper: BoardKeeper | undefined
+  #watcher: LeaderWatcher | undefined
   /** Jobs and the others who have been given their input files, until the next look after the board. */
   readonly #given = new Set<string>()
-  #isLooking = false
-  #isFounding = false
+  #isPolling = false
+  #isCreating = false
   /** Until when submissions wait for the board that is being made. */
-  #foundUntilMs: number | undefined
+  #createUntilMs: number | undefined
 
-  constructor(dependencies: BoardsDependencies) {
+  constructor(dependencies: LogGroupsDependencies) {
     this.#dependencies = dependencies
     const { host, copiesCount } = dependencies
     this.#own = this.#nameOf(host.self)
-    this.#ownBoard = new OwnBoard({
+    this.#ownGroup = new OwnLogGroup({
       host,
       copiesCount,
       name: this.#own,
-      asker: () => this.#asker(this.#own),
-      head: () => this.#boards.get(this.#own)?.head,
+      client: () => this.#client(this.#own),
+      head: () => this.#logs.get(this.#own)?.head,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
-      equip: (others) => this.#spreadInputs(others),
+      copyInputs: (others) => this.#spreadInputs(others),
     })
   }
 
@@ -107,13 +107,13 @@ export class Boards {
   }
 
   /** How many nodes keep the jobs of a home, as far as this node knows. Those who may not hold them yet do not count. */
-  copiesOf(home: PeerId): number {
-    return this.holdersOf(home).length > 1 ? (this.#groupOf(home)?.configuration.voters.length ?? 1) : 1
+  copiesOf(origin: PeerId): number {
+    return this.replicasOf(origin).length > 1 ? (this.#groupOf(origin)?.configuration.voters.length ?? 1) : 1
   }
 
   /** Whether this node keeps jobs of anybody. */
   get isEmpty(): boolean {
-    return !this.#dependencies.host.groups.list().some(({ kind }) => kind === BOARDS_KIND)
+    return !this.#dependencies.host.groups.list().some(({ kind }) => kind === LOG_GROUP_KIND)
   }
 
   /**
@@ -121,60 +121,60 @@ export class Boards {
    * the jobs of this node again, or after a while without.
    */
   async start(env: Sleeper): Promise<void> {
-    const { host, service, loneJobs, inputs, archive } = this.#dependencies
+    const { host, agent, localJobs, inputs, archive } = this.#dependencies
     this.#env = env
-    const hears: BoardHears = {
-      onHome: (home, board) => this.#boards.set(this.#nameOf(home), board),
-      onRemoved: (jobId, log, home) => {
-        if (!this.#isSubmittedAt(home, jobId, log)) return
+    const listeners: LogListeners = {
+      onOrigin: (origin, jobLog) => this.#logs.set(this.#nameOf(origin), jobLog),
+      onRemoved: (jobId, log, origin) => {
+        if (!this.#isSubmittedAt(origin, jobId, log)) return
         archive(jobId, log).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'a job is not archived'))
         inputs.remove(jobId).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'input files stay'))
       },
     }
-    const keeper = (this.#keeper = new BoardKeeper(service, () => this.#replicas(), {
-      onTrouble: (board, error) => this.#trouble(board, error),
-      onTaken: (home, store) => (home === host.self ? this.#adopt(store) : Promise.resolve()),
+    const watcher = (this.#watcher = new LeaderWatcher(agent, () => this.#replicas(), {
+      onError: (jobLog, error) => this.#logError(jobLog, error),
+      onTaken: (origin, store) => (origin === host.self ? this.#adopt(store) : Promise.resolve()),
     }))
-    await host.groups.register(BOARDS_KIND, () => {
-      this.#beginLooking()
-      return new JobBoard(hears)
+    await host.groups.register(LOG_GROUP_KIND, () => {
+      this.#startPolling()
+      return new ReplicatedJobLog(listeners)
     })
-    if (this.#unfinished().length > 0) this.#beginLooking()
+    if (this.#unfinished().length > 0) this.#startPolling()
     const untilMs = host.runtime.nowMs + TAKE_UP_MS_MAX
-    while (loneJobs.isClosed && this.#holder() === undefined && host.runtime.nowMs < untilMs) {
-      keeper.look()
+    while (localJobs.isClosed && this.#leader() === undefined && host.runtime.nowMs < untilMs) {
+      watcher.look()
       await env.sleep(POLL_MS)
     }
   }
 
   /** Any member can make a board, have others keep it, and write onto it what it likes: that says nothing of the jobs of other homes. */
-  #isSubmittedAt(home: PeerId, jobId: JobId, [first]: readonly JobEvent[]): boolean {
-    const { host, homeOf } = this.#dependencies
+  #isSubmittedAt(origin: PeerId, jobId: JobId, [first]: readonly JobEvent[]): boolean {
+    const { host, originOf } = this.#dependencies
     if (first?.type !== 'submitted' || first.statement === undefined) return false
-    const isOfHome = first.controller === home && homeOf(first.statement) === home
-    return isOfHome && first.jobId === jobId && jobIdOf(first.statement, host.runtime.crypto) === jobId
+    const isFromOrigin = first.controller === origin && originOf(first.statement) === origin
+    return isFromOrigin && first.jobId === jobId && jobIdOf(first.statement, host.runtime.crypto) === jobId
   }
 
   /** Most nodes keep no board and are submitted no job: they have nothing to wake up for. */
-  #beginLooking(): void {
-    if (this.#isLooking) return
-    this.#isLooking = true
-    for (const work of [this.#keeper!.run(this.#env!), this.#tend(this.#env!)])
-      work.catch((thrown: unknown) => this.#trouble(this.#own, thrown))
+  #startPolling(): void {
+    if (this.#isPolling) return
+    this.#isPolling = true
+    for (const work of [this.#watcher!.run(this.#env!), this.#maintain(this.#env!)])
+      work.catch((thrown: unknown) => this.#logError(this.#own, thrown))
   }
 
   /**
    * Who controls the jobs that are submitted here, with as many copies as there are nodes for: this node, unless another took over while it
    * was away. `GROUP_UNREACHABLE` where nobody is found in time, as when most of those who keep them are away.
    */
-  async ownHolder(): Promise<PeerId> {
-    const { host, loneJobs } = this.#dependencies
-    this.#beginLooking()
-    if (!loneJobs.isClosed && this.#ownBoard.reachableCount > 1) await this.#founded()
+  async ownLeader(): Promise<PeerId> {
+    const { host, localJobs } = this.#dependencies
+    this.#startPolling()
+    if (!localJobs.isClosed && this.#ownGroup.reachableCount > 1) await this.#waitForCreation()
     const untilMs = host.runtime.nowMs + READY_MS_MAX
     for (;;) {
-      const holder = this.#holder()
-      if (holder !== undefined) return holder
+      const leader = this.#leader()
+      if (leader !== undefined) return leader
       if (host.runtime.nowMs > untilMs) throw this.#unavailableError()
       await this.#env!.sleep(POLL_MS)
     }
@@ -182,7 +182,7 @@ export class Boards {
 
   #unavailableError(): RoostError {
     const { host } = this.#dependencies
-    const replicas = this.#ownBoard.group?.configuration.voters.map(({ peer }) => peer) ?? []
+    const replicas = this.#ownGroup.group?.configuration.voters.map(({ peer }) => peer) ?? []
     return new RoostError('GROUP_UNREACHABLE', describeUnavailableLog({ home: host.self, replicas }, host), {
       certain: true,
       hint: 'start the machines that are down (see `roost nodes`), then try again',
@@ -191,47 +191,47 @@ export class Boards {
 
   /** Returns the status of every job log that has a replica on this node. Works without a quorum. */
   statuses(): JobLogStatus[] {
-    const { host, service } = this.#dependencies
+    const { host, agent } = this.#dependencies
     return host.groups.list().flatMap(({ kind, name, configuration, leader }) => {
-      if (kind !== BOARDS_KIND) return []
+      if (kind !== LOG_GROUP_KIND) return []
       const replicas = configuration.voters.map(({ peer }) => peer)
-      const home = this.#boards.get(name)?.head?.mandate.home ?? replicas.find((peer) => this.#nameOf(peer) === name)
-      if (home === undefined) return []
+      const origin = this.#logs.get(name)?.head?.mandate.home ?? replicas.find((peer) => this.#nameOf(peer) === name)
+      if (origin === undefined) return []
       return {
-        home,
+        home: origin,
         replicas,
         hasLeader: leader !== undefined,
-        isControlled: service.tenures.some((tenure) => tenure.home === home),
+        isControlled: agent.leaderships.some((leadership) => leadership.origin === origin),
       }
     })
   }
 
   /** Has the board made, and waits for that for a moment once. */
-  async #founded(): Promise<void> {
-    const { host, loneJobs } = this.#dependencies
-    this.#foundUntilMs ??= host.runtime.nowMs + FOUND_MS_MAX
-    this.#found()
-    while (!loneJobs.isClosed && host.runtime.nowMs < this.#foundUntilMs) await this.#env!.sleep(POLL_MS)
+  async #waitForCreation(): Promise<void> {
+    const { host, localJobs } = this.#dependencies
+    this.#createUntilMs ??= host.runtime.nowMs + CREATE_MS_MAX
+    this.#create()
+    while (!localJobs.isClosed && host.runtime.nowMs < this.#createUntilMs) await this.#env!.sleep(POLL_MS)
   }
 
-  #found(): void {
-    if (this.#isFounding) return
-    this.#isFounding = true
+  #create(): void {
+    if (this.#isCreating) return
+    this.#isCreating = true
     this.#requireShortJobs()
-      .then(() => this.#ownBoard.found())
-      .then(() => this.#keeper!.look())
-      .catch((thrown: unknown) => this.#trouble(this.#own, thrown))
-      .finally(() => (this.#isFounding = false))
+      .then(() => this.#ownGroup.create())
+      .then(() => this.#watcher!.look())
+      .catch((thrown: unknown) => this.#logError(this.#own, thrown))
+      .finally(() => (this.#isCreating = false))
   }
 
   /** A job of a former version, or from before it was to be kept by several, may be too large for a board: it ends first. */
   async #requireShortJobs(): Promise<void> {
-    const { loneJobs } = this.#dependencies
+    const { localJobs } = this.#dependencies
     for (const { id } of this.#unfinished()) {
-      const [first] = await loneJobs.read(id, 1)
+      const [first] = await localJobs.read(id, 1)
       if (
         first?.type === 'submitted' &&
-        plainBytes(first.statement!, BOARD_STATEMENT_BYTES_MAX) > BOARD_STATEMENT_BYTES_MAX
+        plainBytes(first.statement!, REPLICATED_STATEMENT_BYTES_MAX) > REPLICATED_STATEMENT_BYTES_MAX
       )
         throw new RoostError(
           'MESSAGE_TOO_LARGE',
@@ -241,67 +241,67 @@ export class Boards {
   }
 
   /** Resolves when this node controls its jobs, where it is about to: while they go onto its board they are nowhere else. */
-  async takenUp(): Promise<void> {
-    const { host, service, loneJobs } = this.#dependencies
+  async waitForTakeover(): Promise<void> {
+    const { host, agent, localJobs } = this.#dependencies
     const isAbout = (): boolean =>
-      loneJobs.isClosed &&
-      this.#ownBoard.group?.role === 'leader' &&
-      !service.tenures.some(({ home }) => home === host.self)
+      localJobs.isClosed &&
+      this.#ownGroup.group?.role === 'leader' &&
+      !agent.leaderships.some(({ origin }) => origin === host.self)
     const untilMs = host.runtime.nowMs + TAKE_UP_MS_MAX
     while (isAbout() && host.runtime.nowMs < untilMs) await this.#env!.sleep(POLL_MS)
   }
 
-  #holder(): PeerId | undefined {
-    const { host, service, loneJobs } = this.#dependencies
-    const own = service.tenures.find(({ home }) => home === host.self)
+  #leader(): PeerId | undefined {
+    const { host, agent, localJobs } = this.#dependencies
+    const own = agent.leaderships.find(({ origin }) => origin === host.self)
     // While its jobs go onto the board this node still controls them as one that keeps them alone, and can write none.
-    if (own !== undefined && (own.mandate !== undefined || !loneJobs.isClosed)) return host.self
-    const holder = this.#boards.get(this.#own)?.head?.holder
-    if (holder === undefined || holder === host.self) return undefined
+    if (own !== undefined && (own.delegation !== undefined || !localJobs.isClosed)) return host.self
+    const leader = this.#logs.get(this.#own)?.head?.holder
+    if (leader === undefined || leader === host.self) return undefined
     // Membership knows nothing of one that is in another cell by now.
-    const state = host.nodes.get(holder)?.state
-    return state === 'alive' || (state === undefined && this.#ownBoard.group?.leader === holder) ? holder : undefined
+    const state = host.nodes.get(leader)?.state
+    return state === 'alive' || (state === undefined && this.#ownGroup.group?.leader === leader) ? leader : undefined
   }
 
   /** Whose jobs this node may come to control, itself included. */
-  get kept(): readonly Mandate[] {
+  get kept(): readonly Delegation[] {
     const { self } = this.#dependencies.host
-    return [...this.#boards.values()].flatMap(({ head }) => (head?.mandate.holders.includes(self) ? head.mandate : []))
+    return [...this.#logs.values()].flatMap(({ head }) => (head?.mandate.holders.includes(self) ? head.mandate : []))
   }
 
   /** Who may hold the board of a home that this node keeps; nobody where it keeps none. */
-  holdersOf(home: PeerId): readonly PeerId[] {
-    return this.#boards.get(this.#nameOf(home))?.head?.mandate.holders ?? []
+  replicasOf(origin: PeerId): readonly PeerId[] {
+    return this.#logs.get(this.#nameOf(origin))?.head?.mandate.holders ?? []
   }
 
   /** Whether a peer may have files of a home's jobs kept here: who may hold their board, and the home while that is being made. */
-  mayGive(peer: PeerId, home: PeerId): boolean {
-    return this.holdersOf(home).includes(peer) || (peer === home && this.#groupOf(home) !== undefined)
+  mayGive(peer: PeerId, origin: PeerId): boolean {
+    return this.replicasOf(origin).includes(peer) || (peer === origin && this.#groupOf(origin) !== undefined)
   }
 
-  #groupOf(home: PeerId): GroupState | undefined {
-    const name = this.#nameOf(home)
-    return this.#dependencies.host.groups.list().find((one) => one.kind === BOARDS_KIND && one.name === name)
+  #groupOf(origin: PeerId): GroupState | undefined {
+    const name = this.#nameOf(origin)
+    return this.#dependencies.host.groups.list().find((one) => one.kind === LOG_GROUP_KIND && one.name === name)
   }
 
   /** Whether the log of a job is on a board here, or on its way onto one. */
   async keeps(jobId: JobId): Promise<boolean> {
-    const { loneJobs, jobLogs } = this.#dependencies
-    const isMoving = loneJobs.isClosed && !this.#ownBoard.isShared
+    const { localJobs, jobLogs } = this.#dependencies
+    const isMoving = localJobs.isClosed && !this.#ownGroup.isShared
     if (isMoving && (await jobLogs.read(jobId, 1)).length > 0) return true
-    return [...this.#boards.values()].some((board) => board.log(jobId, 1).length > 0)
+    return [...this.#logs.values()].some((jobLog) => jobLog.log(jobId, 1).length > 0)
   }
 
   /** The jobs on the boards that this node keeps whose ids begin so. */
   ids(prefix: string): readonly JobId[] {
-    return [...this.#boards.values()].flatMap((board) => board.jobs().filter((id) => id.startsWith(prefix)))
+    return [...this.#logs.values()].flatMap((jobLog) => jobLog.jobs().filter((id) => id.startsWith(prefix)))
   }
 
   /** A job on a board that this node keeps, as far as it has heard. */
   view(jobId: JobId): JobView | undefined {
     const element = parseElementId(jobId)?.element
-    for (const board of this.#boards.values()) {
-      const log = board.log(submittedIdOf(jobId), 1)
+    for (const jobLog of this.#logs.values()) {
+      const log = jobLog.log(submittedIdOf(jobId), 1)
       if (log.length > 0) return viewOf(element === undefined ? log : elementEvents(log, element))
     }
     return undefined
@@ -311,26 +311,26 @@ export class Boards {
    * Takes the jobs onto the board that this node kept alone until now, before anybody else may hold it. What a crash left half done is gone on
    * with.
    */
-  async #adopt(board: JobStore): Promise<void> {
-    if (this.#ownBoard.isShared) return
-    const { jobLogs, loneJobs, host, service } = this.#dependencies
-    await loneJobs.close()
-    service.yield(host.self)
+  async #adopt(jobLog: JobStore): Promise<void> {
+    if (this.#ownGroup.isShared) return
+    const { jobLogs, localJobs, host, agent } = this.#dependencies
+    await localJobs.close()
+    agent.yield(host.self)
     const jobIds = [...(await jobLogs.list())]
     const adopter = async (): Promise<void> => {
-      for (let jobId = jobIds.shift(); jobId !== undefined; jobId = jobIds.shift()) await this.#adoptJob(jobId, board)
+      for (let jobId = jobIds.shift(); jobId !== undefined; jobId = jobIds.shift()) await this.#adoptJob(jobId, jobLog)
     }
     await Promise.all(Array.from({ length: ADOPTED_COUNT_MAX }, adopter))
-    await this.#ownBoard.share()
+    await this.#ownGroup.share()
   }
 
   /** Whoever goes on with a job needs the files that it came with. What was given before the jobs went onto the board is not given again. */
   async #spreadInputs(others: readonly PeerId[]): Promise<void> {
     const { host, inputs, jobLogs } = this.#dependencies
     if (others.length === 0) return
-    const board = this.#boards.get(this.#own)
-    for (const id of new Set([...(await jobLogs.list()), ...(board?.jobs() ?? [])])) {
-      const log = board?.log(id, 1) ?? []
+    const jobLog = this.#logs.get(this.#own)
+    for (const id of new Set([...(await jobLogs.list()), ...(jobLog?.jobs() ?? [])])) {
+      const log = jobLog?.log(id, 1) ?? []
       const events = log.length > 0 ? log : await jobLogs.read(id, 1)
       const [first] = events
       const view = viewOf(events)
@@ -345,11 +345,11 @@ export class Boards {
     }
   }
 
-  async #adoptJob(jobId: JobId, board: JobStore): Promise<void> {
+  async #adoptJob(jobId: JobId, jobLog: JobStore): Promise<void> {
     const { jobLogs, host } = this.#dependencies
-    const there = await board.read(jobId, 1)
+    const there = await jobLog.read(jobId, 1)
     try {
-      for (const events of inAppends(await jobLogs.read(jobId, there.length + 1))) await board.append(jobId, events)
+      for (const events of inAppends(await jobLogs.read(jobId, there.length + 1))) await jobLog.append(jobId, events)
     } catch (error) {
       if (asRoostError(error).code !== 'MESSAGE_TOO_LARGE') throw error
       host.log.warn({ job: jobId, error }, 'a job that has ended is too large for a board, and is shown no more')
@@ -359,37 +359,37 @@ export class Boards {
     host.log.info({ job: jobId }, 'a job is kept by several nodes from now on')
   }
 
-  #replicas(): BoardReplica[] {
+  #replicas(): LogReplica[] {
     const { groups } = this.#dependencies.host
     return groups
       .list()
-      .filter(({ kind }) => kind === BOARDS_KIND)
+      .filter(({ kind }) => kind === LOG_GROUP_KIND)
       .map(({ name, role }) => ({
         name,
         isLeader: role === 'leader',
-        board: this.#mayHold(name) ? this.#boards.get(name) : undefined,
-        asker: this.#asker(name),
+        jobLog: this.#mayLead(name) ? this.#logs.get(name) : undefined,
+        client: this.#client(name),
       }))
   }
 
   #unfinished(): readonly JobView[] {
-    const { service, host } = this.#dependencies
-    return service.views().filter(({ controller, state }) => controller === host.self && !isFinal(state))
+    const { agent, host } = this.#dependencies
+    return agent.views().filter(({ controller, state }) => controller === host.self && !isFinal(state))
   }
 
   /** A home that has named nobody else has jobs that are not on its board yet. */
-  #mayHold(name: string): boolean {
+  #mayLead(name: string): boolean {
     const { self } = this.#dependencies.host
-    const mandate = this.#boards.get(name)?.head?.mandate
-    return mandate?.home === self || mandate?.holders.includes(self) === true
+    const delegation = this.#logs.get(name)?.head?.mandate
+    return delegation?.home === self || delegation?.holders.includes(self) === true
   }
 
-  async #tend(env: Sleeper): Promise<void> {
+  async #maintain(env: Sleeper): Promise<void> {
     for (let look = 1; ; look++) {
-      await env.sleep(ASTRAY_MS)
+      await env.sleep(LEADER_CHECK_MS)
       try {
-        if (this.#ownBoard.isAstray) await this.#ownBoard.takeBack()
-        if (look % (TEND_MS / ASTRAY_MS) === 0) await this.#tendOnce()
+        if (this.#ownGroup.hasWrongLeader) await this.#ownGroup.reclaimLeadership()
+        if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0) await this.#maintainOnce()
       } catch (error) {
         if (asRoostError(error).code === 'CANCELLED') throw error
         this.#dependencies.host.log.debug({ error }, 'the board of jobs could not be looked after')
@@ -397,41 +397,41 @@ export class Boards {
     }
   }
 
-  async #tendOnce(): Promise<void> {
-    if (this.#ownBoard.isFounded) {
-      await this.#ownBoard.mend()
+  async #maintainOnce(): Promise<void> {
+    if (this.#ownGroup.isCreated) {
+      await this.#ownGroup.repair()
       this.#given.clear()
     } else if (
-      !this.#dependencies.loneJobs.isClosed &&
-      this.#ownBoard.reachableCount > 1 &&
-      (this.#unfinished().length > 0 || this.#ownBoard.group !== undefined)
+      !this.#dependencies.localJobs.isClosed &&
+      this.#ownGroup.reachableCount > 1 &&
+      (this.#unfinished().length > 0 || this.#ownGroup.group !== undefined)
     )
-      this.#found()
+      this.#create()
     await this.#forgetOld()
   }
 
   /** Ended jobs beyond their count and age, of every board that is held here. */
   async #forgetOld(): Promise<void> {
-    const { service, expired } = this.#dependencies
-    for (const { home, mandate } of service.tenures) {
-      if (!mandate) continue
-      const ended = service.views().filter((view) => view.controller === home && isFinal(view.state))
-      await Promise.all(expired(ended).map((jobId) => service.forget(jobId)))
+    const { agent, expired } = this.#dependencies
+    for (const { origin, delegation } of agent.leaderships) {
+      if (!delegation) continue
+      const ended = agent.views().filter((view) => view.controller === origin && isFinal(view.state))
+      await Promise.all(expired(ended).map((jobId) => agent.forget(jobId)))
     }
   }
 
-  #trouble(board: string, thrown: unknown): void {
+  #logError(jobLog: string, thrown: unknown): void {
     if (asRoostError(thrown).code !== 'CANCELLED')
-      this.#dependencies.host.log.warn({ board, error: thrown }, 'trouble with a board of jobs')
+      this.#dependencies.host.log.warn({ board: jobLog, error: thrown }, 'trouble with a board of jobs')
   }
 
-  #asker(name: string): GroupOfBoard {
-    const asker = this.#askers.get(name) ?? this.#dependencies.host.groups.client(BOARDS_KIND, name, boardReply)
-    this.#askers.set(name, asker)
-    return asker
+  #client(name: string): LogGroupClient {
+    const client = this.#clients.get(name) ?? this.#dependencies.host.groups.client(LOG_GROUP_KIND, name, logReply)
+    this.#clients.set(name, client)
+    return client
   }
 
-  #nameOf(home: PeerId): string {
-    return boardNameOf(home, this.#dependencies.host.runtime.crypto)
+  #nameOf(origin: PeerId): string {
+    return logGroupNameOf(origin, this.#dependencies.host.runtime.crypto)
   }
 }

@@ -13,11 +13,11 @@ export interface JobLogStatus {
 
 /** Explains why a job log has no controller: "this machine's job log needs 2 of m1, m2, m3; m2 and m3 are down". */
 export function describeUnavailableLog(
-  { home, replicas }: Pick<JobLogStatus, 'home' | 'replicas'>,
+  { home: origin, replicas }: Pick<JobLogStatus, 'home' | 'replicas'>,
   { self, nodes }: { readonly self: PeerId; readonly nodes: Pick<Nodes, 'get'> },
 ): string {
   const nameOf = (id: PeerId): string => nodes.get(id)?.name || id
-  const subject = `${home === self ? 'this machine' : nameOf(home)}'s job log`
+  const subject = `${origin === self ? 'this machine' : nameOf(origin)}'s job log`
   if (replicas.length === 0) return `${subject} is not open yet`
   const quorum = Math.floor(replicas.length / 2) + 1
   const needs = `${subject} needs ${quorum} of ${replicas.map(nameOf).toSorted().join(', ')}`

@@ -1,7 +1,7 @@
 import { Absences, RoostError, sample, type GroupState, type PeerId, type Rng } from '../../../overlay/index.ts'
-import { HOLDERS_COUNT_MAX, signMandate } from '../model/index.ts'
-import { BOARDS_KIND, type BoardHost, type GroupOfBoard } from './group.ts'
-import type { BoardHead } from './replicated-log.ts'
+import { REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
+import { LOG_GROUP_KIND, type LogHost, type LogGroupClient } from './group.ts'
+import type { LogHead } from './replicated-log.ts'
 
 /** How long members may take to come in, until others are tried. Nobody waits for that: jobs are taken alone meanwhile. */
 const JOIN_MS_MAX = 60_000
@@ -13,40 +13,40 @@ const SHRINK_MS = 10 * 60_000
 /** How long a new member may take to catch up: a large board over a slow line fits in. */
 const LEARN_MS_MAX = 10 * 60_000
 /** Between two tries to give a member what it needs, which may be much. */
-const EQUIP_AGAIN_MS = 60_000
+const COPY_RETRY_MS = 60_000
 const ASK_MS = 10_000
 
-export interface OwnBoardDependencies {
-  readonly host: BoardHost
+export interface OwnLogGroupDependencies {
+  readonly host: LogHost
   /** The group that the board is to be. */
   readonly name: string
-  readonly asker: () => GroupOfBoard
+  readonly client: () => LogGroupClient
   /** Nodes that are to keep it, this one among them. */
   readonly copiesCount: number
   /** By whose word this node's replica stands, once it knows. */
-  readonly head: () => BoardHead | undefined
+  readonly head: () => LogHead | undefined
   readonly sleep: (delayMs: number) => Promise<void>
   /** Gives others what they need beside the board to go on with its jobs; fails where most of those who keep it do not have it then. */
-  readonly equip: (others: readonly PeerId[]) => Promise<void>
+  readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
 }
 
 /** The board of this very node: made once, and kept by as many nodes as it is to be, as far as there are any. */
-export class OwnBoard {
-  readonly #dependencies: OwnBoardDependencies
+export class OwnLogGroup {
+  readonly #dependencies: OwnLogGroupDependencies
   readonly #absences: Absences
   /** Since when those have been coming in who do not count yet. */
   #learningSinceMs = new Map<PeerId, number>()
   /** Members that may lack what `equip` gives, with when that is to be tried. */
-  readonly #unequipped = new Map<PeerId, number>()
+  readonly #awaitingInputs = new Map<PeerId, number>()
 
-  constructor(dependencies: OwnBoardDependencies) {
+  constructor(dependencies: OwnLogGroupDependencies) {
     this.#dependencies = dependencies
     this.#absences = new Absences(dependencies.host)
   }
 
   get group(): GroupState | undefined {
     const { host, name } = this.#dependencies
-    return host.groups.list().find((group) => group.kind === BOARDS_KIND && group.name === name)
+    return host.groups.list().find((group) => group.kind === LOG_GROUP_KIND && group.name === name)
   }
 
   /**
@@ -56,11 +56,11 @@ export class OwnBoard {
   get reachableCount(): number {
     const { host, copiesCount } = this.#dependencies
     const livingCount = 1 + host.nodes.list().filter(({ id, state }) => id !== host.self && state === 'alive').length
-    return oddUpTo(Math.min(copiesCount, HOLDERS_COUNT_MAX, livingCount))
+    return oddUpTo(Math.min(copiesCount, REPLICAS_COUNT_MAX, livingCount))
   }
 
   /** Whether this node's replica knows whose board it is. */
-  get isFounded(): boolean {
+  get isCreated(): boolean {
     return this.#dependencies.head() !== undefined
   }
 
@@ -70,39 +70,39 @@ export class OwnBoard {
   }
 
   /** Whether another leads it while its jobs are still to come onto it, from here: then nobody controls them. */
-  get isAstray(): boolean {
-    return this.isFounded && !this.isShared && this.#members().length > 1 && this.group!.role !== 'leader'
+  get hasWrongLeader(): boolean {
+    return this.isCreated && !this.isShared && this.#members().length > 1 && this.group!.role !== 'leader'
   }
 
   /** Has this node lead it again. */
-  async takeBack(): Promise<void> {
-    const { host, asker } = this.#dependencies
-    await asker().handOver(host.self, { timeoutMs: ASK_MS })
+  async reclaimLeadership(): Promise<void> {
+    const { host, client } = this.#dependencies
+    await client().handOver(host.self, { timeoutMs: ASK_MS })
   }
 
   /** Says that its members may hold it in this node's place. */
   async share(): Promise<void> {
     const members = this.#members()
-    await this.#equip(members)
-    await this.#mandate(members)
+    await this.#copyInputs(members)
+    await this.#delegate(members)
   }
 
   /** Brings the members to as many as there can be, and finds another for one that is away for long. */
-  async mend(): Promise<void> {
+  async repair(): Promise<void> {
     if (!this.isShared && this.#members().length > 1) return
     // Who is replaced leaves when the other has come.
     if (await this.#changeOnce()) await this.#changeOnce()
-    await this.#equipNew()
+    await this.#copyToNewMembers()
   }
 
-  async #equipNew(): Promise<void> {
+  async #copyToNewMembers(): Promise<void> {
     const { nowMs } = this.#dependencies.host.runtime
-    for (const [peer, dueMs] of this.#unequipped)
-      if (!this.#members().includes(peer)) this.#unequipped.delete(peer)
+    for (const [peer, dueMs] of this.#awaitingInputs)
+      if (!this.#members().includes(peer)) this.#awaitingInputs.delete(peer)
       else if (dueMs <= nowMs && !this.group!.configuration.learners.includes(peer)) {
-        this.#unequipped.set(peer, nowMs + EQUIP_AGAIN_MS)
-        await this.#equip([peer])
-        this.#unequipped.delete(peer)
+        this.#awaitingInputs.set(peer, nowMs + COPY_RETRY_MS)
+        await this.#copyInputs([peer])
+        this.#awaitingInputs.delete(peer)
       }
   }
 
@@ -131,38 +131,38 @@ export class OwnBoard {
     })
     const { fresh } = change
     const leaving = fresh.length > 0 ? undefined : this.#leavingFor(change.leaving)
-    const holders = [...members.filter((peer) => peer !== leaving), ...fresh]
+    const replicas = [...members.filter((peer) => peer !== leaving), ...fresh]
     // Also where a change broke off after the word for it: a member that may not hold the board can come to lead it.
-    if (!this.#isMandated(holders)) await this.#mandate(holders)
+    if (!this.#isDelegated(replicas)) await this.#delegate(replicas)
     if (fresh.length === 0 && leaving === undefined) return false
-    for (const peer of fresh) this.#unequipped.set(peer, 0)
+    for (const peer of fresh) this.#awaitingInputs.set(peer, 0)
     await (leaving === undefined ? this.#change('add', fresh) : this.#change('remove', [leaving]))
     host.log.info({ fresh, leaving }, 'the board of jobs has other members')
     return true
   }
 
   /** Makes it with others, for this node to hold; once at a time. `GROUP_UNREACHABLE` where they do not come in. */
-  async found(): Promise<void> {
+  async create(): Promise<void> {
     const { host, name } = this.#dependencies
-    if (this.isFounded) return
+    if (this.isCreated) return
     const there = new Set([host.self, ...this.#members()])
     const members = this.#choose(this.reachableCount - there.size, there)
-    if (!this.group) await host.groups.create(BOARDS_KIND, name, { members })
+    if (!this.group) await host.groups.create(LOG_GROUP_KIND, name, { members })
     else await this.#change('add', members)
     await this.#joined()
-    await this.#equip(this.#members())
-    await this.#mandate([host.self])
+    await this.#copyInputs(this.#members())
+    await this.#delegate([host.self])
   }
 
-  #equip(members: readonly PeerId[]): Promise<void> {
-    const { host, equip } = this.#dependencies
-    return equip(members.filter((peer) => peer !== host.self))
+  #copyInputs(members: readonly PeerId[]): Promise<void> {
+    const { host, copyInputs } = this.#dependencies
+    return copyInputs(members.filter((peer) => peer !== host.self))
   }
 
   /** All at once: a group of one takes several in together, and never depends on a second one alone. */
   async #change(action: 'add' | 'remove', peers: readonly PeerId[]): Promise<void> {
-    const { asker } = this.#dependencies
-    await Promise.all(peers.map((peer) => asker().change(action, peer, { timeoutMs: ASK_MS })))
+    const { client } = this.#dependencies
+    await Promise.all(peers.map((peer) => client().change(action, peer, { timeoutMs: ASK_MS })))
   }
 
   /** Until all members count. Those who do not in time, or are gone, make room for others, who are tried the next time. */
@@ -180,15 +180,15 @@ export class OwnBoard {
     }
   }
 
-  #isMandated(holders: readonly PeerId[]): boolean {
+  #isDelegated(replicas: readonly PeerId[]): boolean {
     const named = this.#dependencies.head()!.mandate.holders
-    return named.length === holders.length && holders.every((peer) => named.includes(peer))
+    return named.length === replicas.length && replicas.every((peer) => named.includes(peer))
   }
 
-  async #mandate(holders: readonly PeerId[]): Promise<void> {
-    const { host, asker } = this.#dependencies
-    const mandate = signMandate(host.self, holders, host.runtime.crypto)
-    await asker().execute({ type: 'found', mandate }, { timeoutMs: ASK_MS })
+  async #delegate(replicas: readonly PeerId[]): Promise<void> {
+    const { host, client } = this.#dependencies
+    const delegation = signDelegation(host.self, replicas, host.runtime.crypto)
+    await client().execute({ type: 'found', mandate: delegation }, { timeoutMs: ASK_MS })
   }
 
   #choose(count: number, except: ReadonlySet<PeerId>): readonly PeerId[] {
@@ -220,7 +220,7 @@ export function nextChange(
   const [longest] = others.toSorted((one, other) => awayMs(other) - awayMs(one))
   const isGone = longest !== undefined && awayMs(longest) > (spares.length > 0 ? REPLACE_MS : SHRINK_MS)
   const isEven = count % 2 === 0
-  if (isGone && !isEven && spares.length > 0 && count < HOLDERS_COUNT_MAX) return { fresh: spares.slice(0, 1) }
+  if (isGone && !isEven && spares.length > 0 && count < REPLICAS_COUNT_MAX) return { fresh: spares.slice(0, 1) }
   const stayingCount = 1 + others.filter((peer) => peer !== longest && awayMs(peer) === 0).length
   return { fresh: [], ...((isGone || isEven) && 2 * stayingCount > count - 1 && { leaving: longest }) }
 }

@@ -9,27 +9,27 @@ import {
   type ReplicatedService,
 } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, jobId, plainBytes, type JobId } from '../base/index.ts'
-import { mandateShape, parseJobEvent, type JobEvent, type Mandate } from '../model/index.ts'
+import { delegationShape, parseJobEvent, type JobEvent, type Delegation } from '../model/index.ts'
 
 /**
  * What the replica group of a home keeps: the logs of its jobs, and who may write them. One member at a time holds the board; who takes
  * over gets a higher epoch, and what a former holder still sends is refused. The one truth about a job is what stands here.
  */
-export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Record<string, never>> {
-  readonly command = boardCommand
+export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply, Record<string, never>> {
+  readonly command = logCommand
   readonly query = shape.record({}) as shape.Shape<Record<string, never>>
   readonly #rows = new SnapshotTable<DefinedValue>(row)
-  readonly #hears: BoardHears
+  readonly #listeners: LogListeners
   /** How long each log is; made from the rows when it is wanted after a snapshot. */
   #lengths: Map<JobId, number> | undefined = new Map()
 
-  constructor(hears: BoardHears = {}) {
-    this.#hears = hears
+  constructor(listeners: LogListeners = {}) {
+    this.#listeners = listeners
   }
 
   /** Whose jobs these are, who may hold them and who does; undefined before `found`. */
-  get head(): BoardHead | undefined {
-    return this.#rows.get(HEAD) as unknown as BoardHead | undefined
+  get head(): LogHead | undefined {
+    return this.#rows.get(HEAD) as unknown as LogHead | undefined
   }
 
   jobs(): readonly JobId[] {
@@ -44,10 +44,10 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     return events
   }
 
-  apply(command: BoardCommand, { peer, index }: ApplyContext): BoardReply {
+  apply(command: LogCommand, { peer, index }: ApplyContext): LogReply {
     switch (command.type) {
       case 'found':
-        return this.#found(command, peer)
+        return this.#create(command, peer)
       case 'lead':
         return this.#lead(peer, index)
       case 'append':
@@ -57,7 +57,7 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     }
   }
 
-  read(): BoardReply {
+  read(): LogReply {
     const head = this.head
     return head ? { epoch: head.epoch, ...(head.holder !== undefined && { holder: head.holder }) } : { epoch: 0 }
   }
@@ -71,33 +71,33 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     this.#lengths = undefined
     return (chunk) => {
       take(chunk)
-      if (this.head) this.#hears.onHome?.(this.head.mandate.home, this)
+      if (this.head) this.#listeners.onOrigin?.(this.head.mandate.home, this)
     }
   }
 
   /** By the home itself, once: from then on only whom it named may hold the board. */
-  #found({ mandate }: BoardCommand & { type: 'found' }, peer: PeerId): BoardReply {
+  #create({ mandate: delegation }: LogCommand & { type: 'found' }, peer: PeerId): LogReply {
     const head = this.head
     if (head && peer !== head.mandate.home) throw new RoostError('DENIED', 'only its home says who may hold a board')
-    if (peer !== mandate.home) throw new RoostError('DENIED', 'a board is founded by its home')
-    this.#setHead({ ...(head ?? { epoch: 0 }), mandate })
-    this.#hears.onHome?.(mandate.home, this)
+    if (peer !== delegation.home) throw new RoostError('DENIED', 'a board is founded by its home')
+    this.#setHead({ ...(head ?? { epoch: 0 }), mandate: delegation })
+    this.#listeners.onOrigin?.(delegation.home, this)
     return this.read()
   }
 
-  #lead(peer: PeerId, index: number): BoardReply {
+  #lead(peer: PeerId, index: number): LogReply {
     const head = this.head
     if (!head) throw new RoostError('CONFLICT', 'this board was not founded yet')
-    const { home, holders } = head.mandate
-    if (peer !== home && !holders.includes(peer))
-      throw new RoostError('DENIED', `${peer} may not hold the board of ${home}`)
+    const { home: origin, holders: replicas } = head.mandate
+    if (peer !== origin && !replicas.includes(peer))
+      throw new RoostError('DENIED', `${peer} may not hold the board of ${origin}`)
     this.#setHead({ ...head, epoch: index, holder: peer })
     return this.read()
   }
 
   /** Again: nothing. The last append may be replaced by a later word of the holder, who was not told that it landed. */
-  #append({ epoch, serial, jobId: id, events }: BoardCommand & { type: 'append' }, peer: PeerId): BoardReply {
-    this.#requireHolder(epoch, peer)
+  #append({ epoch, serial, jobId: id, events }: LogCommand & { type: 'append' }, peer: PeerId): LogReply {
+    this.#requireLeader(epoch, peer)
     const lengths = this.#lengthsNow()
     const length = lengths.get(id) ?? 0
     const last = this.#eventRow(id, length)
@@ -125,25 +125,25 @@ export class JobBoard implements ReplicatedService<BoardCommand, BoardReply, Rec
     }
   }
 
-  #remove({ epoch, jobId: first, others = [] }: BoardCommand & { type: 'remove' }, peer: PeerId): BoardReply {
-    this.#requireHolder(epoch, peer)
+  #remove({ epoch, jobId: first, others = [] }: LogCommand & { type: 'remove' }, peer: PeerId): LogReply {
+    this.#requireLeader(epoch, peer)
     const lengths = this.#lengthsNow()
     for (const id of [first, ...others]) {
       const log = this.log(id, 1)
       for (const { number } of log) this.#rows.delete(keyOf(id, number))
       lengths.delete(id)
-      this.#hears.onRemoved?.(id, log, this.head!.mandate.home)
+      this.#listeners.onRemoved?.(id, log, this.head!.mandate.home)
     }
     return this.read()
   }
 
-  #requireHolder(epoch: number, peer: PeerId): void {
+  #requireLeader(epoch: number, peer: PeerId): void {
     const head = this.head
     if (head?.holder === peer && head.epoch === epoch) return
     throw new RoostError('CONTROLLER_SUPERSEDED', `${head?.holder ?? 'nobody'} holds this board`)
   }
 
-  #setHead(head: BoardHead): void {
+  #setHead(head: LogHead): void {
     this.#rows.set(HEAD, head as unknown as DefinedValue)
   }
 
@@ -176,33 +176,33 @@ const APPENDED_COUNT_MAX = 16
 
 /** A log, or the rest of one, in pieces that a board takes at once. */
 export function* inAppends(events: readonly JobEvent[]): Generator<readonly JobEvent[]> {
-  let piece: JobEvent[] = []
+  let batch: JobEvent[] = []
   let bytes = 0
   for (const event of events) {
     const more = plainBytes(event as unknown as Plain, APPEND_BYTES_MAX)
-    if (piece.length === APPENDED_COUNT_MAX || (piece.length > 0 && bytes + more > APPEND_BYTES_MAX)) {
-      yield piece
-      piece = []
+    if (batch.length === APPENDED_COUNT_MAX || (batch.length > 0 && bytes + more > APPEND_BYTES_MAX)) {
+      yield batch
+      batch = []
       bytes = 0
     }
-    piece.push(event)
+    batch.push(event)
     bytes += more
   }
-  if (piece.length > 0) yield piece
+  if (batch.length > 0) yield batch
 }
 
 const HEAD = 'head'
 
 /** What the node that keeps a replica wants to know of it. Must not throw. */
-export interface BoardHears {
+export interface LogListeners {
   /** Whose board this is, once that is known. */
-  readonly onHome?: (home: PeerId, board: JobBoard) => void
+  readonly onOrigin?: (origin: PeerId, jobLog: ReplicatedJobLog) => void
   /** A job was taken off the board of this home, with this log. */
-  readonly onRemoved?: (jobId: JobId, log: readonly JobEvent[], home: PeerId) => void
+  readonly onRemoved?: (jobId: JobId, log: readonly JobEvent[], origin: PeerId) => void
 }
 
-export interface BoardHead {
-  readonly mandate: Mandate
+export interface LogHead {
+  readonly mandate: Delegation
   /** Where in the group's log its holder took it; 0 while nobody has. */
   readonly epoch: number
   readonly holder?: PeerId | undefined
@@ -217,25 +217,25 @@ interface EventRow {
 const epoch = shape.integer(0)
 const serial = shape.integer(1)
 const event = (value: unknown): JobEvent => parseJobEvent(value)
-const headShape = shape.record({ mandate: mandateShape, epoch, holder: shape.optional(shape.peerId) })
+const headShape = shape.record({ mandate: delegationShape, epoch, holder: shape.optional(shape.peerId) })
 const eventRow = shape.record({ epoch, serial, event })
 const row = ((value: unknown, path: string) =>
   typeof value === 'object' && value !== null && 'mandate' in value
     ? headShape(value, path)
     : eventRow(value, path)) as unknown as shape.Shape<DefinedValue>
 
-const boardCommand = shape.union({
-  found: shape.record({ mandate: mandateShape }),
+const logCommand = shape.union({
+  found: shape.record({ mandate: delegationShape }),
   /** From now on the sender holds the board. */
   lead: shape.record({}),
   append: shape.record({ epoch, serial, jobId, events: shape.list(event, APPENDED_COUNT_MAX) }),
   remove: shape.record({ epoch, jobId, others: shape.optional(shape.list(jobId, REMOVED_COUNT_MAX)) }),
 })
-export type BoardCommand = ReturnType<typeof boardCommand>
+export type LogCommand = ReturnType<typeof logCommand>
 
 /** Who holds the board, and since when. */
-export const boardReply = shape.record({ epoch, holder: shape.optional(shape.peerId) })
-export type BoardReply = ReturnType<typeof boardReply>
+export const logReply = shape.record({ epoch, holder: shape.optional(shape.peerId) })
+export type LogReply = ReturnType<typeof logReply>
 
 function keyOf(id: JobId, number: number): string {
   return `${id}!${number}`

@@ -2,24 +2,24 @@ import { asRoostError, RoostError, type AskOptions } from '../../../overlay/inde
 import { CALL_MS, type JobId } from '../base/index.ts'
 import type { JobEvent } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
-import { REMOVED_COUNT_MAX, type BoardCommand, type BoardReply, type JobBoard } from './replicated-log.ts'
+import { REMOVED_COUNT_MAX, type LogCommand, type LogReply, type ReplicatedJobLog } from './replicated-log.ts'
 
 /** How long one word to the group may take: a takeover among its members fits in. */
-export const BOARD_ASK_MS = 15_000
+export const LOG_REQUEST_MS = 15_000
 
-export interface BoardAsker {
-  execute(command: BoardCommand, options: AskOptions): Promise<BoardReply>
+export interface LogClient {
+  execute(command: LogCommand, options: AskOptions): Promise<LogReply>
   /** From a state with all that was acknowledged before. */
-  read(query: Record<string, never>, options: AskOptions): Promise<BoardReply>
+  read(query: Record<string, never>, options: AskOptions): Promise<LogReply>
 }
 
 /**
  * The logs of a home's jobs as who holds its board writes them: an append has resolved when most members have it on their disks. Read from
  * the replica at hand, which has whatever its own holder was told is there.
  */
-export class BoardStore implements JobStore {
-  readonly #board: JobBoard
-  readonly #asker: BoardAsker
+export class ReplicatedJobStore implements JobStore {
+  readonly #jobLog: ReplicatedJobLog
+  readonly #client: LogClient
   readonly #epoch: number
   readonly #onSuperseded: () => void
   #serial = 0
@@ -28,11 +28,11 @@ export class BoardStore implements JobStore {
   #gathered: JobId[] | undefined
   readonly #removing = new Set<JobId>()
 
-  constructor(board: JobBoard, asker: BoardAsker, holding: { epoch: number; onSuperseded: () => void }) {
-    this.#board = board
-    this.#asker = asker
-    this.#epoch = holding.epoch
-    this.#onSuperseded = holding.onSuperseded
+  constructor(jobLog: ReplicatedJobLog, client: LogClient, term: { epoch: number; onSuperseded: () => void }) {
+    this.#jobLog = jobLog
+    this.#client = client
+    this.#epoch = term.epoch
+    this.#onSuperseded = term.onSuperseded
   }
 
   async append(jobId: JobId, events: readonly JobEvent[]): Promise<void> {
@@ -41,15 +41,15 @@ export class BoardStore implements JobStore {
   }
 
   async read(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
-    return this.#board.log(jobId, fromNumber)
+    return this.#jobLog.log(jobId, fromNumber)
   }
 
   held(jobId: JobId, number: number): JobEvent | undefined {
-    return this.#board.log(jobId, number)[0]
+    return this.#jobLog.log(jobId, number)[0]
   }
 
   async list(): Promise<readonly JobId[]> {
-    return this.#board.jobs()
+    return this.#jobLog.jobs()
   }
 
   /** A full controller forgets a job with each submission: those that come while one removal is under way go together with the next. */
@@ -66,16 +66,16 @@ export class BoardStore implements JobStore {
     await this.#execute({ type: 'remove', epoch: this.#epoch, jobId: jobIds[0]!, others: jobIds.slice(1) })
   }
 
-  async requireHeld(): Promise<void> {
-    const { epoch, holder } = await this.#asker.read({}, { timeoutMs: CALL_MS })
+  async requireLeader(): Promise<void> {
+    const { epoch, holder: leader } = await this.#client.read({}, { timeoutMs: CALL_MS })
     if (epoch === this.#epoch) return
     this.#onSuperseded()
-    throw new RoostError('CONTROLLER_SUPERSEDED', `${holder} holds this board`)
+    throw new RoostError('CONTROLLER_SUPERSEDED', `${leader} holds this board`)
   }
 
-  async #execute(command: BoardCommand): Promise<void> {
+  async #execute(command: LogCommand): Promise<void> {
     try {
-      await this.#asker.execute(command, { timeoutMs: BOARD_ASK_MS })
+      await this.#client.execute(command, { timeoutMs: LOG_REQUEST_MS })
     } catch (thrown) {
       if (asRoostError(thrown).code === 'CONTROLLER_SUPERSEDED') this.#onSuperseded()
       throw thrown

@@ -9,11 +9,11 @@ import {
   stateOfArray,
   type ArrayProgress,
 } from './array-progress.ts'
-import { arrived, checkpointed, unmade } from './checkpoint-events.ts'
+import { arrived, checkpointed, withoutPending } from './checkpoint-events.ts'
 import type { JobEvent, JobState, RetryCause } from './events.ts'
 import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
-import { ownUnits, sizeAfter, sizeAnew } from './size.ts'
+import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
 import { readSubmission } from './submission.ts'
 
 /** The view of a log from its first event on; undefined of an empty one. */
@@ -30,7 +30,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
   const next = { ...view, lastNumber: event.number }
   switch (event.type) {
     case 'queued': {
-      const queued = queuedAnew(next, event.atMs)
+      const queued = requeued(next, event.atMs)
       return view.held ? { ...queued, state: 'held' } : { ...queued, reason: event.reason }
     }
     case 'awaited':
@@ -159,7 +159,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         exitCode: event.exitCode,
         endedAtMs: event.atMs,
         ...(view.array && { array: progressAtEnd(view.array) }),
-        ...(view.checkpoints && { checkpoints: unmade(view.checkpoints) }),
+        ...(view.checkpoints && { checkpoints: withoutPending(view.checkpoints) }),
       }
     case 'elements': {
       const array = progressAfter(view.array!, event, { hasInputs: view.inputs.length > 0 })
@@ -203,10 +203,10 @@ function reasonOfArray(array: ArrayProgress, held?: JobView['held']): string {
 }
 
 /** Without what the attempt before has left; what stood still of it is gone, and the next one runs. */
-function queuedAnew(view: JobView, atMs: number): JobView {
+function requeued(view: JobView, atMs: number): JobView {
   const { retrying, startedAtMs: _startedAtMs, suspension: _suspension, ...resized } = view
-  const { growth: _growth, lineupNumber: _lineupNumber, ...kept } = resized
-  const { count, growth } = sizeAnew(view, atMs)
+  const { growth: _growth, peerListNumber: _peerListNumber, ...kept } = resized
+  const { count, growth } = sizeForRetry(view, atMs)
   return {
     ...kept,
     state: 'queued',
@@ -214,7 +214,7 @@ function queuedAnew(view: JobView, atMs: number): JobView {
     units: Array.from({ length: count }, (_, index) => unplaced(index)),
     ...(growth && { growth }),
     ...(retrying && { retried: retriedOnce(view.retried, retrying.cause), waitingSinceMs: atMs }),
-    ...(view.checkpoints && { checkpoints: unmade(view.checkpoints) }),
+    ...(view.checkpoints && { checkpoints: withoutPending(view.checkpoints) }),
   }
 }
 

@@ -35,23 +35,23 @@ export function attemptsOf(events: readonly JobEvent[]): Attempt[] {
     newest = attempt
   }
   for (const event of events) {
-    const told = 'attempt' in event ? attempts.get(event.attempt) : newest
+    const current = 'attempt' in event ? attempts.get(event.attempt) : newest
     if (event.type === 'matched') {
       const units = event.nodes.map((node, unit) => ({ unit, node }))
       keep({ attempt: event.attempt, atMs: event.atMs, outcome: 'asking', units })
-    } else if (told === undefined) continue
+    } else if (current === undefined) continue
     else if (event.type === 'joining') {
-      const joining = event.nodes.map((node, at) => ({ unit: told.units.length + at, node }))
-      keep({ ...told, units: [...told.units, ...joining] })
-    } else if (event.type === 'placed') keep({ ...told, outcome: 'placed' })
+      const joining = event.nodes.map((node, at) => ({ unit: current.units.length + at, node }))
+      keep({ ...current, units: [...current.units, ...joining] })
+    } else if (event.type === 'placed') keep({ ...current, outcome: 'placed' })
     else if (event.type === 'retrying')
-      keep({ ...told, outcome: event.cause === 'checkpoint' ? 'continued' : 'retried', reason: event.reason })
+      keep({ ...current, outcome: event.cause === 'checkpoint' ? 'continued' : 'retried', reason: event.reason })
     else if (event.type === 'checkpointing') leaving = event.sequel && event.reason
     else if (event.type === 'checkpointed' && leaving !== undefined)
-      keep({ ...told, outcome: 'continued', reason: leaving })
-    else if (event.type === 'queued' && told.outcome === 'asking')
-      keep({ ...told, outcome: 'given-up', reason: event.reason })
-    else if ('unit' in event) keep({ ...told, units: told.units.with(event.unit, unitAfter(told, event)) })
+      keep({ ...current, outcome: 'continued', reason: leaving })
+    else if (event.type === 'queued' && current.outcome === 'asking')
+      keep({ ...current, outcome: 'given-up', reason: event.reason })
+    else if ('unit' in event) keep({ ...current, units: current.units.with(event.unit, unitAfter(current, event)) })
   }
   return [...attempts.values()]
 }

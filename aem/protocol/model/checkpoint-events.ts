@@ -58,6 +58,6 @@ export function arrived({ move: _move, ...checkpoints }: Checkpoints): Checkpoin
 }
 
 /** The same where the one that was being made comes to nothing, since what it was to save is over. */
-export function unmade({ making: _making, ...checkpoints }: Checkpoints): Checkpoints {
+export function withoutPending({ making: _making, ...checkpoints }: Checkpoints): Checkpoints {
   return checkpoints
 }

@@ -1,5 +1,5 @@
 import { shape, type PeerId, type Shape } from '../../../overlay/index.ts'
-import { HOLDERS_COUNT_MAX } from './delegation.ts'
+import { REPLICAS_COUNT_MAX } from './delegation.ts'
 
 /** All units of a job as they stood: their sandboxes, with which it can begin anew on any nodes. */
 export interface Checkpoint {
@@ -45,5 +45,5 @@ export interface SavedState {
 
 export const checkpointNumber = shape.integer(1, 9_999_999)
 /** A home, and those who may control its jobs. */
-export const keepers = shape.list(shape.peerId, HOLDERS_COUNT_MAX + 1)
-export const savedState: Shape<SavedState> = shape.record({ checkpoint: checkpointNumber, keepers })
+export const replicas = shape.list(shape.peerId, REPLICAS_COUNT_MAX + 1)
+export const savedState: Shape<SavedState> = shape.record({ checkpoint: checkpointNumber, keepers: replicas })

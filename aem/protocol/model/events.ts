@@ -20,7 +20,7 @@ import {
   type UnitUsage,
 } from '../base/index.ts'
 import { spanShape, type Span } from '../spec/index.ts'
-import { CHECKPOINT_SEQUELS, checkpointNumber, keepers, type CheckpointSequel } from './checkpoints.ts'
+import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, type CheckpointSequel } from './checkpoints.ts'
 
 /**
  * A job is its log. Everything that ever happened to it is an event, numbered from 1 without gaps, on the disk of its controller before
@@ -33,7 +33,7 @@ import { CHECKPOINT_SEQUELS, checkpointNumber, keepers, type CheckpointSequel } 
  *
  * A job that runs may be `resized`. More units come in the same steps as the first: `joining`, then `joined` or `delayed`.
  */
-export type JobEvent = JobHappening & {
+export type JobEvent = JobEventPayload & {
   /** From 1, no gaps. */
   readonly number: number
   /** Unix time in milliseconds as the controller's clock said; for people only. */
@@ -41,7 +41,7 @@ export type JobEvent = JobHappening & {
 }
 
 /** What an event says, before it has its number. */
-export type JobHappening =
+export type JobEventPayload =
   /** The job is accepted. `body` is what the user signed, `statement` the signed whole: what nodes ask to see, and nobody else does. */
   | {
       readonly type: 'submitted'
@@ -265,7 +265,7 @@ const jobEvent = shape.union({
     checkpoint: checkpointNumber,
     unitsCount: shape.integer(1, NODES_MAX),
     bytes: shape.integer(),
-    keepers,
+    keepers: replicas,
   }),
   'checkpoint-failed': shape.record({ ...base, checkpoint: checkpointNumber, reason }),
   resized: shape.record({
@@ -326,6 +326,6 @@ export function parseJobEvent(value: unknown): JobEvent {
  */
 export function publicEvent(event: JobEvent): JobEvent {
   if (event.type !== 'submitted' && event.type !== 'moved') return event
-  const { statement: _statement, ...told } = event
-  return told.type === 'submitted' ? { ...told, body: {} } : told
+  const { statement: _statement, ...visible } = event
+  return visible.type === 'submitted' ? { ...visible, body: {} } : visible
 }

@@ -12,7 +12,7 @@ export {
 export { attemptsOf, type Attempt, type AttemptUnit } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
 export { checkpointNumber, type Checkpoints, type CheckpointSequel, type SavedState } from './checkpoints.ts'
-export { allows, HOLDERS_COUNT_MAX, mandateShape, signMandate, type Mandate } from './delegation.ts'
+export { allows, delegationShape, REPLICAS_COUNT_MAX, signDelegation, type Delegation } from './delegation.ts'
 export {
   ELEMENT_EVENTS_COUNT_MAX,
   FINAL_STATES,
@@ -24,12 +24,12 @@ export {
   type ElementEvent,
   type FinalState,
   type JobEvent,
-  type JobHappening,
+  type JobEventPayload,
   type JobState,
 } from './events.ts'
 export { describeExit } from './exit-text.ts'
 export {
-  isGoingOn,
+  isActive,
   isRunning,
   isUnitOver,
   isUnitWanted,
@@ -43,18 +43,18 @@ export {
 export {
   HOLD_MS_MAX,
   jobWire,
-  newsOf,
   RENEWED_COUNT_MAX,
+  toReportedEvent,
   WAIT_MS_MAX,
   type Claim,
   type JobReply,
   type JobRequest,
   type QueuePlace,
-  type UnitNews,
+  type ReportedEvent,
 } from './messages.ts'
 export { EXIT_CODES, exitCodeOf, isLost, outcomeOf, type Outcome } from './outcome.ts'
-export { isGrowing, isLooking, isUnplaced, lackOf, type Lack } from './shortfall.ts'
-export { absentUnits, lineupOf, ownUnits, readSize, runningUnits, savedUnits, type Size } from './size.ts'
+export { isGrowing, isUnplaced, needsNodes, shortfallOf, type Shortfall } from './shortfall.ts'
+export { absentUnits, ownUnits, peerListOf, readSize, runningUnits, savedUnits, type Size } from './size.ts'
 export { ENDED_BUT_KEPT, STATE_NAMES, type StateNames } from './state-names.ts'
 export {
   orderOf,
@@ -66,14 +66,14 @@ export {
 } from './submission.ts'
 export {
   applyUnitEvent,
+  CONTROLLER_TIMEOUT_REASON,
   hasEnded,
   parseUnitEvent,
-  WAITED_IN_VAIN,
   type Assignment,
   type UnitEvent,
-  type UnitHappening,
+  type UnitEventPayload,
   type UnitStatus,
 } from './unit-log.ts'
-export type { InputFile, Lineup, UnitOrder } from './unit-order.ts'
-export { isTrueRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
+export type { InputFile, PeerList, UnitOrder } from './unit-order.ts'
+export { isAuthenticRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
 export { VerifiedSubmission } from './verified-submission.ts'

@@ -93,17 +93,17 @@ export function isUnitOver(unit: UnitView): boolean {
 
 /** Whether there are processes of it that its owner may stop, or send signals to. */
 export function isRunning(view: JobView): boolean {
-  return isGoingOn(view) && view.units.some(({ state }) => state === 'running')
+  return isActive(view) && view.units.some(({ state }) => state === 'running')
 }
 
 /** Whether the units of a placed job are to run on. */
-export function isGoingOn(view: JobView): boolean {
+export function isActive(view: JobView): boolean {
   return view.placement === 'placed' && !isFinal(view.state) && !view.cancelling && !view.retrying
 }
 
 /** Whether a unit is to run on. */
 export function isUnitWanted(view: JobView, unit: UnitView): boolean {
-  return isGoingOn(view) && !unit.isGivenBack && !isUnitOver(unit)
+  return isActive(view) && !unit.isGivenBack && !isUnitOver(unit)
 }
 
 /** What a job still waits for. An element waits with its array. */
@@ -131,7 +131,7 @@ export interface Resizing {
   /** Absent where it has all units that it is to have. */
   readonly growth?: Growth
   /** The number of the event since which it has the units that it has; absent where it has those that it began with. */
-  readonly lineupNumber?: number
+  readonly peerListNumber?: number
   /** What asked for its last sizes: an answer may be lost, and the same be asked again. */
   readonly resizes?: readonly JobId[]
 }

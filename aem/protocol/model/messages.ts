@@ -14,10 +14,10 @@ import {
   wallMs,
 } from '../base/index.ts'
 import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX } from '../spec/index.ts'
-import { checkpointNumber, keepers } from './checkpoints.ts'
-import { HOLDERS_COUNT_MAX, mandateShape } from './delegation.ts'
+import { checkpointNumber, replicas } from './checkpoints.ts'
+import { REPLICAS_COUNT_MAX, delegationShape } from './delegation.ts'
 import { readSize } from './size.ts'
-import { assignmentFields, laterUnitEvents, lineupFields, type UnitEvent } from './unit-log.ts'
+import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } from './unit-log.ts'
 import { KEPT_COUNT_MAX, usageRecord } from './usage-record.ts'
 
 /**
@@ -41,17 +41,17 @@ export const RENEWED_COUNT_MAX = 1_000
 export const WAIT_MS_MAX = 24 * 3_600_000
 
 /** An event of a unit's log as it travels: the controller knows the order, it made it. */
-export type UnitNews = ReturnType<typeof unitNews>
+export type ReportedEvent = ReturnType<typeof reportedEvent>
 
 const reason = shape.text(REASON_CHARS_MAX)
 
-const unitNews = shape.union({
+const reportedEvent = shape.union({
   confirmed: shape.record({ number: eventNumber, atMs: wallMs }),
   ...laterUnitEvents,
 })
 
 /** The event without its order. */
-export function newsOf(event: UnitEvent): UnitNews {
+export function toReportedEvent(event: UnitEvent): ReportedEvent {
   return event.type === 'confirmed' ? { type: event.type, number: event.number, atMs: event.atMs } : event
 }
 
@@ -78,9 +78,9 @@ const queuePlace = shape.record({
 export type QueuePlace = ReturnType<typeof queuePlace>
 
 /** By what right somebody controls a home's jobs. */
-const right = { epoch: shape.integer(1), mandate: shape.optional(mandateShape) } as const
+const right = { epoch: shape.integer(1), mandate: shape.optional(delegationShape) } as const
 
-const news = shape.list(unitNews, EVENTS_COUNT_MAX)
+const unitEvents = shape.list(reportedEvent, EVENTS_COUNT_MAX)
 
 const need = { cores: shape.integer(1, CORES_MAX), memoryBytes: shape.integer() } as const
 
@@ -130,7 +130,7 @@ const request = shape.union({
    */
   stop: shape.record({ unitId, reason, isOnlyHeld: shape.optional(shape.boolean) }),
   /** To a running unit: which units its job has now, and where. Answered `noted` once its programs can read it, `refused` as long as it only starts. */
-  regroup: shape.record({ unitId, asOf: eventNumber, ...lineupFields }),
+  regroup: shape.record({ unitId, asOf: eventNumber, ...peerListFields }),
   /** A running unit is to stand still, or to go on. Answered `noted` once it does, or has ended; `refused` as long as it only starts. */
   suspend: shape.record({ unitId, isOn: shape.boolean }),
   /** Answered `noted` when its processes have the signal, or `refused` where it does not run. `wish` names what its owner signed: where this arrives twice, the signal is passed on once. */
@@ -139,7 +139,7 @@ const request = shape.union({
    * The sandbox of a unit that runs, or has ended, is to be saved with these nodes, for the unit that will have this index. Answered `saving`, and `saved` where it is asked again once most of
    * them have it; `refused` where it could not be.
    */
-  save: shape.record({ unitId, checkpoint: checkpointNumber, place: unitIndex, keepers }),
+  save: shape.record({ unitId, checkpoint: checkpointNumber, place: unitIndex, keepers: replicas }),
   /** Answered `events`, or `UNIT_NOT_FOUND`. */
   'unit-events': shape.record({ unitId, from: eventNumber }),
   /** To who controls the home's jobs. Answered `noted` when it is in the job's log, or `given-up`: the unit is to end; and when `record`, which one that has
@@ -147,13 +147,13 @@ const request = shape.union({
   'unit-report': shape.record({
     unitId,
     home: shape.optional(shape.peerId),
-    events: news,
+    events: unitEvents,
     record: shape.optional(usageRecord),
   }),
   /** To who controls the home's jobs: what a running unit has used so far. Answered `noted`; where no answer comes, it is not sent again. */
   'unit-sample': shape.record({ unitId, home: shape.peerId, usage: unitUsage }),
   /** To those who may control the home's jobs later, by who does. Answered `noted` when the records are on the disk. */
-  'keep-usage': shape.record({ mandate: mandateShape, records: shape.list(usageRecord, KEPT_COUNT_MAX) }),
+  'keep-usage': shape.record({ mandate: delegationShape, records: shape.list(usageRecord, KEPT_COUNT_MAX) }),
   /**
    * To who controls the home's jobs: a program of a unit has sent an event. Answered `noted` when it is in the job's log, or `refused`. `wish` is its own: where this
    * arrives twice, the event is one.
@@ -189,9 +189,9 @@ const reply = shape.union({
   /** As it was asked for, or the first time after that, and why; without a time never. */
   'free-from': shape.record({ atMs: shape.optional(wallMs), reason: shape.optional(reason) }),
   'given-up': shape.record({ reason }),
-  events: shape.record({ events: news }),
+  events: shape.record({ events: unitEvents }),
   controls: shape.record(right),
-  holders: shape.record({ holders: shape.list(shape.peerId, HOLDERS_COUNT_MAX) }),
+  holders: shape.record({ holders: shape.list(shape.peerId, REPLICAS_COUNT_MAX) }),
   /** All but `unwanted`, which are to end. */
   renewed: shape.record({ unwanted: shape.list(unitId, RENEWED_COUNT_MAX) }),
 })

@@ -40,11 +40,11 @@ export function outcomeOf(view: JobView): Outcome {
     return { state: 'cancelled', exitCode: failedCode || EXIT_CODES.cancelled, reason: view.cancelling.reason }
   if (!failed) return { state: 'done', exitCode: 0, reason: 'every unit exited with 0' }
   const lost = units.find(isLost)
-  const told = lost ?? failed
+  const culprit = lost ?? failed
   return {
     state: lost ? 'lost' : failed.exit?.kind === 'timeout' ? 'timeout' : 'failed',
     exitCode: failedCode,
-    reason: `unit ${told.index}: ${told.reason}`,
+    reason: `unit ${culprit.index}: ${culprit.reason}`,
   }
 }
 

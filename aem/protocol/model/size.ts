@@ -2,7 +2,7 @@ import { shape } from '../../../overlay/index.ts'
 import { NODES_MAX, unitIdOf, unitIndex } from '../base/index.ts'
 import type { JobEvent } from './events.ts'
 import type { Growth, JobView, UnitView } from './job-view.ts'
-import type { Lineup } from './unit-order.ts'
+import type { PeerList } from './unit-order.ts'
 
 export type SizeEvent = Extract<JobEvent, { readonly type: 'resized' | 'joining' | 'joined' | 'moved' | 'delayed' }>
 
@@ -25,7 +25,7 @@ export function sizeAfter(view: JobView, event: SizeEvent): JobView {
         units,
         size: runningUnits({ units }).length + event.missing,
         ...growthTo(event.missing, growth, event.atMs),
-        ...(event.units.length > 0 && { lineupNumber: event.number }),
+        ...(event.units.length > 0 && { peerListNumber: event.number }),
         resizes: [...(view.resizes ?? []), event.wish].slice(-RESIZES_KEPT_MAX),
       }
     }
@@ -36,7 +36,7 @@ export function sizeAfter(view: JobView, event: SizeEvent): JobView {
       return {
         ...sized,
         units: view.units.map((unit) => (unit.state === 'waiting' ? joinedUnit(unit, event) : unit)),
-        lineupNumber: event.number,
+        peerListNumber: event.number,
         ...(growth && count > 0 && { growth: { ...growth, count } }),
       }
     }
@@ -46,7 +46,7 @@ export function sizeAfter(view: JobView, event: SizeEvent): JobView {
         units: view.units.map((unit) =>
           event.units.includes(unit.index) ? joinedUnit(unit, event) : { ...unit, isGivenBack: true },
         ),
-        lineupNumber: event.number,
+        peerListNumber: event.number,
       }
     case 'delayed':
       return {
@@ -61,7 +61,7 @@ export function sizeAfter(view: JobView, event: SizeEvent): JobView {
  * With how many units a job begins anew, and how many are to join it then: no more start together than were submitted to do so, since nobody knows whether the grid ever
  * has room for all at once.
  */
-export function sizeAnew(view: JobView, atMs: number): { readonly count: number; readonly growth?: Growth } {
+export function sizeForRetry(view: JobView, atMs: number): { readonly count: number; readonly growth?: Growth } {
   const { size, growth, description, units } = view
   if (size === undefined) return { count: units.length }
   const count = Math.min(size, description.nodes)
@@ -90,10 +90,10 @@ export function runningUnits(view: Pick<JobView, 'units'>): readonly UnitView[] 
 }
 
 /** Which units a running job has, and where; undefined where these are those that its attempt began with, who know each other. */
-export function lineupOf({ units, lineupNumber }: JobView): Lineup | undefined {
-  if (lineupNumber === undefined) return undefined
+export function peerListOf({ units, peerListNumber }: JobView): PeerList | undefined {
+  if (peerListNumber === undefined) return undefined
   const absent = units.filter(({ isGivenBack, state }) => isGivenBack || state === 'waiting').map(({ index }) => index)
-  return { asOf: lineupNumber, peers: units.map(({ node }) => node!), absent }
+  return { asOf: peerListNumber, peers: units.map(({ node }) => node!), absent }
 }
 
 /** Those of the others, by index. */

@@ -13,7 +13,7 @@ import {
   elementCountOf,
   hasElement,
   malformedJob,
-  promisedBytes,
+  allocatedBytes,
   readDescription,
   sandboxFileOf,
   spanOf,
@@ -93,8 +93,8 @@ export function readSubmission(value: unknown): Submission {
 /** What one unit is to run: a function of what the user signed and of where the controller put the units. */
 export function orderOf(submission: Submission, owner: string, assignment: Assignment): UnitOrder {
   const { description, inputs, loans } = submission
-  const { jobId, attempt, index, peers, absent, controller, holders, leaseMs, saved } = assignment
-  const memoryBytes = promisedBytes(description)
+  const { jobId, attempt, index, peers, absent, controller, holders: replicas, leaseMs, saved } = assignment
+  const memoryBytes = allocatedBytes(description)
   const array = elementOf(description, jobId)
   const unitId = unitIdOf(jobId, attempt, index)
   const { to } = description.stage
@@ -123,7 +123,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(loans && { loans }),
     ...(description.workdir !== undefined && { workdir: description.workdir }),
     controller,
-    ...(holders && { holders }),
+    ...(replicas && { holders: replicas }),
     owner,
     peers,
     ...(absent && { absent }),

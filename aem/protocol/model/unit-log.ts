@@ -15,21 +15,21 @@ import {
   type UnitExit,
 } from '../base/index.ts'
 import { savedState, type SavedState } from './checkpoints.ts'
-import { HOLDERS_COUNT_MAX } from './delegation.ts'
+import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { unitOrder, type UnitOrder } from './unit-order.ts'
 
 /**
  * What a node knows of a unit is a numbered log too, on its disk before it acts: `confirmed` (its cores are promised until the controller
  * says start or let go), `starting` (from here on it counts as run), then how it ended. The controller reads it from its cursor.
  */
-export type UnitEvent = UnitHappening & {
+export type UnitEvent = UnitEventPayload & {
   /** From 1, no gaps. */
   readonly number: number
   /** Unix time in milliseconds as the node's clock said; for people only. */
   readonly atMs: number
 }
 
-export type UnitHappening =
+export type UnitEventPayload =
   | { readonly type: 'confirmed'; readonly order: UnitOrder }
   /** It will be started, or was: a restart in between never starts it twice. */
   | { readonly type: 'starting' }
@@ -67,7 +67,7 @@ export interface Assignment {
   readonly saved?: SavedState
 }
 
-export const lineupFields = {
+export const peerListFields = {
   peers: shape.list(shape.peerId, NODES_MAX),
   absent: shape.optional(shape.list(unitIndex, NODES_MAX)),
 } as const
@@ -76,9 +76,9 @@ export const assignmentFields = {
   jobId: placedJobId,
   attempt: attemptNumber,
   index: unitIndex,
-  ...lineupFields,
+  ...peerListFields,
   controller: shape.peerId,
-  holders: shape.optional(shape.list(shape.peerId, HOLDERS_COUNT_MAX)),
+  holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
   statement,
   modified: shape.optional(statement),
   leaseMs: shape.optional(leaseMs),
@@ -120,7 +120,7 @@ export interface UnitStatus {
 }
 
 /** Why a node releases a unit by itself. Controllers know it by these very words, also those of other versions. */
-export const WAITED_IN_VAIN = 'its controller has not answered for an hour'
+export const CONTROLLER_TIMEOUT_REASON = 'its controller has not answered for an hour'
 
 /** The status after one more event; events arrive in order. */
 export function applyUnitEvent(status: UnitStatus | undefined, event: UnitEvent): UnitStatus {

@@ -39,7 +39,7 @@ import {
   type UnitLimits,
 } from '../spec/index.ts'
 import { savedState, type SavedState } from './checkpoints.ts'
-import { HOLDERS_COUNT_MAX } from './delegation.ts'
+import { REPLICAS_COUNT_MAX } from './delegation.ts'
 
 /** All that is needed to run one unit. It follows from what the user signed, not from what a controller says. */
 export interface UnitOrder {
@@ -115,7 +115,7 @@ export interface InputFile {
 }
 
 /** Which units a job has, and where, as of an event of its log. */
-export interface Lineup extends Pick<UnitOrder, 'peers' | 'absent'> {
+export interface PeerList extends Pick<UnitOrder, 'peers' | 'absent'> {
   readonly asOf: number
 }
 
@@ -170,7 +170,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   loans: shape.optional(shape.list(lentVolumeShape, VOLUMES_COUNT_MAX)),
   workdir: shape.optional(path),
   controller: shape.peerId,
-  holders: shape.optional(shape.list(shape.peerId, HOLDERS_COUNT_MAX)),
+  holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
   owner: shape.peerId,
   peers: shape.list(shape.peerId, NODES_MAX),
   absent: shape.optional(shape.list(unitIndex, NODES_MAX)),

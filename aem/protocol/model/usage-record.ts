@@ -46,14 +46,14 @@ export function recordOf(
     log.find((event) => event.type === type) as Extract<UnitEvent, { type: Type }> | undefined
   const exited = find('exited')
   if (!exited || order.reserved) return undefined
-  const { unitId: id, name, owner, controller: home, cores, memoryBytes } = order
+  const { unitId: id, name, owner, controller: origin, cores, memoryBytes } = order
   const signed = signedFields(
     {
       unitId: id,
       name,
       owner,
       node: self,
-      home,
+      home: origin,
       cores,
       memoryBytes,
       startedAtMs: find('started')?.atMs ?? exited.atMs,
@@ -67,7 +67,7 @@ export function recordOf(
 }
 
 /** Whether the node that it names has said so. */
-export function isTrueRecord(record: UsageRecord, crypto: Pick<Crypto, 'verify'>): boolean {
+export function isAuthenticRecord(record: UsageRecord, crypto: Pick<Crypto, 'verify'>): boolean {
   const signed = signedFields(record, 'record') as Plain
   return crypto.verify(record.node, CONTEXT, signed, record.signature)
 }

@@ -1,5 +1,5 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
-import { VACANCY_MS } from '../base/index.ts'
+import { CANDIDATE_TTL_MS } from '../base/index.ts'
 
 /** Kinds of jobs of which it is remembered where they fit; the oldest is forgotten first. */
 const KINDS_COUNT_MAX = 64
@@ -18,7 +18,7 @@ interface Found {
  * mostly want the same (HTCondor's autoclusters). It is only a guess whom to ask: whether a node has room is what it says itself when it confirms. Where
  * none had room, that is shared too, and so are the busy nodes in whose queues they wait.
  */
-export class Vacancies {
+export class CandidateCache {
   readonly #clock: Pick<Runtime, 'nowMs'>
   readonly #found = new Map<string, Found>()
   /** How many jobs are asking each at this moment. */
@@ -59,8 +59,8 @@ export class Vacancies {
   #recent(where: string): Found | undefined {
     const found = this.#found.get(where)
     const ageMs = this.#clock.nowMs - (found?.atMs ?? -Infinity)
-    if (!found || ageMs >= VACANCY_MS) return undefined
-    if (ageMs < VACANCY_MS / 2 || found.isRenewed) return found
+    if (!found || ageMs >= CANDIDATE_TTL_MS) return undefined
+    if (ageMs < CANDIDATE_TTL_MS / 2 || found.isRenewed) return found
     found.isRenewed = true
     return undefined
   }

@@ -1,7 +1,7 @@
 import { parseExpression, rankOf, referencedNames, type PeerId, type Runtime } from '../../../overlay/index.ts'
 import { INPUT_PLACES_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts'
-import type { JobRecord } from '../log/index.ts'
-import type { FindAnswer, InputBytes, JobInputs, JobWorld } from '../ports/index.ts'
+import type { ControlledJob } from '../log/index.ts'
+import type { FindAnswer, InputBytes, JobInputs, JobContext } from '../ports/index.ts'
 import { volumeInputsOf } from '../spec/index.ts'
 
 /** What `rank` calls it. */
@@ -17,25 +17,25 @@ const NOTHING: InputBytes = new Map()
  * Has jobs go where their input is, and input where its jobs wait. That is a hint: it is asked for once for a job, while nodes are looked for, and a job whose volume does not answer at
  * once is placed as any other.
  */
-export class InputPlaces {
-  readonly #world: JobWorld
+export class InputLocality {
+  readonly #context: JobContext
   readonly #inputs: JobInputs | undefined
   readonly #known = new Map<JobId, Promise<InputBytes>>()
   readonly #bringing = new Set<JobId>()
-  readonly #brought = new WeakSet<JobRecord>()
+  readonly #brought = new WeakSet<ControlledJob>()
 
-  constructor(world: JobWorld, inputs: JobInputs | undefined) {
-    this.#world = world
+  constructor(context: JobContext, inputs: JobInputs | undefined) {
+    this.#context = context
     this.#inputs = inputs
   }
 
-  async of({ id, view, statement }: JobRecord): Promise<InputBytes> {
+  async of({ id, view, statement }: ControlledJob): Promise<InputBytes> {
     if (!this.#inputs || volumeInputsOf(view.description).length === 0) return NOTHING
     const submitted = submittedIdOf(id)
     const known = this.#known.get(submitted) ?? this.#inputs.find(statement).catch(() => NOTHING)
     this.#known.set(submitted, known)
     if (this.#known.size > KNOWN_COUNT_MAX) this.#known.delete(this.#known.keys().next().value!)
-    const late = this.#world.sleep(INPUT_PLACES_MS_MAX).then(
+    const late = this.#context.sleep(INPUT_PLACES_MS_MAX).then(
       () => NOTHING,
       () => NOTHING,
     )
@@ -43,7 +43,7 @@ export class InputPlaces {
   }
 
   /** Once for a job; it never fails, and nobody waits for it. */
-  async bring(job: JobRecord, nodes: readonly PeerId[]): Promise<void> {
+  async bring(job: ControlledJob, nodes: readonly PeerId[]): Promise<void> {
     const submitted = submittedIdOf(job.id)
     if (!this.#inputs || volumeInputsOf(job.view.description).length === 0 || this.#brought.has(job)) return
     if (this.#bringing.has(submitted) || this.#bringing.size === BRINGING_COUNT_MAX) return

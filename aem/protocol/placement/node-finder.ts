@@ -1,23 +1,30 @@
 import { shuffle, type PeerId } from '../../../overlay/index.ts'
 import { AVOID_MS, FIND_MS } from '../base/index.ts'
-import type { JobRecord } from '../log/index.ts'
-import { lackOf } from '../model/index.ts'
-import { isStopping, reasonOf, type FindAnswer, type JobInputs, type JobWorld, type Tenure } from '../ports/index.ts'
+import type { ControlledJob } from '../log/index.ts'
+import { shortfallOf } from '../model/index.ts'
+import {
+  isStopping,
+  reasonOf,
+  type FindAnswer,
+  type JobInputs,
+  type JobContext,
+  type Leadership,
+} from '../ports/index.ts'
 import { arranged, unarrangedText, volumeInputsOf, type JobDescription } from '../spec/index.ts'
-import { Vacancies } from './candidate-cache.ts'
-import { InputPlaces, nearestFirst, ranksByInput } from './input-locality.ts'
-import type { BadNodes } from './node-blocklist.ts'
+import { CandidateCache } from './candidate-cache.ts'
+import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
+import type { NodeBlocklist } from './node-blocklist.ts'
 import {
   asksForLive,
   asksSensors,
   largeEnough,
   preemptingFirst,
   shortageOf,
-  takersOf,
+  eligibleWhere,
   takesAnyNode,
   whereOf,
 } from './node-query.ts'
-import type { QueuePlaces } from './remote-queues.ts'
+import type { RemoteQueues } from './remote-queues.ts'
 import { placedAmong, ReservedNodes, type Found, type ReservedNodesPorts } from './reserved-nodes.ts'
 
 /** Nodes asked for beyond those needed, to stand in where one refuses. */
@@ -32,56 +39,56 @@ const CHOSEN_COUNT = 50
 const NAMESAKES_COUNT_MAX = 16
 
 export interface PlacerPorts extends ReservedNodesPorts {
-  readonly badNodes: Pick<BadNodes, 'avoided'>
+  readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
 
 /** Finds and orders candidate nodes for a job. It allocates nothing. */
 export class NodeFinder {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: PlacerPorts
-  readonly #tenure: Tenure
-  readonly #queues: QueuePlaces
+  readonly #leadership: Leadership
+  readonly #queues: RemoteQueues
   readonly reserved: ReservedNodes
-  readonly inputs: InputPlaces
-  readonly vacancies: Vacancies
+  readonly inputs: InputLocality
+  readonly candidates: CandidateCache
   /** Nodes that would not confirm a job, for reasons that stay, and until when they are not asked again. */
-  readonly #avoided = new WeakMap<JobRecord, Map<PeerId, number>>()
+  readonly #avoided = new WeakMap<ControlledJob, Map<PeerId, number>>()
 
-  constructor(world: JobWorld, ports: PlacerPorts, tenure: Tenure, queues: QueuePlaces) {
-    this.#world = world
+  constructor(context: JobContext, ports: PlacerPorts, leadership: Leadership, queues: RemoteQueues) {
+    this.#context = context
     this.#ports = ports
-    this.#tenure = tenure
+    this.#leadership = leadership
     this.#queues = queues
-    this.reserved = new ReservedNodes(world, ports)
-    this.inputs = new InputPlaces(world, ports.inputs)
-    this.vacancies = new Vacancies(world.runtime)
+    this.reserved = new ReservedNodes(context, ports)
+    this.inputs = new InputLocality(context, ports.inputs)
+    this.candidates = new CandidateCache(context.runtime)
   }
 
-  async findFor(job: JobRecord): Promise<Found> {
+  async findFor(job: ControlledJob): Promise<Found> {
     const { attached, reserve, reservation } = job.view.description
-    if (attached) return [this.#tenure.home]
+    if (attached) return [this.#leadership.origin]
     if (reserve) return this.reserved.free(job)
     return reservation === undefined ? this.#find(job) : this.reserved.within(job)
   }
 
   /** Why another of its kind has just found no room. Only a job that has just come goes by that: one that waits is woken when there may be some. */
-  knownShortage({ view }: JobRecord): string | undefined {
+  knownShortage({ view }: ControlledJob): string | undefined {
     return view.state === 'submitted' && takesAnyNode(view)
-      ? this.vacancies.shortage(whereOf(view.description))
+      ? this.candidates.shortage(whereOf(view.description))
       : undefined
   }
 
   /** Enough nodes, best first; or why there are not. */
-  async #find(job: JobRecord): Promise<readonly PeerId[] | string> {
+  async #find(job: ControlledJob): Promise<readonly PeerId[] | string> {
     const { description } = job.view
     const { rank, arrangement } = description
-    const { count, countMin, taken } = lackOf(job.view)
-    const { nodes, badNodes } = this.#ports
+    const { count, countMin, taken } = shortfallOf(job.view)
+    const { nodes, blocklist } = this.#ports
     const unwilling = this.#avoidedBy(job)
     const unfit = new Set([...taken, ...unwilling])
     const { from: left = [], to } = job.view.checkpoints?.move ?? {}
-    const bad = new Set([...badNodes.avoided.keys(), ...left])
+    const bad = new Set([...blocklist.avoided.keys(), ...left])
     const isChosen = arrangement !== undefined || ranksByInput(rank)
     const isParticular = rank !== undefined || volumeInputsOf(description).length > 0
     const spareCount = isChosen ? ARRANGED_COUNT : isParticular ? CHOSEN_COUNT : SPARE_COUNT
@@ -91,18 +98,22 @@ export class NodeFinder {
       const except = new Set([...unfit, ...bad])
       let answer = await nodes.find(query, { timeoutMs: FIND_MS, except })
       // Better a node where others have failed, or that it was to leave, than none; but not while a better one is only busy.
-      if (bad.size > 0 && answer.candidates.length < countMin && !(await this.#areThere(description, countMin, except)))
+      if (
+        bad.size > 0 &&
+        answer.candidates.length < countMin &&
+        !(await this.#hasEnoughNodes(description, countMin, except))
+      )
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
       const counts = { takenCount: taken.size, unwillingCount: unwilling.size, badCount: bad.size }
       const shortage = answer.candidates.length < countMin ? shortageOf(count, answer, counts) : undefined
       if (takesAnyNode(job.view) && !asksForLive(description) && unwilling.size === 0)
-        this.vacancies.note(
+        this.candidates.note(
           query.where,
           answer.candidates.map(({ id }) => id),
           shortage,
         )
       if (shortage !== undefined) return shortage
-      const candidates = nearestFirst(answer.candidates, await input, { rank, runtime: this.#world.runtime })
+      const candidates = nearestFirst(answer.candidates, await input, { rank, runtime: this.#context.runtime })
       const found = this.#arranged(job, candidates, count).map(({ id }) => id)
       if (found.length < countMin) {
         const free = `${count} nodes wanted, ${answer.candidates.length} free that match`
@@ -117,17 +128,17 @@ export class NodeFinder {
   }
 
   /** Nodes that match, with room or without, in the order in which it had better wait there. */
-  async findBusy(job: JobRecord, { wasTried }: { readonly wasTried: boolean }): Promise<readonly PeerId[]> {
+  async findBusy(job: ControlledJob, { wasTried }: { readonly wasTried: boolean }): Promise<readonly PeerId[]> {
     const { description, checkpoints } = job.view
     const { rank, arrangement } = description
-    const { countMin: count, taken } = lackOf(job.view)
-    const { rng } = this.#world.runtime
-    const where = takersOf(description)
+    const { countMin: count, taken } = shortfallOf(job.view)
+    const { rng } = this.#context.runtime
+    const where = eligibleWhere(description)
     const sized = largeEnough(where, description)
     const unfit = new Set([...taken, ...this.#avoidedBy(job), ...(checkpoints?.move?.from ?? [])])
-    const except = new Set([...unfit, ...this.#ports.badNodes.avoided.keys()])
+    const except = new Set([...unfit, ...this.#ports.blocklist.avoided.keys()])
     const isLikeOthers = takesAnyNode(job.view) && !wasTried
-    const known = isLikeOthers ? this.vacancies.nodes(sized).filter((node) => !except.has(node)) : []
+    const known = isLikeOthers ? this.candidates.nodes(sized).filter((node) => !except.has(node)) : []
     if (known.length > 0) return shuffle(known, rng)
     const query = {
       count: count + (arrangement ? ARRANGED_COUNT : DRAWN_COUNT),
@@ -143,23 +154,23 @@ export class NodeFinder {
     const inOrder = preemptingFirst(rank === undefined ? shuffle([...candidates], rng) : candidates, description)
     // What was kept for it where it stands would be lost.
     const places = this.#queues.get(job)
-    const standingFirst = inOrder.toSorted((one, other) => Number(places.has(other.id)) - Number(places.has(one.id)))
-    const nodes = this.#arranged(job, standingFirst, count).map(({ id }) => id)
-    if (isLikeOthers) this.vacancies.note(sized, nodes)
+    const queuedFirst = inOrder.toSorted((one, other) => Number(places.has(other.id)) - Number(places.has(one.id)))
+    const nodes = this.#arranged(job, queuedFirst, count).map(({ id }) => id)
+    if (isLikeOthers) this.candidates.note(sized, nodes)
     return nodes
   }
 
   /** Whether so many nodes could run its units, now or when they have room. */
-  async #areThere(description: JobDescription, count: number, except: ReadonlySet<PeerId>): Promise<boolean> {
-    const query = { where: largeEnough(takersOf(description), description), count }
+  async #hasEnoughNodes(description: JobDescription, count: number, except: ReadonlySet<PeerId>): Promise<boolean> {
+    const query = { where: largeEnough(eligibleWhere(description), description), count }
     return (await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })).candidates.length >= count
   }
 
   /** Nodes for a job in the order in which it had better take them; too few where they cannot lie as it asks. */
-  #arranged(job: JobRecord, candidates: FindAnswer['candidates'], count: number): FindAnswer['candidates'] {
+  #arranged(job: ControlledJob, candidates: FindAnswer['candidates'], count: number): FindAnswer['candidates'] {
     const { arrangement } = job.view.description
     if (!arrangement) return candidates
-    const beside = placedAmong(this.#ports.nodes, lackOf(job.view).taken)
+    const beside = placedAmong(this.#ports.nodes, shortfallOf(job.view).taken)
     // It may have given back so many units that its bound is beyond it.
     const placesMin = Math.min(arrangement.placesMin ?? 0, beside.length + count)
     return arranged(candidates, count, { ...arrangement, ...(placesMin > 0 && { placesMin }) }, beside)
@@ -174,17 +185,17 @@ export class NodeFinder {
     return candidates.some(({ id }) => id === node)
   }
 
-  avoid(job: JobRecord, node: PeerId): void {
+  avoid(job: ControlledJob, node: PeerId): void {
     const avoided = this.#avoided.get(job) ?? new Map<PeerId, number>()
-    this.#avoided.set(job, avoided.set(node, this.#world.runtime.nowMs + AVOID_MS))
+    this.#avoided.set(job, avoided.set(node, this.#context.runtime.nowMs + AVOID_MS))
   }
 
-  isAvoided(job: JobRecord, node: PeerId): boolean {
-    return this.#ports.badNodes.avoided.has(node) || this.#avoidedBy(job).has(node)
+  isAvoided(job: ControlledJob, node: PeerId): boolean {
+    return this.#ports.blocklist.avoided.has(node) || this.#avoidedBy(job).has(node)
   }
 
-  #avoidedBy(job: JobRecord): ReadonlySet<PeerId> {
-    const { nowMs } = this.#world.runtime
+  #avoidedBy(job: ControlledJob): ReadonlySet<PeerId> {
+    const { nowMs } = this.#context.runtime
     const avoided = [...(this.#avoided.get(job) ?? [])].filter(([, untilMs]) => untilMs > nowMs)
     return new Set(avoided.map(([node]) => node))
   }

@@ -2,25 +2,25 @@ import { attributeOf } from '../../../overlay/index.ts'
 import type { JobView } from '../model/index.ts'
 import type { FindAnswer } from '../ports/index.ts'
 import { UNLIMITED_MS } from '../scheduling/index.ts'
-import { promisedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../spec/index.ts'
+import { allocatedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../spec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
 
 /** The user's expression and what a unit needs free. The line break ends a comment that the expression may end with. */
 export function whereOf(description: JobDescription): string {
-  const memoryBytes = promisedBytes(description)
-  const room = `FreeCores >= ${description.cores}${memoryBytes > 0 ? ` && FreeMemory >= ${memoryBytes}` : ''}`
+  const memoryBytes = allocatedBytes(description)
+  const hold = `FreeCores >= ${description.cores}${memoryBytes > 0 ? ` && FreeMemory >= ${memoryBytes}` : ''}`
   const seconds = Math.ceil((description.limits.timeMs ?? UNLIMITED_MS) / 1_000)
-  return `(${requirementOf(description)}\n) && ${room} && (FreeTime >= ${seconds}) =!= false`
+  return `(${requirementOf(description)}\n) && ${hold} && (FreeTime >= ${seconds}) =!= false`
 }
 
 /** Nodes that match and take units, with room or without. */
-export function takersOf(description: JobDescription): string {
+export function eligibleWhere(description: JobDescription): string {
   return `(${requirementOf(description)}\n) && Production =!= false`
 }
 
 /** Those of them that are not known to be too small for a unit. */
 export function largeEnough(where: string, description: JobDescription): string {
-  const [{ cores }, memoryBytes] = [description, promisedBytes(description)]
+  const [{ cores }, memoryBytes] = [description, allocatedBytes(description)]
   const sizes = [cores > 1 && `Cores >= ${cores}`, memoryBytes > 0 && `Memory >= ${memoryBytes}`]
   return [where, ...sizes.filter(Boolean).map((size) => `(${size}) =!= false`)].join(' && ')
 }
@@ -28,7 +28,9 @@ export function largeEnough(where: string, description: JobDescription): string 
 /** Whether it is the first attempt of a single unit, to which one node that matches is as good as another. */
 export function takesAnyNode({ attempt, units, description }: JobView): boolean {
   const { rank, arrangement, attached, reserve, reservation } = description
-  const isParticular = [rank, arrangement, attached, reserve, reservation].some((wish) => wish !== undefined)
+  const isParticular = [rank, arrangement, attached, reserve, reservation].some(
+    (constraint) => constraint !== undefined,
+  )
   return attempt === 0 && units.length === 1 && !isParticular && volumeInputsOf(description).length === 0
 }
 

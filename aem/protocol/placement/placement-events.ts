@@ -3,15 +3,15 @@ import { shorten } from '../base/index.ts'
 import {
   EXIT_CODES,
   isFinal,
-  isGoingOn,
+  isActive,
   isGrowing,
   outcomeOf,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
 } from '../model/index.ts'
 
 /** Units that are given nodes together: those of this attempt from this index on. */
-export interface Party {
+export interface PlacementGroup {
   readonly attempt: number
   readonly first: number
   /** Of a reservation that is to have another time. */
@@ -28,7 +28,7 @@ export interface Confirmed {
 }
 
 /** The end of an attempt that all its nodes were asked to confirm. */
-export function decided(view: JobView, confirmed: Confirmed): JobHappening | undefined {
+export function decided(view: JobView, confirmed: Confirmed): JobEventPayload | undefined {
   if (view.placement !== 'matched') return undefined
   if (view.cancelling) return { type: 'ended', ...outcomeOf(view) }
   if (confirmed.reason !== undefined) return { type: 'queued', reason: shorten(confirmed.reason) }
@@ -36,14 +36,14 @@ export function decided(view: JobView, confirmed: Confirmed): JobHappening | und
 }
 
 /** The same where units were to join a job that runs: who has confirmed does, if it is still wanted and others of the job still run. */
-export function joined(view: JobView, { attempt }: Party, confirmed: Confirmed): JobHappening | undefined {
+export function joined(view: JobView, { attempt }: PlacementGroup, confirmed: Confirmed): JobEventPayload | undefined {
   const units = confirmed.units.slice(0, isGrowing(view) ? view.growth!.count : 0)
   if (units.length > 0) return { type: 'joined', attempt, units, ...leasesOf({ ...confirmed, units }) }
   return { type: 'delayed', reason: shorten(confirmed.reason ?? 'no more units are wanted') }
 }
 
 /** A reservation that cannot be had, or a job that was to run in one that is over. */
-export function rejected(view: JobView, reason: string): JobHappening | undefined {
+export function rejected(view: JobView, reason: string): JobEventPayload | undefined {
   if (view.placement !== 'none' || view.cancelling || isFinal(view.state)) return undefined
   return { type: 'ended', state: 'cancelled', exitCode: EXIT_CODES.neverStarted, reason }
 }
@@ -51,11 +51,11 @@ export function rejected(view: JobView, reason: string): JobHappening | undefine
 /** A reservation has its new time once all of its nodes have confirmed that, and none was lost meanwhile. */
 export function moved(
   view: JobView,
-  { first, modification }: Party,
+  { first, modification }: PlacementGroup,
   reason: string | undefined,
-): JobHappening | undefined {
+): JobEventPayload | undefined {
   const units = view.units.slice(first).filter(({ state }) => state === 'waiting')
-  if (!isGoingOn(view) || units.length === 0) return undefined
+  if (!isActive(view) || units.length === 0) return undefined
   if (reason !== undefined) return { type: 'delayed', reason: shorten(reason) }
   return { type: 'moved', units: units.map(({ index }) => index), ...modification! }
 }

@@ -1,13 +1,13 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Modification } from '../actions/index.ts'
 import { LEASE_MS, NODES_MAX, unitIdOf, type UnitId } from '../base/index.ts'
-import type { Decision, JobRecord } from '../log/index.ts'
-import { isGoingOn, isGrowing, lackOf, type QueuePlace } from '../model/index.ts'
-import { isStopping, surely, type JobWorld, type Tenure } from '../ports/index.ts'
+import type { Decision, ControlledJob } from '../log/index.ts'
+import { isActive, isGrowing, shortfallOf, type QueuePlace } from '../model/index.ts'
+import { isStopping, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import { NodeFinder, type PlacerPorts } from './node-finder.ts'
 import { asksForLive, takesAnyNode, whereOf } from './node-query.ts'
-import { decided, joined, moved, rejected, type Party } from './placement-events.ts'
-import { QueuePlaces } from './remote-queues.ts'
+import { decided, joined, moved, rejected, type PlacementGroup } from './placement-events.ts'
+import { RemoteQueues } from './remote-queues.ts'
 import { isFound } from './reserved-nodes.ts'
 import { ONLY_HELD, WorkerClient } from './worker-client.ts'
 
@@ -26,30 +26,30 @@ import { ONLY_HELD, WorkerClient } from './worker-client.ts'
  * With one participant there is nothing to agree on: a job of a single unit is held and confirmed by one request, and written down once.
  */
 export class Placer {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: PlacerPorts
-  readonly #tenure: Tenure
+  readonly #leadership: Leadership
   readonly #finder: NodeFinder
   readonly #workers: WorkerClient
-  readonly #queues: QueuePlaces
+  readonly #queues: RemoteQueues
   /** Of jobs of one unit: the attempt that comes next at the earliest, the one that is being made, and the node that may have confirmed that already. */
-  readonly #alone = new WeakMap<JobRecord, { next: number; readonly attempt: number; node: PeerId | undefined }>()
+  readonly #singles = new WeakMap<ControlledJob, { next: number; readonly attempt: number; node: PeerId | undefined }>()
 
-  constructor(world: JobWorld, ports: PlacerPorts, tenure: Tenure, { leaseMs = LEASE_MS } = {}) {
-    this.#world = world
+  constructor(context: JobContext, ports: PlacerPorts, leadership: Leadership, { leaseMs = LEASE_MS } = {}) {
+    this.#context = context
     this.#ports = ports
-    this.#tenure = tenure
-    this.#queues = new QueuePlaces(world)
-    this.#finder = new NodeFinder(world, ports, tenure, this.#queues)
-    this.#workers = new WorkerClient(world, tenure, this.#finder, leaseMs)
+    this.#leadership = leadership
+    this.#queues = new RemoteQueues(context)
+    this.#finder = new NodeFinder(context, ports, leadership, this.#queues)
+    this.#workers = new WorkerClient(context, leadership, this.#finder, leaseMs)
   }
 
   /** One attempt. Afterwards the job is placed or ended, or has more units, or the result says why it has to wait. */
-  async attempt(job: JobRecord): Promise<string | undefined> {
+  async attempt(job: ControlledJob): Promise<string | undefined> {
     const offers = this.#queues.offersTo(job)
     if (offers.length === 0) {
       const shortage = this.#finder.knownShortage(job)
-      if (shortage !== undefined || (await this.#placeAtVacancy(job))) return shortage
+      if (shortage !== undefined || (await this.#placeFromCache(job))) return shortage
     }
     const found = offers.length > 0 ? offers : await this.#finder.findFor(job)
     if (typeof found === 'string') return found
@@ -61,18 +61,18 @@ export class Placer {
     const reason = await (before === 'placed'
       ? this.#addAt(job, found)
       : units.length === 1 && !reserved
-        ? this.#placeAlone(job, found)
+        ? this.#placeSingle(job, found)
         : this.#placeAt(job, found))
     if (before === 'placed' || job.view.placement !== 'placed') this.#queues.lose(job, offers)
     return reason
   }
 
   /** Where another of its kind has just found room, unless it was refused before; false where it has to search. */
-  async #placeAtVacancy(job: JobRecord): Promise<boolean> {
-    if (this.#alone.has(job) || !takesAnyNode(job.view)) return false
-    return this.#finder.vacancies.fill(
+  async #placeFromCache(job: ControlledJob): Promise<boolean> {
+    if (this.#singles.has(job) || !takesAnyNode(job.view)) return false
+    return this.#finder.candidates.fill(
       whereOf(job.view.description),
-      async (node) => !this.#finder.isAvoided(job, node) && (await this.#placeAlone(job, [node])) === undefined,
+      async (node) => !this.#finder.isAvoided(job, node) && (await this.#placeSingle(job, [node])) === undefined,
     )
   }
 
@@ -80,81 +80,86 @@ export class Placer {
    * At the first of these nodes that takes it. One may have confirmed this attempt already for a controller that was gone before it wrote that down: there the number is
    * used up, and the next attempt has another. So it is wherever a node was told to let go: that word may be late, and would end the same attempt made anew.
    */
-  async #placeAlone(job: JobRecord, found: readonly PeerId[]): Promise<string | undefined> {
-    const earliest = this.#alone.get(job)?.next ?? 0
-    const party: Party = { attempt: Math.max(job.view.attempt + 1, earliest), first: 0 }
-    const alone = { next: party.attempt, attempt: party.attempt, node: undefined as PeerId | undefined }
-    this.#alone.set(job, alone)
+  async #placeSingle(job: ControlledJob, found: readonly PeerId[]): Promise<string | undefined> {
+    const earliest = this.#singles.get(job)?.next ?? 0
+    const group: PlacementGroup = { attempt: Math.max(job.view.attempt + 1, earliest), first: 0 }
+    const single = { next: group.attempt, attempt: group.attempt, node: undefined as PeerId | undefined }
+    this.#singles.set(job, single)
     const refusals: string[] = []
     for (const node of found) {
-      alone.node = node
-      const room = this.#workers.roomOf(job, party)
-      const { refusal, isLeased } = await this.#workers.confirm(job, party, { index: 0, node, peers: [node], room })
+      single.node = node
+      const hold = this.#workers.holdRequestOf(job, group)
+      const { refusal, isLeased } = await this.#workers.confirm(job, group, {
+        index: 0,
+        node,
+        peers: [node],
+        room: hold,
+      })
       if (refusal === undefined) {
         const confirmed = { units: [0], leased: new Set(isLeased ? [0] : []), leaseMs: this.#workers.leaseMsOf(job) }
-        const { attempt } = party
+        const { attempt } = group
         // A write that seems to fail may have landed, and would count after a restart: so the node is kept until that is sure.
-        const isPlaced = await surely(this.#world, job.id, () =>
+        const isPlaced = await retryForever(this.#context, job.id, () =>
           job.append(
             (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
             (view) => decided(view, { ...confirmed, reason: undefined }),
           ),
         )
-        alone.node = undefined
-        alone.next = attempt + 1
-        if (!isPlaced) this.#workers.letGo(job, party, [node], 'the job was cancelled, or is held')
+        single.node = undefined
+        single.next = attempt + 1
+        if (!isPlaced) this.#workers.release(job, group, [node], 'the job was cancelled, or is held')
         return undefined
       }
-      alone.node = undefined
-      if (refusal.isOver || !refusal.isAnswer) alone.next = party.attempt + 1
-      if (refusal.isLasting) this.#finder.avoid(job, node)
-      if (!refusal.isAnswer) this.#workers.letGo(job, party, [node], 'it did not say whether it takes the unit')
+      single.node = undefined
+      if (refusal.isOver || !refusal.isAnswer) single.next = group.attempt + 1
+      if (refusal.isPermanent) this.#finder.avoid(job, node)
+      if (!refusal.isAnswer) this.#workers.release(job, group, [node], 'it did not say whether it takes the unit')
       refusals.push(`${node}: ${refusal.reason}`)
     }
     return `no room for a unit (${refusals.join('; ')})`
   }
 
   /** Whether a node may have confirmed a unit that its job's log does not know yet. */
-  isConfirming(job: JobRecord, unitId: UnitId, node: PeerId): boolean {
-    const alone = this.#alone.get(job)
-    return alone?.node === node && unitIdOf(job.id, alone.attempt, 0) === unitId
+  isConfirming(job: ControlledJob, unitId: UnitId, node: PeerId): boolean {
+    const single = this.#singles.get(job)
+    return single?.node === node && unitIdOf(job.id, single.attempt, 0) === unitId
   }
 
-  async #placeAt(job: JobRecord, found: readonly PeerId[]): Promise<string | undefined> {
-    const party: Party = { attempt: job.view.attempt + 1, first: 0 }
-    const { nodes, missing, reason } = await this.#workers.holdAll(job, party, found)
+  async #placeAt(job: ControlledJob, found: readonly PeerId[]): Promise<string | undefined> {
+    const group: PlacementGroup = { attempt: job.view.attempt + 1, first: 0 }
+    const { nodes, missing, reason } = await this.#workers.holdAll(job, group, found)
     if (missing.length > 0) {
-      this.#workers.letGo(job, party, nodes, ONLY_HELD)
+      this.#workers.release(job, group, nodes, ONLY_HELD)
       return reason
     }
-    const isMatched = await this.#write(job, { party, nodes }, (view) =>
-      view.cancelling || view.held ? undefined : { type: 'matched', attempt: party.attempt, nodes },
+    const isMatched = await this.#write(job, { group, nodes }, (view) =>
+      view.cancelling || view.held ? undefined : { type: 'matched', attempt: group.attempt, nodes },
     )
     if (!isMatched) return undefined
-    const confirmed = await this.#workers.confirmAll(job, party, nodes)
-    await surely(this.#world, job.id, () => job.append((view) => decided(view, confirmed)))
-    if (job.view.placement !== 'placed') this.#workers.letGo(job, party, nodes, job.view.reason)
+    const confirmed = await this.#workers.confirmAll(job, group, nodes)
+    await retryForever(this.#context, job.id, () => job.append((view) => decided(view, confirmed)))
+    if (job.view.placement !== 'placed') this.#workers.release(job, group, nodes, job.view.reason)
     return undefined
   }
 
   /** Has more units join a job that runs: as many as there is room for. */
-  async #addAt(job: JobRecord, found: readonly PeerId[]): Promise<string | undefined> {
-    const party: Party = { attempt: job.view.attempt, first: lackOf(job.view).first }
-    const held = await this.#workers.holdAll(job, party, found)
+  async #addAt(job: ControlledJob, found: readonly PeerId[]): Promise<string | undefined> {
+    const group: PlacementGroup = { attempt: job.view.attempt, first: shortfallOf(job.view).first }
+    const held = await this.#workers.holdAll(job, group, found)
     // Indexes have no gaps, but where a node breaks its word.
     const [count = held.nodes.length] = held.missing.toSorted((one, other) => one - other)
     const nodes = held.nodes.slice(0, count)
-    this.#workers.letGo(job, { ...party, first: party.first + count }, held.nodes.slice(count), ONLY_HELD)
+    this.#workers.release(job, { ...group, first: group.first + count }, held.nodes.slice(count), ONLY_HELD)
     if (count === 0) return held.reason ?? `an attempt has at most ${NODES_MAX} units, with those that never began`
-    const isJoining = await this.#write(job, { party, nodes }, (view) =>
-      isGrowing(view) ? { type: 'joining', attempt: party.attempt, nodes } : undefined,
+    const isJoining = await this.#write(job, { group, nodes }, (view) =>
+      isGrowing(view) ? { type: 'joining', attempt: group.attempt, nodes } : undefined,
     )
     if (!isJoining) return undefined
-    const confirmed = await this.#workers.confirmAll(job, party, nodes)
-    await surely(this.#world, job.id, () => job.append((view) => joined(view, party, confirmed)))
-    const isLeft = (index: number): boolean => job.view.units[party.first + index]!.isGivenBack === true
+    const confirmed = await this.#workers.confirmAll(job, group, nodes)
+    await retryForever(this.#context, job.id, () => job.append((view) => joined(view, group, confirmed)))
+    const isLeft = (index: number): boolean => job.view.units[group.first + index]!.isGivenBack === true
     for (const index of [...nodes.keys()].filter(isLeft))
-      this.#workers.letGo(job, { ...party, first: party.first + index }, [nodes[index]!], 'it does not join the job')
+      this.#workers.release(job, { ...group, first: group.first + index }, [nodes[index]!], 'it does not join the job')
     return undefined
   }
 
@@ -162,58 +167,58 @@ export class Placer {
    * Gives a reservation another time, at the nodes that it has: all of them, or it stays as it is, and the result says why. They have both until that is
    * written down.
    */
-  async move(job: JobRecord, modification: Modification): Promise<string | undefined> {
+  async move(job: ControlledJob, modification: Modification): Promise<string | undefined> {
     const nodes = await this.#finder.reserved.stay(job, modification.reserved)
     if (!isFound(nodes)) return typeof nodes === 'string' ? nodes : nodes.refusal
-    const party: Party = { attempt: job.view.attempt, first: job.view.units.length, modification }
-    const refusals = await Promise.all(nodes.map((node, place) => this.#workers.hold(job, party, { node, place })))
+    const group: PlacementGroup = { attempt: job.view.attempt, first: job.view.units.length, modification }
+    const refusals = await Promise.all(nodes.map((node, place) => this.#workers.hold(job, group, { node, place })))
     const refusal = refusals.find((one) => one !== undefined)
-    if (refusal || nodes.length === 0 || party.first + nodes.length > NODES_MAX) {
-      this.#workers.letGo(job, party, nodes, ONLY_HELD)
+    if (refusal || nodes.length === 0 || group.first + nodes.length > NODES_MAX) {
+      this.#workers.release(job, group, nodes, ONLY_HELD)
       return refusal?.reason ?? 'it has no nodes at the moment, or was modified too often'
     }
-    const isJoining = await this.#write(job, { party, nodes }, (view) =>
-      isGoingOn(view) && view.units.length === party.first
-        ? { type: 'joining', attempt: party.attempt, nodes }
+    const isJoining = await this.#write(job, { group, nodes }, (view) =>
+      isActive(view) && view.units.length === group.first
+        ? { type: 'joining', attempt: group.attempt, nodes }
         : undefined,
     )
     if (!isJoining) return 'something else has changed at the same moment'
-    const { reason } = await this.#workers.confirmAll(job, party, nodes)
-    await surely(this.#world, job.id, () => job.append((view) => moved(view, party, reason)))
+    const { reason } = await this.#workers.confirmAll(job, group, nodes)
+    await retryForever(this.#context, job.id, () => job.append((view) => moved(view, group, reason)))
     if (job.view.reserved === modification.reserved) return undefined
-    this.#workers.letGo(job, party, nodes, 'the reservation stays as it is')
+    this.#workers.release(job, group, nodes, 'the reservation stays as it is')
     return reason ?? 'something else has changed at the same moment'
   }
 
   /** Writes down who is asked to confirm, or lets them go. */
   async #write(
-    job: JobRecord,
-    { party, nodes }: { readonly party: Party; readonly nodes: readonly PeerId[] },
+    job: ControlledJob,
+    { group, nodes }: { readonly group: PlacementGroup; readonly nodes: readonly PeerId[] },
     decision: Decision,
   ): Promise<boolean> {
     let isWritten = false
     try {
       isWritten = await job.append(decision)
     } finally {
-      if (!isWritten) this.#workers.letGo(job, party, nodes, ONLY_HELD)
+      if (!isWritten) this.#workers.release(job, group, nodes, ONLY_HELD)
     }
     return isWritten
   }
 
   /** Whether nodes have said that they have room for it. */
-  hasOffers(job: JobRecord): boolean {
+  hasOffers(job: ControlledJob): boolean {
     return this.#queues.offersTo(job).length > 0
   }
 
   /** A node has room for a job that waits there; false where it does not, or had better wait elsewhere. */
-  offered(job: JobRecord, node: PeerId): boolean {
-    if (this.#finder.isAvoided(job, node) && this.#queues.get(job).size > lackOf(job.view).countMin)
+  offered(job: ControlledJob, node: PeerId): boolean {
+    if (this.#finder.isAvoided(job, node) && this.#queues.get(job).size > shortfallOf(job.view).countMin)
       this.#queues.lose(job, [node])
     return this.#queues.offered(job, node)
   }
 
   /** A node could make room for a job that waits there; whether it is to. */
-  couldPreempt(job: JobRecord, node: PeerId): boolean {
+  couldPreempt(job: ControlledJob, node: PeerId): boolean {
     return !this.#finder.isAvoided(job, node) && this.#queues.couldPreempt(job, node)
   }
 
@@ -221,12 +226,12 @@ export class Placer {
    * A node has come, gone, or restarted, and then has forgotten who waits there: of these jobs those that wait there come again, or have too few places
    * left and are to look for others.
    */
-  async nodeChanged(node: PeerId, jobs: readonly JobRecord[]): Promise<void> {
+  async nodeChanged(node: PeerId, jobs: readonly ControlledJob[]): Promise<void> {
     const isGone = !isHere(this.#ports.nodes.get(node)?.state)
     for (const job of jobs.filter((each) => this.#queues.get(each).has(node))) {
       if (isGone) this.#queues.lose(job, [node])
       const isForgotten = isGone || (await this.#queues.renew(job, node))
-      if (!this.#queues.isStanding(job)) job.placing.poke()
+      if (!this.#queues.isQueued(job)) job.placing.wake()
       if (!isForgotten) return
     }
   }
@@ -235,18 +240,18 @@ export class Placer {
    * Has it wait in the queues of busy nodes that match, and come there again after `restMs`. False where it has to look by itself: there are too few, or it asks for something that may be different a moment
    * later, which nobody looks at when its turn comes. Whoever has to do with reservations waits in no queue.
    */
-  async queue(job: JobRecord, restMs: number): Promise<boolean> {
+  async queue(job: ControlledJob, restMs: number): Promise<boolean> {
     const { description } = job.view
     if (this.#queues.isFresh(job)) return true
     if (description.reserve || description.reservation !== undefined) return false
     if (description.attached) {
-      await this.#queues.join(job, [this.#tenure.home], restMs)
-      return this.#queues.isStanding(job)
+      await this.#queues.join(job, [this.#leadership.origin], restMs)
+      return this.#queues.isQueued(job)
     }
     if (asksForLive(description)) return false
     try {
-      const nodes = await this.#finder.findBusy(job, { wasTried: this.#alone.has(job) })
-      if (nodes.length < lackOf(job.view).countMin) return false
+      const nodes = await this.#finder.findBusy(job, { wasTried: this.#singles.has(job) })
+      if (nodes.length < shortfallOf(job.view).countMin) return false
       // Whichever of its nodes have room first are taken: so it stands at none that would not do.
       if (description.arrangement)
         this.#queues.lose(
@@ -258,25 +263,25 @@ export class Placer {
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
     }
-    return this.#queues.isStanding(job)
+    return this.#queues.isQueued(job)
   }
 
   /** Its places in the queues in which it waits, as they are at this moment. */
-  async places(job: JobRecord): Promise<ReadonlyMap<PeerId, QueuePlace>> {
+  async places(job: ControlledJob): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     return this.#queues.look(job)
   }
 
-  isQueued(job: JobRecord): boolean {
-    return this.#queues.isStanding(job)
+  isQueued(job: ControlledJob): boolean {
+    return this.#queues.isQueued(job)
   }
 
   /** It waits no longer: it has nodes, or is to have none. */
-  leaveQueues(job: JobRecord): void {
+  leaveQueues(job: ControlledJob): void {
     this.#queues.leave(job)
   }
 
   /** How long a job rests before it looks again, where that has to do with reservations. */
-  restMs(job: JobRecord): number | undefined {
+  restMs(job: ControlledJob): number | undefined {
     return this.#finder.reserved.restMs(job)
   }
 }

@@ -1,11 +1,11 @@
 import { Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
 import { FIND_MS, REPLACE_MS, shorten, utcText, type JobId } from '../base/index.ts'
-import type { JobRecord } from '../log/index.ts'
-import { isFinal, lackOf, runningUnits, type ReservationView } from '../model/index.ts'
-import { isStopping, reasonOf, type JobWorld, type NodesPort } from '../ports/index.ts'
+import type { ControlledJob } from '../log/index.ts'
+import { isFinal, shortfallOf, runningUnits, type ReservationView } from '../model/index.ts'
+import { isStopping, reasonOf, type JobContext, type NodesPort } from '../ports/index.ts'
 import {
   arranged,
-  promisedBytes,
+  allocatedBytes,
   requirementOf,
   spanFault,
   spanOf,
@@ -47,22 +47,22 @@ export interface Refused {
  * refused.
  */
 export class ReservedNodes {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: ReservedNodesPorts
   /** When the reservations begin that jobs wait for: monotonic time. */
-  readonly #beginMs = new WeakMap<JobRecord, number>()
+  readonly #beginMs = new WeakMap<ControlledJob, number>()
 
-  constructor(world: JobWorld, ports: ReservedNodesPorts) {
-    this.#world = world
+  constructor(context: JobContext, ports: ReservedNodesPorts) {
+    this.#context = context
     this.#ports = ports
   }
 
   /** Enough nodes that are free during its time, the best first; or why that is not known yet. A refusal names the earliest time at which there would be enough. */
-  async free(job: JobRecord): Promise<Found> {
+  async free(job: ControlledJob): Promise<Found> {
     const { description } = job.view
     const { rank } = description
     const span = job.view.reserved!
-    const { count, countMin } = lackOf(job.view)
+    const { count, countMin } = shortfallOf(job.view)
     const query = { where: requirementOf(description), count: ASKED_COUNT_MAX, ...(rank !== undefined && { rank }) }
     const except = new Set(runningUnits(job.view).map(({ node }) => node!))
     const { candidates, rejections } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
@@ -73,7 +73,7 @@ export class ReservedNodes {
     }
     const free = await this.#freeOf(job, candidates, { span, countMin })
     if (!isFound(free)) return free
-    const inOrder = rank === undefined ? shuffle([...free], this.#world.runtime.rng) : free
+    const inOrder = rank === undefined ? shuffle([...free], this.#context.runtime.rng) : free
     const how = description.reserve!
     const chosen = arranged(inOrder, count, how, placedAmong(this.#ports.nodes, except))
     if (chosen.length >= countMin) return chosen.map(({ id }) => id)
@@ -82,14 +82,14 @@ export class ReservedNodes {
   }
 
   /** The nodes of a reservation, if all are free at another time. */
-  async stay(job: JobRecord, span: Span): Promise<Found> {
+  async stay(job: ControlledJob, span: Span): Promise<Found> {
     const nodes = runningUnits(job.view).map(({ node }) => ({ id: node! }))
     const free = await this.#freeOf(job, nodes, { span, countMin: nodes.length })
     return isFound(free) ? free.map(({ id }) => id) : free
   }
 
   /** The nodes of the reservation that a job runs in; or why it has to wait. */
-  async within(job: JobRecord): Promise<Found> {
+  async within(job: ControlledJob): Promise<Found> {
     const { description, owner } = job.view
     let reservation: ReservationView
     try {
@@ -98,18 +98,18 @@ export class ReservedNodes {
       if (isStopping(thrown)) throw thrown
       return `nobody says how its reservation stands: ${reasonOf(thrown)}`
     }
-    const { wallMs, nowMs, rng } = this.#world.runtime
+    const { wallMs, nowMs, rng } = this.#context.runtime
     const { reserved, state } = reservation
     if (!reserved) return refused(`${description.reservation} is a job, and no reservation`)
     if (reservation.owner !== owner) return refused('its reservation belongs to another member')
     if (isFinal(state) || wallMs >= reserved.untilMs) return refused('its reservation is over')
     this.#beginMs.set(job, nowMs + reserved.fromMs - wallMs)
     if (wallMs < reserved.fromMs) return `its reservation begins at ${utcText(reserved.fromMs)}`
-    const { count, countMin, taken } = lackOf(job.view)
+    const { count, countMin, taken } = shortfallOf(job.view)
     const conditions = conditionsOf(wantedOf(description)).filter(({ isLive }) => !isLive)
     const isFit = (node: PeerId): boolean => {
       const { attributes } = this.#ports.nodes.get(node) ?? {}
-      return !attributes || conditions.every((condition) => condition.holds(attributes, this.#world.runtime))
+      return !attributes || conditions.every((condition) => condition.holds(attributes, this.#context.runtime))
     }
     const kept = reservation.units.filter(({ state, isGivenBack }) => state === 'running' && !isGivenBack)
     const fitting = kept.map(({ node }) => node!).filter((node) => !taken.has(node) && isFit(node))
@@ -123,19 +123,19 @@ export class ReservedNodes {
   }
 
   /** How long a job rests that waits for its reservation to begin, or is one that lacks a node; undefined of every other. */
-  restMs(job: JobRecord): number | undefined {
+  restMs(job: ControlledJob): number | undefined {
     if (job.view.reserved && job.view.placement === 'placed') return REPLACE_MS
-    const leftMs = (this.#beginMs.get(job) ?? 0) - this.#world.runtime.nowMs
+    const leftMs = (this.#beginMs.get(job) ?? 0) - this.#context.runtime.nowMs
     return leftMs > 0 ? Math.min(leftMs, REST_MS_MAX) : undefined
   }
 
   async #freeOf<Node extends { readonly id: PeerId }>(
-    job: JobRecord,
+    job: ControlledJob,
     nodes: readonly Node[],
     wanted: Wanted,
   ): Promise<Found<Node>> {
     const { span, countMin } = wanted
-    const fault = spanFault(span, this.#world.runtime.wallMs)
+    const fault = spanFault(span, this.#context.runtime.wallMs)
     if (fault !== undefined) return refused(fault)
     const answers = await this.#ask(job, nodes, span)
     const free = nodes.filter((_, index) => answers[index]!.atMs === span.fromMs)
@@ -158,7 +158,7 @@ export class ReservedNodes {
 
   /** The first time at which enough of them are free together, for as long. One is free, and not any more when the next one is: so they are asked again. */
   async #earliest(
-    job: JobRecord,
+    job: ControlledJob,
     nodes: readonly { readonly id: PeerId }[],
     { span: { fromMs, untilMs }, countMin, answers: first }: Wanted & { readonly answers: readonly Answer[] },
   ): Promise<number | undefined> {
@@ -175,13 +175,17 @@ export class ReservedNodes {
     return undefined
   }
 
-  async #ask(job: JobRecord, nodes: readonly { readonly id: PeerId }[], reserved: Span): Promise<readonly Answer[]> {
+  async #ask(
+    job: ControlledJob,
+    nodes: readonly { readonly id: PeerId }[],
+    reserved: Span,
+  ): Promise<readonly Answer[]> {
     const { description, owner } = job.view
     const request = {
       type: 'when-free',
       jobId: job.id,
       cores: description.cores,
-      memoryBytes: promisedBytes(description),
+      memoryBytes: allocatedBytes(description),
       owner,
       reserved: spanOf(reserved),
     } as const
@@ -190,7 +194,7 @@ export class ReservedNodes {
       nodes.map(({ id }) =>
         semaphore.run(async (): Promise<Answer> => {
           try {
-            const reply = await this.#world.ask(id, request)
+            const reply = await this.#context.ask(id, request)
             return reply.type === 'free-from' ? reply : { isSilent: true }
           } catch (thrown) {
             if (isStopping(thrown)) throw thrown

@@ -1,11 +1,11 @@
 import { asRoostError, Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
 import { HOLD_MS, shorten, unitIdOf } from '../base/index.ts'
-import type { JobRecord } from '../log/index.ts'
-import { absentUnits, lackOf, savedStateOf, type JobReply, type JobRequest } from '../model/index.ts'
-import { inBackground, isStopping, reasonOf, type JobWorld, type Tenure } from '../ports/index.ts'
-import { promisedBytes } from '../spec/index.ts'
+import type { ControlledJob } from '../log/index.ts'
+import { absentUnits, shortfallOf, savedStateOf, type JobReply, type JobRequest } from '../model/index.ts'
+import { inBackground, isStopping, reasonOf, type JobContext, type Leadership } from '../ports/index.ts'
+import { allocatedBytes } from '../spec/index.ts'
 import type { NodeFinder } from './node-finder.ts'
-import type { Confirmed, Party } from './placement-events.ts'
+import type { Confirmed, PlacementGroup } from './placement-events.ts'
 import { claimOf } from './remote-queues.ts'
 
 /** Requests of one placing under way at once. */
@@ -17,30 +17,30 @@ export const ONLY_HELD = Symbol('only held')
 
 /** Sends the hold, confirm and stop requests of a placement to workers, and classifies their replies. */
 export class WorkerClient {
-  readonly #world: JobWorld
-  readonly #tenure: Tenure
+  readonly #context: JobContext
+  readonly #leadership: Leadership
   readonly #finder: Pick<NodeFinder, 'avoid'>
   readonly #leaseMs: number
 
-  constructor(world: JobWorld, tenure: Tenure, finder: Pick<NodeFinder, 'avoid'>, leaseMs: number) {
-    this.#world = world
-    this.#tenure = tenure
+  constructor(context: JobContext, leadership: Leadership, finder: Pick<NodeFinder, 'avoid'>, leaseMs: number) {
+    this.#context = context
+    this.#leadership = leadership
     this.#finder = finder
     this.#leaseMs = leaseMs
   }
 
   /** Has a node hold room for each unit. Gives the nodes by place in the party, `missing` are the places where none does, and why. */
-  async holdAll(job: JobRecord, party: Party, found: readonly PeerId[]): Promise<Held> {
-    const { count } = lackOf(job.view)
+  async holdAll(job: ControlledJob, group: PlacementGroup, found: readonly PeerId[]): Promise<Held> {
+    const { count } = shortfallOf(job.view)
     const spares = found.slice(count)
     const nodes = found.slice(0, count)
     const refusals: string[] = []
-    let missing = shuffle([...nodes.keys()], this.#world.runtime.rng)
+    let missing = shuffle([...nodes.keys()], this.#context.runtime.rng)
     while (missing.length > 0) {
       const refused: number[] = []
       await this.#each(missing, async (place) => {
         const node = nodes[place]!
-        const refusal = await this.hold(job, party, { node, place })
+        const refusal = await this.hold(job, group, { node, place })
         if (refusal === undefined) return
         refused.push(place)
         refusals.push(`${node}: ${refusal.reason}`)
@@ -58,58 +58,58 @@ export class WorkerClient {
   }
 
   hold(
-    job: JobRecord,
-    party: Party,
+    job: ControlledJob,
+    group: PlacementGroup,
     { node, place }: { readonly node: PeerId; readonly place: number },
   ): Promise<Refusal | undefined> {
-    const unitId = unitIdOf(job.id, party.attempt, party.first + place)
-    return this.#ask(node, { type: 'hold', unitId, ...this.roomOf(job, party) })
+    const unitId = unitIdOf(job.id, group.attempt, group.first + place)
+    return this.#ask(node, { type: 'hold', unitId, ...this.holdRequestOf(job, group) })
   }
 
   /** What a node is to hold for a unit. */
-  roomOf(job: JobRecord, { modification }: Party): RoomWanted {
+  holdRequestOf(job: ControlledJob, { modification }: PlacementGroup): HoldRequest {
     const { description } = job.view
     const { reservation } = description
     const { reserved } = modification ?? job.view
     return {
       cores: description.cores,
-      memoryBytes: promisedBytes(description),
+      memoryBytes: allocatedBytes(description),
       holdMs: HOLD_MS,
-      claim: claimOf(job, this.#world),
+      claim: claimOf(job, this.#context),
       ...(reserved && { reserved }),
       ...(reservation !== undefined && { reservation }),
     }
   }
 
   /** Binds every node; of a gang none more once one would not be bound. */
-  async confirmAll(job: JobRecord, party: Party, nodes: readonly PeerId[]): Promise<Confirmed> {
+  async confirmAll(job: ControlledJob, group: PlacementGroup, nodes: readonly PeerId[]): Promise<Confirmed> {
     const isGang = job.view.placement !== 'placed'
     const peers = job.view.units.map(({ node }) => node!)
     let reason: string | undefined
     const units: number[] = []
     const leased = new Set<number>()
     await this.#each([...nodes.keys()], async (place) => {
-      const index = party.first + place
+      const index = group.first + place
       const node = nodes[place]!
       for (let tries = 1; tries <= CONFIRM_TRIES && !(isGang && reason !== undefined); tries++) {
-        const { refusal, isLeased } = await this.confirm(job, party, { index, node, peers })
+        const { refusal, isLeased } = await this.confirm(job, group, { index, node, peers })
         if (isLeased) leased.add(index)
         if (refusal === undefined) return void units.push(index)
-        if (refusal.isLasting) this.#finder.avoid(job, node)
-        if (refusal.isLasting || tries === CONFIRM_TRIES) reason ??= `${node} did not confirm: ${refusal.reason}`
+        if (refusal.isPermanent) this.#finder.avoid(job, node)
+        if (refusal.isPermanent || tries === CONFIRM_TRIES) reason ??= `${node} did not confirm: ${refusal.reason}`
       }
     })
     return { reason, units: units.toSorted((one, other) => one - other), leased, leaseMs: this.leaseMsOf(job) }
   }
 
   async confirm(
-    job: JobRecord,
-    { attempt, modification }: Party,
+    job: ControlledJob,
+    { attempt, modification }: PlacementGroup,
     unit: {
       readonly index: number
       readonly node: PeerId
       readonly peers: readonly PeerId[]
-      readonly room?: RoomWanted
+      readonly room?: HoldRequest
     },
   ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean }> {
     const { node, ...asked } = unit
@@ -122,8 +122,8 @@ export class WorkerClient {
       attempt,
       ...asked,
       ...((job.view.size !== undefined || modification) && { absent: absentUnits(job.view) }),
-      controller: this.#tenure.home,
-      ...(this.#tenure.mandate && { holders: this.#tenure.mandate.holders }),
+      controller: this.#leadership.origin,
+      ...(this.#leadership.delegation && { holders: this.#leadership.delegation.holders }),
       statement: job.statement,
       ...(modified !== undefined && { modified }),
       ...(leaseMs !== undefined && { leaseMs }),
@@ -136,19 +136,24 @@ export class WorkerClient {
     return { refusal, isLeased }
   }
 
-  leaseMsOf({ view }: JobRecord): number | undefined {
+  leaseMsOf({ view }: ControlledJob): number | undefined {
     return view.description.onNodeLoss === 'rerun' ? this.#leaseMs : undefined
   }
 
   /** Best effort: a hold ends by itself, and a node that has confirmed asks. */
-  letGo(job: JobRecord, { attempt, first }: Party, nodes: readonly PeerId[], reason: string | typeof ONLY_HELD): void {
-    const word =
+  release(
+    job: ControlledJob,
+    { attempt, first }: PlacementGroup,
+    nodes: readonly PeerId[],
+    reason: string | typeof ONLY_HELD,
+  ): void {
+    const details =
       reason === ONLY_HELD ? { reason: 'it is not asked to confirm', isOnlyHeld: true } : { reason: shorten(reason) }
     const stopping = this.#each([...nodes.keys()], async (place) => {
       const unitId = unitIdOf(job.id, attempt, first + place)
-      await this.#ask(nodes[place]!, { type: 'stop', unitId, ...word })
+      await this.#ask(nodes[place]!, { type: 'stop', unitId, ...details })
     })
-    inBackground(this.#world, job.id, stopping)
+    inBackground(this.#context, job.id, stopping)
   }
 
   /**
@@ -156,15 +161,15 @@ export class WorkerClient {
    * daemon.
    */
   #isBound(node: PeerId): boolean {
-    return node === this.#world.runtime.self && this.#tenure.mandate === undefined
+    return node === this.#context.runtime.self && this.#leadership.delegation === undefined
   }
 
   /** Nothing where the node does what it is asked; otherwise why not, or why nobody knows. */
   async #ask(node: PeerId, request: JobRequest, onDone?: (reply: JobReply) => void): Promise<Refusal | undefined> {
     try {
-      const reply: JobReply = await this.#world.ask(node, request)
+      const reply: JobReply = await this.#context.ask(node, request)
       if (reply.type === 'refused' || reply.type === 'given-up')
-        return { reason: reply.reason, isLasting: false, isAnswer: true, isOver: reply.type === 'given-up' }
+        return { reason: reply.reason, isPermanent: false, isAnswer: true, isOver: reply.type === 'given-up' }
       onDone?.(reply)
       return undefined
     } catch (thrown) {
@@ -172,7 +177,7 @@ export class WorkerClient {
       const { code } = asRoostError(thrown)
       return {
         reason: `${reasonOf(thrown)} (${code})`,
-        isLasting: !PASSING_CODES.has(code),
+        isPermanent: !TRANSIENT_CODES.has(code),
         isAnswer: false,
         isOver: false,
       }
@@ -189,17 +194,17 @@ export class WorkerClient {
 interface Refusal {
   readonly reason: string
   /** Whether asking again would give the same: it does not accept the signature, say. */
-  readonly isLasting: boolean
+  readonly isPermanent: boolean
   /** Whether the node has said so, and surely does nothing. */
   readonly isAnswer: boolean
   /** Whether it knows the unit as one that is over. */
   readonly isOver: boolean
 }
 
-type RoomWanted = NonNullable<(JobRequest & { type: 'confirm' })['room']>
+type HoldRequest = NonNullable<(JobRequest & { type: 'confirm' })['room']>
 
 /** Errors that may be gone the next time. */
-const PASSING_CODES: ReadonlySet<string> = new Set([
+const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'PEER_UNREACHABLE',
   'CALL_TIMEOUT',
   'CONNECTION_LOST',

@@ -1,6 +1,6 @@
 import { asRoostError } from '../../../overlay/index.ts'
 import { STORE_RETRY_MS } from '../base/index.ts'
-import type { JobWorld } from './ports.ts'
+import type { JobContext } from './ports.ts'
 
 /** Whether this is only the daemon stopping: what waits then is rejected with `CANCELLED`. */
 export function isStopping(thrown: unknown): boolean {
@@ -13,9 +13,9 @@ export function unlessStopping(thrown: unknown): void {
 }
 
 /** Lets work go on that nobody waits for; what it fails with is told to the host. */
-export function inBackground(world: JobWorld, about: string, work: Promise<unknown>): void {
+export function inBackground(context: JobContext, about: string, work: Promise<unknown>): void {
   work.catch((thrown: unknown) => {
-    if (!isStopping(thrown)) world.trouble(about, thrown)
+    if (!isStopping(thrown)) context.onError(about, thrown)
   })
 }
 
@@ -23,14 +23,18 @@ export function inBackground(world: JobWorld, about: string, work: Promise<unkno
  * Does what must be done before anything else can go on, which is to write down what has happened: a full disk is told to the host, and
  * tried again until it has room.
  */
-export async function surely<Result>(world: JobWorld, about: string, work: () => Promise<Result>): Promise<Result> {
+export async function retryForever<Result>(
+  context: JobContext,
+  about: string,
+  work: () => Promise<Result>,
+): Promise<Result> {
   for (;;) {
     try {
       return await work()
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      world.trouble(about, thrown)
-      await world.sleep(STORE_RETRY_MS)
+      context.onError(about, thrown)
+      await context.sleep(STORE_RETRY_MS)
     }
   }
 }

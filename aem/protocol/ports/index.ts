@@ -1,14 +1,14 @@
-export { inBackground, isStopping, reasonOf, surely, unlessStopping } from './background.ts'
+export { inBackground, isStopping, reasonOf, retryForever, unlessStopping } from './background.ts'
 export type { Launcher, Publisher, RecoveredUnit, Saver, Saving, Suspender } from './launcher.ts'
-export { TenureWorld, type Tenure } from './leadership.ts'
+export { LeaderContext, type Leadership } from './leadership.ts'
 export type {
   Capacity,
   FindAnswer,
   InputBytes,
+  JobContext,
   JobInputs,
   JobPorts,
-  JobWorld,
   MaintenanceWindow,
   NodesPort,
 } from './ports.ts'
-export type { Governor, GovernorStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
+export type { ControllerEntry, ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'

@@ -1,5 +1,5 @@
 import type { OutputStream, UnitExit, UnitId, UnitUsage } from '../base/index.ts'
-import type { Lineup, SavedState, UnitOrder } from '../model/index.ts'
+import type { PeerList, SavedState, UnitOrder } from '../model/index.ts'
 
 /** The seam to the acting side: what starts processes. */
 
@@ -34,7 +34,7 @@ export interface Launcher {
   /** Lets a unit that was started under a lease run until then. One that has ended or is unknown is no error. */
   lease(unitId: UnitId, untilMs: number): Promise<void>
   /** Tells a unit that runs which others there are now. Older word than it has changes nothing, nor is one that has ended an error. */
-  regroup(unitId: UnitId, lineup: Lineup): Promise<void>
+  regroup(unitId: UnitId, peerList: PeerList): Promise<void>
   /** `TERM`, `KILL`, ... to the unit's whole process group. A unit that has ended or is unknown is no error. */
   signal(unitId: UnitId, signal: string): Promise<void>
   /** What a unit has used so far, or until its end; undefined where nobody knows it. */
@@ -42,9 +42,9 @@ export interface Launcher {
   /** The streams to which a unit that has ended wrote nothing, as far as that is known. */
   emptyStreamsOf?(unitId: UnitId): readonly OutputStream[]
   /** Once, after construction: what an earlier life of this daemon left. Units that still run are watched from here on; those that were shelved need not be told. */
-  recover(isShelved?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]>
+  recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]>
   /** Nobody will ask any more how this unit ended or what it used: only what it has left on the disk is still wanted. */
-  shelve?(unitId: UnitId): void
+  unload?(unitId: UnitId): void
   /** Deletes sandbox, output and exit record of an ended unit. */
   forget(unitId: UnitId): Promise<void>
 }

@@ -1,14 +1,14 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
-import type { Mandate } from '../model/index.ts'
-import type { JobWorld } from './ports.ts'
+import type { Delegation } from '../model/index.ts'
+import type { JobContext } from './ports.ts'
 
 /** By what right a node controls the jobs of a home, and until when. */
-export interface Tenure {
-  readonly home: PeerId
+export interface Leadership {
+  readonly origin: PeerId
   /** Above that of everybody who controlled them before. */
   readonly epoch: number
   /** The home's newest word, where its jobs are on a board. */
-  readonly mandate?: Mandate | undefined
+  readonly delegation?: Delegation | undefined
   /** Who controlled them before, where that was another node. */
   readonly predecessor?: PeerId | undefined
 }
@@ -17,50 +17,50 @@ export interface Tenure {
  * The world of one controller. A node that obeys another is told first who controls these jobs now. Once the tenure is over, whatever the
  * controller still waits for ends as it does when the daemon stops: with `CANCELLED`.
  */
-export class TenureWorld implements JobWorld {
-  readonly #world: JobWorld
-  readonly #tenure: Tenure
+export class LeaderContext implements JobContext {
+  readonly #context: JobContext
+  readonly #leadership: Leadership
   #isOver = false
 
-  constructor(world: JobWorld, tenure: Tenure) {
-    this.#world = world
-    this.#tenure = tenure
+  constructor(context: JobContext, leadership: Leadership) {
+    this.#context = context
+    this.#leadership = leadership
   }
 
-  get runtime(): JobWorld['runtime'] {
-    return this.#world.runtime
+  get runtime(): JobContext['runtime'] {
+    return this.#context.runtime
   }
 
   end(): void {
     this.#isOver = true
   }
 
-  readonly ask: JobWorld['ask'] = async (to, request) => {
-    this.#requireTenure()
+  readonly ask: JobContext['ask'] = async (to, request) => {
+    this.#requireLeadership()
     try {
-      return await this.#world.ask(to, request)
+      return await this.#context.ask(to, request)
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'CONTROLLER_UNKNOWN') throw thrown
-      this.#requireTenure()
-      const { home, epoch, mandate } = this.#tenure
-      await this.#world.ask(to, { type: 'govern', home, epoch, ...(mandate && { mandate }) })
-      return await this.#world.ask(to, request)
+      this.#requireLeadership()
+      const { origin, epoch, delegation } = this.#leadership
+      await this.#context.ask(to, { type: 'govern', home: origin, epoch, ...(delegation && { mandate: delegation }) })
+      return await this.#context.ask(to, request)
     } finally {
-      this.#requireTenure()
+      this.#requireLeadership()
     }
   }
 
-  readonly sleep: JobWorld['sleep'] = async (delayMs, woken) => {
-    this.#requireTenure()
-    await this.#world.sleep(delayMs, woken)
-    this.#requireTenure()
+  readonly sleep: JobContext['sleep'] = async (delayMs, woken) => {
+    this.#requireLeadership()
+    await this.#context.sleep(delayMs, woken)
+    this.#requireLeadership()
   }
 
-  readonly trouble: JobWorld['trouble'] = (about, error) => {
-    if (!this.#isOver) this.#world.trouble(about, error)
+  readonly onError: JobContext['onError'] = (about, error) => {
+    if (!this.#isOver) this.#context.onError(about, error)
   }
 
-  #requireTenure(): void {
+  #requireLeadership(): void {
     if (this.#isOver) throw new RoostError('CANCELLED', 'another node controls these jobs now')
   }
 }

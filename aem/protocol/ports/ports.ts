@@ -10,7 +10,7 @@ import type {
   ReservationView,
 } from '../model/index.ts'
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
-import type { GovernorStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
+import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 
 /** What the deciding side of jobs needs of the world beside its `CallEnv`. */
 export interface JobPorts {
@@ -25,13 +25,13 @@ export interface JobPorts {
   readonly jobs?: JobStore
   readonly archive?: JobArchive
   readonly units: UnitStore
-  readonly governors: GovernorStore
+  readonly registry: ControllerStore
   readonly ledger: LedgerStore
   readonly check: CheckStatement
   /** Whether the log of a job is kept here, whoever controls it. */
   readonly keeps?: (jobId: JobId) => Promise<boolean>
   /** Who may control the jobs of a home whose board is kept here. */
-  readonly holdersOf?: (home: PeerId) => readonly PeerId[]
+  readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
   /** How a job ends that another node controls, once it has; rejects where nobody can say at the moment, and is then asked again. */
   readonly endElsewhere?: (jobId: JobId) => Promise<FinalState>
   /** How a reservation stands that another node controls; rejects where nobody can say at the moment. */
@@ -47,7 +47,7 @@ export interface JobPorts {
   /** Told of every event once it is durable, in order within a job; a hint for watchers. Must not throw. */
   readonly onJobEvent?: (event: JobEvent, view: JobView) => void
   /** Told what the host should log: a store that fails, a process that nobody knows. Must not throw. */
-  readonly onTrouble?: (trouble: Trouble) => void
+  readonly onError?: (onError: BackgroundError) => void
 }
 
 export interface Capacity {
@@ -55,7 +55,7 @@ export interface Capacity {
   readonly memoryBytes: number
 }
 
-export interface Trouble {
+export interface BackgroundError {
   /** The job or unit. */
   readonly about: string
   readonly error: unknown
@@ -79,13 +79,13 @@ export interface FindAnswer {
 }
 
 /** What both sides, the node's and the controller's, work with while the daemon runs. */
-export interface JobWorld {
+export interface JobContext {
   readonly runtime: Runtime
   /** Asks a node, which may be this one. Fails as `CallEnv.call` does. */
   ask(to: PeerId, request: JobRequest): Promise<JobReply>
   /** Rejects with `CANCELLED` when the daemon stops. */
   sleep(delayMs: number, woken?: Promise<void>): Promise<void>
-  trouble(about: string, error: unknown): void
+  onError(about: string, error: unknown): void
 }
 
 /** What nodes have of the files with which a job begins, in bytes, as far as that is known. */

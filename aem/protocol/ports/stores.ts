@@ -19,7 +19,7 @@ export interface JobStore {
    * Resolves where nobody else could write these logs when it was called; `CONTROLLER_SUPERSEDED` where somebody can. Absent: nobody else ever
    * does.
    */
-  requireHeld?(): Promise<void>
+  requireLeader?(): Promise<void>
   /** The log and everything kept with it. */
   remove(jobId: JobId): Promise<void>
 }
@@ -35,10 +35,10 @@ export interface JobArchive {
 }
 
 /** Who controls the jobs of each home; one entry a home, on disk when `put` resolves. */
-export interface GovernorStore {
-  put(governor: Governor): Promise<void>
-  list(): Promise<readonly Governor[]>
-  remove(home: PeerId): Promise<void>
+export interface ControllerStore {
+  put(controllerEntry: ControllerEntry): Promise<void>
+  list(): Promise<readonly ControllerEntry[]>
+  remove(origin: PeerId): Promise<void>
 }
 
 /** Usage records by their units. */
@@ -56,7 +56,7 @@ export interface UnitStore {
 }
 
 /** Who controls the jobs of a home, as far as this node was told. */
-export interface Governor {
+export interface ControllerEntry {
   readonly home: PeerId
   readonly controller: PeerId
   /** Grows with every takeover: the highest one counts. */

@@ -1,6 +1,6 @@
 export {
+  ReservationCalendar,
   RESERVED_COUNT_MAX,
-  ReservedRoom,
   type Present,
   type Reserved,
   type ReservingNode,

@@ -4,17 +4,17 @@ import {
   fits,
   minus,
   openFrom,
-  piecesBeside,
+  spareTimeline,
   type Closure,
   type Occupied,
-  type Room,
+  type Resources,
   type Taken,
 } from '../scheduling/index.ts'
 import { spanFault, type Span } from '../spec/index.ts'
 import { inTheWayText, reservedText } from './text.ts'
 
 /** Room of one node that is kept for a member: from a time on, until another. */
-export interface Reserved extends Room {
+export interface Reserved extends Resources {
   readonly jobId: JobId
   readonly owner: string
   readonly span: Span
@@ -27,7 +27,7 @@ export interface Present extends Occupied {
 
 /** What reserving has to know of its node. Monotonic times. */
 export interface ReservingNode {
-  readonly capacity: Room
+  readonly capacity: Resources
   present(): readonly Present[]
   /** Its maintenance. */
   closures(): readonly Closure[]
@@ -51,7 +51,7 @@ export const CLEARANCE_MS = 30_000
  *
  * It counts in whole milliseconds of Unix time, so that one reservation may begin when another one ends.
  */
-export class ReservedRoom {
+export class ReservationCalendar {
   readonly #runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
   readonly #node: ReservingNode
   readonly #reserved = new Map<UnitId, Reserved & { readonly heldUntilMs?: number }>()
@@ -111,7 +111,7 @@ export class ReservedRoom {
   /** What others must leave alone, and what is left to them meanwhile, in order. */
   get closures(): readonly Closure[] {
     const { nowMs, wallMs } = this.#runtime
-    return this.#pieces().map(({ fromMs, untilMs, spare }) => ({
+    return this.#timeline().map(({ fromMs, untilMs, spare }) => ({
       fromMs: nowMs + fromMs - wallMs - CLEARANCE_MS,
       untilMs: nowMs + untilMs - wallMs,
       spare,
@@ -119,14 +119,14 @@ export class ReservedRoom {
   }
 
   /** What is neither reserved nor taken at this time, below nothing where somebody overstays; undefined where nothing is reserved. */
-  spareAt(wallMs: number): Room | undefined {
-    return this.#pieces().find(({ fromMs, untilMs }) => fromMs <= wallMs && wallMs < untilMs)?.spare
+  spareAt(wallMs: number): Resources | undefined {
+    return this.#timeline().find(({ fromMs, untilMs }) => fromMs <= wallMs && wallMs < untilMs)?.spare
   }
 
   /** Why such a unit may not start now beside what is reserved. */
-  keepsFromStarting(unit: Room & { readonly limitMs?: number | undefined }): string | undefined {
+  startBlocker(unit: Resources & { readonly limitMs?: number | undefined }): string | undefined {
     const { wallMs } = this.#runtime
-    const closures = this.#pieces().map((piece) => ({ ...piece, fromMs: piece.fromMs - CLEARANCE_MS }))
+    const closures = this.#timeline().map((interval) => ({ ...interval, fromMs: interval.fromMs - CLEARANCE_MS }))
     if (openFrom(unit, wallMs, closures) === wallMs) return undefined
     const untilMs = wallMs + (unit.limitMs ?? Infinity) + CLEARANCE_MS
     const reserved = this.list.find(({ span }) => span.fromMs < untilMs && wallMs < span.untilMs)
@@ -134,22 +134,22 @@ export class ReservedRoom {
   }
 
   /** Why a unit of this size, for a job of the same member, has no room in a reservation now. */
-  keepsOut(jobId: JobId, needed: Room): string | undefined {
+  reservationBlocker(jobId: JobId, needed: Resources): string | undefined {
     const { wallMs } = this.#runtime
     const reserved = this.list.find((one) => one.jobId === jobId && wallMs < one.span.untilMs)
     if (!reserved) return 'its reservation is not here, or over'
     if (wallMs < reserved.span.fromMs) return `its reservation begins at ${utcText(reserved.span.fromMs)}`
     const used = this.#node.present().filter(({ within }) => within === jobId)
-    const left = used.reduce<Room>(minus, reserved)
+    const left = used.reduce<Resources>(minus, reserved)
     return fits(needed, left) ? undefined : `${needed.cores} cores wanted, ${left.cores} of its reservation left`
   }
 
   /** The times at which something is reserved, and what is left of the node then. */
-  #pieces(): readonly Required<Closure>[] {
+  #timeline(): readonly Required<Closure>[] {
     const reserved = this.#all().map(takenBy)
     if (reserved.length === 0) return []
-    const pieces = piecesBeside([...reserved, ...this.#present()], this.#node.capacity)
-    return pieces.filter((piece) => reserved.some((one) => overlaps(piece, one)))
+    const intervals = spareTimeline([...reserved, ...this.#present()], this.#node.capacity)
+    return intervals.filter((interval) => reserved.some((one) => overlaps(interval, one)))
   }
 
   #all(): readonly (readonly [UnitId, Reserved & { readonly heldUntilMs?: number }])[] {
@@ -165,9 +165,9 @@ export class ReservedRoom {
   ): { readonly atMs?: number; readonly reason?: string } {
     const { cores, memoryBytes, span } = asked
     const startMs = Math.max(span.fromMs, this.#runtime.wallMs)
-    const pieces = piecesBeside([...others.map(takenBy), ...this.#present()], this.#node.capacity)
+    const intervals = spareTimeline([...others.map(takenBy), ...this.#present()], this.#node.capacity)
     const maintenance = this.#node.closures().map((closure) => this.#inUnixTime(closure))
-    const closures = [...pieces, ...maintenance].toSorted((one, other) => one.fromMs - other.fromMs)
+    const closures = [...intervals, ...maintenance].toSorted((one, other) => one.fromMs - other.fromMs)
     const openMs = openFrom({ cores, memoryBytes, limitMs: span.untilMs - startMs }, startMs, closures)
     if (openMs === startMs) return { atMs: span.fromMs }
     const reason = this.#reasonAt(asked, others)
@@ -180,7 +180,7 @@ export class ReservedRoom {
     const endless = this.#node
       .present()
       .filter(({ within, endsByMs }) => within === undefined && endsByMs === undefined)
-    const left = endless.reduce<Room>(minus, capacity)
+    const left = endless.reduce<Resources>(minus, capacity)
     if (!fits({ cores, memoryBytes }, left))
       return `${capacity.cores - left.cores} of ${capacity.cores} cores there run units without a time limit`
     const [, reserved] = others.find(([, other]) => overlaps(other.span, span)) ?? []

@@ -1,9 +1,12 @@
 import { utcText } from '../base/index.ts'
-import type { Room } from '../scheduling/index.ts'
+import type { Resources } from '../scheduling/index.ts'
 import type { Span } from '../spec/index.ts'
 
 /** `4 cores reserved until 2026-11-22 10:00:00 UTC for 12D3KooWAbc123`; where that has not begun, also from when on. */
-export function reservedText({ cores, span, owner }: Room & { span: Span; owner: string }, wallMs: number): string {
+export function reservedText(
+  { cores, span, owner }: Resources & { span: Span; owner: string },
+  wallMs: number,
+): string {
   const from = span.fromMs > wallMs ? `from ${utcText(span.fromMs)} ` : ''
   return `${cores} ${cores === 1 ? 'core' : 'cores'} reserved ${from}until ${utcText(span.untilMs)} for ${owner.slice(0, OWNER_CHARS_SHOWN)}`
 }

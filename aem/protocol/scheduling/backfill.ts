@@ -1,6 +1,6 @@
 import { closuresBeside, openFrom, type Closure } from './closures.ts'
 import type { Order } from './queue-order.ts'
-import { fits, minus, plus, type Occupied, type Room, type UnitRequest } from './request.ts'
+import { fits, minus, plus, type Occupied, type Resources, type UnitRequest } from './request.ts'
 
 /**
  * Who starts now, of those that wait in this order: EASY backfill (Lifka, "The ANL/IBM SP scheduling system", JSSPP 1995; Mu'alem and
@@ -53,7 +53,7 @@ export function planStarts(order: Order, node: NodeState): Plan {
 export interface NodeState {
   readonly nowMs: number
   /** What nobody is promised. */
-  readonly free: Room
+  readonly free: Resources
   readonly running: readonly Occupied[]
   /** In order of their beginnings. */
   readonly closures?: readonly Closure[]
@@ -72,7 +72,7 @@ export interface Reservation {
   /** Whether it rests on a unit that has no limit. */
   readonly isGuess: boolean
   /** What will be free beside it then. */
-  readonly spare: Room
+  readonly spare: Resources
 }
 
 /** The shortest time that a unit without a limit is still expected to run. */
@@ -85,7 +85,7 @@ export const REMAINING_MS_MIN = 60_000
 export const GUESS_MS_MAX = 3_600_000
 
 /** When room comes back. */
-export interface End extends Room {
+export interface End extends Resources {
   readonly atMs: number
   readonly isGuess: boolean
 }

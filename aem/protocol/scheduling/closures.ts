@@ -1,4 +1,4 @@
-import { fits, minus, type Room } from './request.ts'
+import { fits, minus, type Resources } from './request.ts'
 
 /**
  * A time when a node starts nothing, and into which nothing that it starts may reach; or only what fits into the room that is left. Monotonic times; the end may be
@@ -8,11 +8,11 @@ export interface Closure {
   readonly fromMs: number
   readonly untilMs: number
   /** What others than those whom the rest is reserved for may have meanwhile; nothing where it is not given. */
-  readonly spare?: Room
+  readonly spare?: Resources
 }
 
 /** What is known of how long a unit may run, and of what it takes: without that all there is. */
-export interface Limited extends Partial<Room> {
+export interface Limited extends Partial<Resources> {
   readonly limitMs?: number | undefined
 }
 
@@ -35,7 +35,7 @@ export function openFrom(unit: Limited, fromMs: number, closures: readonly Closu
 
 /** The same closures once a unit has started that runs into some of them. */
 export function closuresBeside(
-  unit: Limited & Room,
+  unit: Limited & Resources,
   nowMs: number,
   closures: readonly Closure[] = [],
 ): readonly Closure[] {

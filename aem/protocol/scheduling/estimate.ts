@@ -29,26 +29,26 @@ export function estimateStarts(order: readonly UnitRequest[], node: NodeState): 
     free = minus(free, request)
     insert(ends, endOf(request, nowMs))
   }
-  let roomAtMs = nowMs
+  let availableAtMs = nowMs
   let isGuess = false
   return order.map((request, aheadCount): Estimate => {
     const { unitId } = request
     if (startsNow.has(request)) return { unitId, startMs: nowMs, roomAtMs: nowMs, isGuess: false, aheadCount }
     let endCount = 0
-    let room = free
-    while (endCount < ends.length && !fits(request, room)) room = plus(room, ends[endCount++]!)
+    let resources = free
+    while (endCount < ends.length && !fits(request, resources)) resources = plus(resources, ends[endCount++]!)
     const waited = ends.slice(0, endCount)
-    const atMs = openFrom(request, Math.max(roomAtMs, waited.at(-1)?.atMs ?? nowMs), node.closures)
+    const atMs = openFrom(request, Math.max(availableAtMs, waited.at(-1)?.atMs ?? nowMs), node.closures)
     const startMs = openFrom(request, Math.max(atMs, request.notBeforeMs ?? nowMs), node.closures)
-    if (!fits(request, room) || startMs === Infinity)
+    if (!fits(request, resources) || startMs === Infinity)
       return { unitId, startMs: undefined, roomAtMs: undefined, isGuess, aheadCount }
     const isGuessed = isGuess || waited.some((end) => end.isGuess)
     // Nothing is kept for so long (`backfill.ts`): others have the room.
     if ((request.notBeforeMs ?? nowMs) - nowMs <= GUESS_MS_MAX) {
       ends.splice(0, endCount)
-      free = minus(room, request)
+      free = minus(resources, request)
       insert(ends, endOf(request, startMs))
-      roomAtMs = atMs
+      availableAtMs = atMs
       isGuess = isGuessed
     }
     return { unitId, startMs, roomAtMs: atMs, isGuess: isGuessed, aheadCount }

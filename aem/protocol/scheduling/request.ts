@@ -1,11 +1,11 @@
 /** What a unit takes of its node, and what a node has. */
-export interface Room {
+export interface Resources {
   readonly cores: number
   readonly memoryBytes: number
 }
 
 /** A unit that waits at a node. Values are bounded where they enter the node; cores are at least 1. */
-export interface UnitRequest extends Room {
+export interface UnitRequest extends Resources {
   readonly unitId: string
   readonly owner: string
   /** How long it may run; without it nobody knows. */
@@ -31,21 +31,21 @@ export interface Gang {
 }
 
 /** What runs on the node, or is promised for good. */
-export interface Occupied extends Room {
+export interface Occupied extends Resources {
   readonly unitId: string
   readonly startedAtMs: number
   /** When its limit ends it at the latest. */
   readonly endsByMs?: number
 }
 
-export function fits(needed: Room, free: Room): boolean {
+export function fits(needed: Resources, free: Resources): boolean {
   return needed.cores <= free.cores && needed.memoryBytes <= free.memoryBytes
 }
 
-export function plus(one: Room, other: Room): Room {
+export function plus(one: Resources, other: Resources): Resources {
   return { cores: one.cores + other.cores, memoryBytes: one.memoryBytes + other.memoryBytes }
 }
 
-export function minus(one: Room, other: Room): Room {
+export function minus(one: Resources, other: Resources): Resources {
   return { cores: one.cores - other.cores, memoryBytes: one.memoryBytes - other.memoryBytes }
 }

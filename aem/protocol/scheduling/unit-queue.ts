@@ -1,7 +1,7 @@
 import { planStarts, type NodeState, type Plan } from './backfill.ts'
 import { estimateStarts, type Estimate } from './estimate.ts'
 import { inOrder, QueueOrder } from './queue-order.ts'
-import { fits, type Room, type UnitRequest } from './request.ts'
+import { fits, type Resources, type UnitRequest } from './request.ts'
 import { planPreemptions, type Preemptible, type Preemption } from './victims.ts'
 
 /**
@@ -127,7 +127,7 @@ export class UnitQueue {
 /** What a queue knows of its node. */
 export interface QueueNode {
   /** All that it has; who wants more is refused at once. */
-  readonly capacity: Room
+  readonly capacity: Resources
   /** As `FairShare.factor`. */
   factorOf(owner: string, nowMs: number): number
 }

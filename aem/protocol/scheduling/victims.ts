@@ -1,7 +1,7 @@
 import type { NodeState } from './backfill.ts'
 import { openFrom } from './closures.ts'
 import type { Order } from './queue-order.ts'
-import { fits, minus, plus, type Occupied, type Room, type UnitRequest } from './request.ts'
+import { fits, minus, plus, type Occupied, type Resources, type UnitRequest } from './request.ts'
 
 /**
  * Which units would have to be stopped so that those start now who wait in this order. Each takes what is free, then the room of units that leave
@@ -21,7 +21,7 @@ export function planPreemptions(order: Order, node: NodeState, preemptible: read
     if (victims === undefined) break
     isFreeNow &&= victims.length === 0
     if (!isFreeNow) preemptions.push({ request, victims })
-    free = minus(victims.reduce<Room>(plus, free), request)
+    free = minus(victims.reduce<Resources>(plus, free), request)
     left = left.filter((unit) => !victims.includes(unit))
   }
   return preemptions
@@ -41,11 +41,11 @@ export interface Preemption {
 }
 
 /** The first of these units that together have what is lacking, without those that are not needed for it; nothing where all are too few. */
-function fewestOf(units: readonly Preemptible[], lack: Room): readonly Preemptible[] | undefined {
-  let freed = units.reduce<Room>(plus, { cores: 0, memoryBytes: 0 })
-  if (!fits(lack, freed)) return undefined
+function fewestOf(units: readonly Preemptible[], shortfall: Resources): readonly Preemptible[] | undefined {
+  let freed = units.reduce<Resources>(plus, { cores: 0, memoryBytes: 0 })
+  if (!fits(shortfall, freed)) return undefined
   return units.toReversed().filter((unit) => {
-    if (!fits(lack, minus(freed, unit))) return true
+    if (!fits(shortfall, minus(freed, unit))) return true
     freed = minus(freed, unit)
     return false
   })

@@ -49,7 +49,7 @@ export interface Alarm {
  */
 export class AlertWatch {
   readonly #expressions: ReadonlyMap<string, Expression>
-  readonly #told = new Map<string, string>()
+  readonly #reported = new Map<string, string>()
 
   constructor(alerts: Alerts) {
     this.#expressions = new Map(Object.entries(alerts).map(([name, text]) => [name, parseExpression(text)]))
@@ -62,14 +62,14 @@ export class AlertWatch {
     for (const [name, expression] of this.#expressions) {
       const value = evaluate(expression, { my: scope, target: scope }, { wallMs, rng })
       const text = typeof value === 'string' ? value : formatValue(value)
-      if (value === false || value === undefined || isError(value)) this.#told.delete(name)
-      else if (this.#told.get(name) !== text) alarms.push({ name, value: text })
+      if (value === false || value === undefined || isError(value)) this.#reported.delete(name)
+      else if (this.#reported.get(name) !== text) alarms.push({ name, value: text })
     }
     return alarms
   }
 
-  told(alarm: Alarm): void {
-    this.#told.set(alarm.name, alarm.value)
+  markReported(alarm: Alarm): void {
+    this.#reported.set(alarm.name, alarm.value)
   }
 }
 

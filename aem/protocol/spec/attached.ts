@@ -22,7 +22,7 @@ export const attachedProcess: Shape<AttachedProcess> = shape.record({
 export const ATTACHED_RETRIES: RetryCounts = { nodeLoss: 0, exit: 0 }
 
 /** Fields that say how a program is begun, and where. */
-const OF_BEGINNINGS = [
+const LAUNCH_FIELDS = [
   ...['run', 'reserve', 'where', 'rank', 'nodes', 'spread', 'pack', 'array', 'env', 'limits', 'isolate', 'container'],
   ...['stage', 'workdir', 'retry', 'on-node-loss', 'checkpoint', 'reservation'],
 ]
@@ -31,7 +31,7 @@ const OF_BEGINNINGS = [
 export function readAttached(job: FieldReader): AttachedProcess | undefined {
   const table = job.table('attach')
   if (!table) return undefined
-  const needless = OF_BEGINNINGS.find((name) => job.take(name) !== undefined)
+  const needless = LAUNCH_FIELDS.find((name) => job.take(name) !== undefined)
   if (needless !== undefined)
     throw malformedJob([needless], 'a process that is attached has begun, and has no such field')
   const pid = table.count('pid', PID_MAX)

@@ -173,19 +173,19 @@ export function readDescription(value: unknown): JobDescription {
 }
 
 /** The memory that a node promises to one unit. */
-export function promisedBytes(description: Pick<JobDescription, 'memoryBytes' | 'limits'>): number {
+export function allocatedBytes(description: Pick<JobDescription, 'memoryBytes' | 'limits'>): number {
   return description.memoryBytes ?? description.limits.memoryBytes ?? 0
 }
 
 /** What a node must be to be given the job, beside having the room: the user's `where`, and what the description needs. */
-export function requirementOf(description: Needy & Pick<JobDescription, 'where'>): string {
+export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where'>): string {
   return needsOf(description).reduce(
     (requirement, { expression }) => `(${requirement}\n) && ${expression}`,
     description.where,
   )
 }
 
-type Needy = Pick<JobDescription, 'isolate' | 'container' | 'stage' | 'reserve' | 'checkpoint'>
+type RequirementFields = Pick<JobDescription, 'isolate' | 'container' | 'stage' | 'reserve' | 'checkpoint'>
 
 /** What a field other than `where` asks of a node: in the words of the description, and of its attributes. */
 export interface Need {
@@ -193,7 +193,7 @@ export interface Need {
   readonly expression: string
 }
 
-export function needsOf(description: Needy): Need[] {
+export function needsOf(description: RequirementFields): Need[] {
   const { isolate, container, stage, reserve, checkpoint } = description
   const needs: Need[] = []
   if (isolate !== undefined) needs.push({ text: 'isolate', expression: `${ISOLATION_ATTRIBUTE} == true` })
@@ -279,7 +279,7 @@ function readLabels(job: FieldReader): Readonly<Record<string, string>> {
   const names = table.names()
   if (names.length > LABELS_COUNT_MAX) throw malformedJob(['labels'], `more than ${LABELS_COUNT_MAX} labels`)
   for (const name of names) {
-    if (!isLabelName(name)) throw malformedJob(['labels', name], `a label's name is ${LABEL_NAME_WORDS}`)
+    if (!isLabelName(name)) throw malformedJob(['labels', name], `a label's name is ${LABEL_NAME_RULE}`)
     labels[name] = table.scalar(name, LABEL_VALUE_CHARS_MAX)
     if (/[\n\r]/.test(labels[name])) throw malformedJob(['labels', name], 'a label is one line')
   }
@@ -290,7 +290,7 @@ export function isLabelName(name: string): boolean {
   return /^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$/.test(name)
 }
 
-export const LABEL_NAME_WORDS = 'up to 63 letters, digits, `.`, `_`, `/` and `-`, beginning with a letter or digit'
+export const LABEL_NAME_RULE = 'up to 63 letters, digits, `.`, `_`, `/` and `-`, beginning with a letter or digit'
 
 function readLimits(job: FieldReader): JobDescription['limits'] {
   const limits = job.table('limits')

@@ -57,8 +57,8 @@ export class FieldReader {
   /** Text, or a number or truth value as it is written. */
   scalar(name: string, charsMax: number): string {
     const value = this.take(name)
-    const isWord = typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))
-    return this.#text(isWord ? String(value) : (value ?? ''), [name], charsMax)
+    const isScalar = typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))
+    return this.#text(isScalar ? String(value) : (value ?? ''), [name], charsMax)
   }
 
   texts(name: string, bounds: ListBounds): string[] {

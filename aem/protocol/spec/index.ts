@@ -12,6 +12,7 @@ export { attachedProcess, type AttachedProcess } from './attached.ts'
 export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan, type PastCheckpoint } from './checkpoint-plan.ts'
 export type { Dependency } from './dependencies.ts'
 export {
+  allocatedBytes,
   ARGUMENTS_COUNT_MAX,
   CHECKPOINTERS_ATTRIBUTE,
   CONTAINERS_ATTRIBUTE,
@@ -22,12 +23,11 @@ export {
   isImageName,
   isLabelName,
   ISOLATION_ATTRIBUTE,
-  LABEL_NAME_WORDS,
+  LABEL_NAME_RULE,
   NAME_CHARS_MAX,
   needsOf,
   PATH_CHARS_MAX,
   PRIORITY_MAX,
-  promisedBytes,
   readDescription,
   requirementOf,
   RUN_CHARS_MAX,

@@ -11,7 +11,7 @@ export interface Reserve extends Span, Arrangement {}
 export const RESERVE_TRY_MS = 15_000
 
 /** Fields that a reservation has no use for: it runs nothing. */
-const OF_PROGRAMS = [
+const PROGRAM_FIELDS = [
   ...['run', 'array', 'after', 'env', 'limits', 'isolate', 'stage', 'workdir', 'retry', 'on-node-loss'],
   ...['priority', 'queue-timeout', 'reservation', 'spread', 'pack'],
 ]
@@ -20,7 +20,7 @@ const OF_PROGRAMS = [
 export function readReserve(job: FieldReader): Reserve | undefined {
   const table = job.table('reserve')
   if (!table) return undefined
-  const needless = OF_PROGRAMS.find((name) => job.take(name) !== undefined)
+  const needless = PROGRAM_FIELDS.find((name) => job.take(name) !== undefined)
   if (needless !== undefined) throw malformedJob([needless], 'a reservation runs nothing, and has no such field')
   const fromMs = table.quantity('from', parseTime, 'a time in UTC such as `2026-11-22T08:00Z`')
   const forMs = table.quantity(

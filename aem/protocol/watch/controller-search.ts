@@ -1,6 +1,6 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
-import type { JobWorld } from '../ports/index.ts'
+import type { JobContext } from '../ports/index.ts'
 
 /** Nodes that are asked for one answer. A grid of no more is asked as a whole, which costs a tenth of a look into the directory. */
 export const CONTROLLERS_ASKED_MAX = 64
@@ -20,10 +20,10 @@ export interface SearchPorts {
  * The node that says of itself that it controls a job. That may be this one, which may have taken it over since it began to look. A job that somebody keeps, or that
  * the directory knows, is waited for: `GROUP_UNREACHABLE` where nobody takes it over in time, `JOB_NOT_FOUND` where there is no sign of it.
  */
-export async function findController(jobId: JobId, world: JobWorld, ports: SearchPorts): Promise<PeerId> {
-  const { runtime } = world
+export async function findController(jobId: JobId, context: JobContext, ports: SearchPorts): Promise<PeerId> {
+  const { runtime } = context
   const untilMs = runtime.nowMs + TAKEOVER_MS
-  const search = new Search(jobId, world)
+  const search = new Search(jobId, context)
   do {
     const living = ports.living()
     const around = async (): Promise<PeerId | undefined> =>
@@ -35,7 +35,7 @@ export async function findController(jobId: JobId, world: JobWorld, ports: Searc
         : ((await pointed()) ?? (await around()))
     if (controller !== undefined) return controller
     if (!search.isKept && !search.isPointedTo) break
-    await world.sleep(LOOK_AGAIN_MS)
+    await context.sleep(LOOK_AGAIN_MS)
   } while (runtime.nowMs < untilMs)
   if (!search.isKept) throw new RoostError('JOB_NOT_FOUND', `no node that answers controls job ${jobId}`)
   throw new RoostError('GROUP_UNREACHABLE', `job ${jobId} exists, but its job log has no leader`, {
@@ -47,15 +47,15 @@ export async function findController(jobId: JobId, world: JobWorld, ports: Searc
 /** What has been heard of one job. */
 class Search {
   readonly #jobId: JobId
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #unknowing = new Set<PeerId>()
   isKept = false
   /** Whether the directory names somebody who has not denied it. */
   isPointedTo = false
 
-  constructor(jobId: JobId, world: JobWorld) {
+  constructor(jobId: JobId, context: JobContext) {
     this.#jobId = jobId
-    this.#world = world
+    this.#context = context
   }
 
   async pointedTo(nodes: readonly PeerId[]): Promise<PeerId | undefined> {
@@ -66,7 +66,7 @@ class Search {
 
   among(nodes: readonly PeerId[]): Promise<PeerId | undefined> {
     const asking = nodes.map(async (node) => {
-      const reply = await this.#world.ask(node, { type: 'who-has', jobId: this.#jobId })
+      const reply = await this.#context.ask(node, { type: 'who-has', jobId: this.#jobId })
       if (reply.type !== 'has') this.#unknowing.add(node)
       else if (reply.isController) return node
       else this.isKept = true

@@ -69,7 +69,7 @@ export class JobFeed {
     }
     this.#keep(event)
     this.#give()
-    if (this.#ahead.size > 0 || this.#hasEnded) this.#waker.poke()
+    if (this.#ahead.size > 0 || this.#hasEnded) this.#waker.wake()
   }
 
   /**
@@ -86,7 +86,7 @@ export class JobFeed {
 
   stop(): void {
     this.#isStopped = true
-    this.#waker.poke()
+    this.#waker.wake()
   }
 
   /** For so many times `FEED_READ_MS`, and once more after what was heard; less where the log must be read. Whether nothing was heard. */
@@ -106,7 +106,7 @@ export class JobFeed {
   /** Somebody else speaks of the job: nothing to believe, but who controls it may have changed. */
   #nudge(): void {
     this.#isNudged = true
-    this.#waker.poke()
+    this.#waker.wake()
   }
 
   /** Whether there may be more to read at once. */
@@ -132,7 +132,7 @@ export class JobFeed {
   /** A job that was there may be unknown to a controller that is just being taken over, or takes over. */
   #isLasting(code: string): boolean {
     if (code === 'JOB_NOT_FOUND') return this.#next === 1 || ++this.#missingCount >= MISSING_COUNT_MAX
-    return LASTING_CODES.has(code)
+    return PERMANENT_CODES.has(code)
   }
 
   #keep(event: JobEvent): void {
@@ -165,4 +165,4 @@ export interface FeedSource {
 }
 
 /** Errors of a read that do not go away. */
-const LASTING_CODES: ReadonlySet<string> = new Set(['DENIED', 'NOT_MEMBER'])
+const PERMANENT_CODES: ReadonlySet<string> = new Set(['DENIED', 'NOT_MEMBER'])

@@ -19,24 +19,28 @@ export interface Notice {
 }
 
 /** How far a job has told of itself. */
-export interface Told {
+export interface NoticeCursor {
   /** The last event of its log that was looked at. */
   readonly number: number
   readonly hasBegun: boolean
   readonly count: number
 }
 
-export const UNTOLD: Told = { number: 0, hasBegun: false, count: 0 }
+export const INITIAL_CURSOR: NoticeCursor = { number: 0, hasBegun: false, count: 0 }
 
 /** What one job may tell: an alert that goes off again and again fills nobody's mailbox. Its end is told in any case. */
 export const NOTICES_COUNT_MAX = 100
 
 /** What is to be told of the next event of a log, and how far it is told then. */
-export function noticesIn(event: JobEvent, { on }: Notify, told: Told): { notices: readonly Notice[]; told: Told } {
+export function noticesIn(
+  event: JobEvent,
+  { on }: Notify,
+  cursor: NoticeCursor,
+): { notices: readonly Notice[]; cursor: NoticeCursor } {
   const { number, atMs } = event
   const happened = event.type === 'elements' ? event.events : [{ event, element: undefined }]
   const notices: Notice[] = []
-  let { hasBegun } = told
+  let { hasBegun } = cursor
   for (const { event: one, element } of happened) {
     if (one.type === 'placed' && !hasBegun) {
       hasBegun = true
@@ -48,11 +52,11 @@ export function noticesIn(event: JobEvent, { on }: Notify, told: Told): { notice
       notices.push({ event: name, number, atMs, data, ...from })
     }
   }
-  const left = notices.slice(0, Math.max(0, NOTICES_COUNT_MAX - told.count))
+  const left = notices.slice(0, Math.max(0, NOTICES_COUNT_MAX - cursor.count))
   if (event.type === 'ended') {
     const { state, exitCode, reason } = event
     const name = state !== 'done' && on.includes('fail') ? 'fail' : 'end'
     if (on.includes(name)) left.push({ event: name, number, atMs, state, exitCode, reason })
   }
-  return { notices: left, told: { number, hasBegun, count: told.count + left.length } }
+  return { notices: left, cursor: { number, hasBegun, count: cursor.count + left.length } }
 }

@@ -1,6 +1,6 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
-import type { Lack } from '../model/index.ts'
-import { needsOf, promisedBytes, type JobDescription } from '../spec/index.ts'
+import type { Shortfall } from '../model/index.ts'
+import { needsOf, allocatedBytes, type JobDescription } from '../spec/index.ts'
 import { conditionsOf, type Wanted } from './condition.ts'
 import { groupVerdicts, type Group } from './group.ts'
 import {
@@ -50,15 +50,15 @@ export function explain(
   {
     coverage,
     runtime,
-    lack,
+    shortfall,
   }: {
     readonly coverage: Coverage
     readonly runtime: Pick<Runtime, 'wallMs' | 'rng'>
     /** Of a job that runs and is to have more units. */
-    readonly lack?: Pick<Lack, 'count' | 'taken'> | undefined
+    readonly shortfall?: Pick<Shortfall, 'count' | 'taken'> | undefined
   },
 ): Explained {
-  const { count = description.nodes, taken } = lack ?? {}
+  const { count = description.nodes, taken } = shortfall ?? {}
   const nodes = everybody.filter(({ id }) => !taken?.has(id))
   const beside = everybody.filter(({ id }) => taken?.has(id))
   const wanted = { ...wantedOf(description), nodes: count, beside }
@@ -76,13 +76,13 @@ export function explain(
     groups: groupVerdicts(verdicts, conditions),
     conditions: tallies,
     ...(relaxation !== undefined && { relaxation }),
-    nodes: verdicts.map(({ node, kind, text, failed, roomAtMs }) => ({
+    nodes: verdicts.map(({ node, kind, text, failed, roomAtMs: availableAtMs }) => ({
       id: node.id,
       name: node.name,
       kind,
       reason: text,
       failed: failed.map((index) => conditions[index]!.text),
-      ...(roomAtMs !== undefined && { roomAtMs }),
+      ...(availableAtMs !== undefined && { roomAtMs: availableAtMs }),
     })),
     isWhole: coverage.isWhole,
   }
@@ -96,7 +96,7 @@ export function wantedOf(description: JobDescription): Wanted {
     nodes,
     arrangement: arrangement ?? reserve,
     cores,
-    memoryBytes: promisedBytes(description),
+    memoryBytes: allocatedBytes(description),
     limitMs: limits.timeMs,
   }
 }

@@ -72,10 +72,10 @@ export function headlineOf(
   if (verdicts.length === 0) return 'no node is known that could run it'
   const matching = verdicts.filter(isMatching)
   if (matching.length < wanted.nodes) {
-    const lack = lackOf(verdicts, conditions, { matchingCount: matching.length, wanted, coverage })
-    if (relaxation === undefined) return lack
-    const without = lack.includes(relaxation.condition) ? 'it' : `\`${relaxation.condition}\``
-    return `${lack}; without ${without} ${countText(relaxation.matchCount, 'node')} would match`
+    const shortfall = shortfallOf(verdicts, conditions, { matchingCount: matching.length, wanted, coverage })
+    if (relaxation === undefined) return shortfall
+    const without = shortfall.includes(relaxation.condition) ? 'it' : `\`${relaxation.condition}\``
+    return `${shortfall}; without ${without} ${countText(relaxation.matchCount, 'node')} would match`
   }
   const free = matching.filter(({ kind }) => kind === 'free')
   const asked = `${countText(wanted.nodes, 'node')} wanted`
@@ -109,7 +109,7 @@ function scatteredText(
 }
 
 /** Why too few nodes are such nodes. */
-function lackOf(
+function shortfallOf(
   verdicts: readonly Verdict[],
   conditions: readonly Condition[],
   { matchingCount, wanted, coverage }: { matchingCount: number; wanted: Wanted; coverage: Coverage },
@@ -191,7 +191,9 @@ function waitText(matching: readonly Verdict[], missingCount: number, wallMs: nu
     const startInMs = queued.map((place) => place.startInMs ?? Infinity).toSorted((a, b) => a - b)[missingCount - 1]
     if (startInMs !== undefined && startInMs < Infinity) parts.push(`it starts in about ${spanText(startInMs)}`)
   }
-  const known = busy.flatMap(({ roomAtMs }) => (roomAtMs === undefined ? [] : [roomAtMs])).toSorted((a, b) => a - b)
+  const known = busy
+    .flatMap(({ roomAtMs: availableAtMs }) => (availableAtMs === undefined ? [] : [availableAtMs]))
+    .toSorted((a, b) => a - b)
   const lastMs = known[missingCount - 1]
   if (lastMs !== undefined) parts.push(`there is room in ${spanText(lastMs - wallMs)} at the latest`)
   return listText(parts)

@@ -1,7 +1,13 @@
-export { parseRoom, promiseOf, ROOM_PROMISES_MAX, type CapacityReport, type RoomOfNext } from './capacity-report.ts'
+export {
+  allocationOf,
+  parseCapacityReport,
+  REPORTED_ALLOCATIONS_MAX,
+  type BackfillWindow,
+  type CapacityReport,
+} from './capacity-report.ts'
 export { conditionsOf } from './condition.ts'
 export { explain, wantedOf, type Explained } from './explain.ts'
-export { standingOf } from './job-status.ts'
+export { describeStatus } from './job-status.ts'
 export { Refusals, type Refusal } from './refusals.ts'
 export { closingText } from './text.ts'
 export { VERDICT_KINDS, type NodeFacts } from './verdict.ts'

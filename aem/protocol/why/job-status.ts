@@ -8,7 +8,7 @@ const NODES_NAMED_MAX = 4
  * In one sentence what has become of a job that does not wait for nodes: where it runs and since when, or how it ended. Undefined of one
  * that waits, or of which an element does.
  */
-export function standingOf(view: JobView, nameOf: (node: string) => string): string | undefined {
+export function describeStatus(view: JobView, nameOf: (node: string) => string): string | undefined {
   const nodes = [...new Set(view.units.flatMap(({ node }) => (node === undefined ? [] : [node])))]
   const shown = nodes.slice(0, NODES_NAMED_MAX).map(nameOf)
   const rest = nodes.length - shown.length

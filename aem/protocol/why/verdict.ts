@@ -2,7 +2,7 @@ import { attributeOf, type Attributes, type PeerId, type Runtime } from '../../.
 import { bytesText, countText, spanText } from '../base/index.ts'
 import { inTheWayText } from '../reservations/index.ts'
 import { fits, UNLIMITED_MS } from '../scheduling/index.ts'
-import { isLargeEnough, roomAtMs, type CapacityReport } from './capacity-report.ts'
+import { isLargeEnough, availableAtMs, type CapacityReport } from './capacity-report.ts'
 import { valuesFor, type Condition, type Wanted } from './condition.ts'
 import { closingText, valueText } from './text.ts'
 
@@ -15,7 +15,7 @@ export interface NodeFacts {
   readonly attributes: Attributes
   readonly hasAnswered: boolean
   /** What it has promised to others, where it was asked. */
-  readonly room?: CapacityReport
+  readonly report?: CapacityReport
   /** Where this very job waits in its queue: how many come before it, and when it would start if all went as is known now. */
   readonly queued?: { readonly aheadCount: number; readonly startInMs?: number | undefined }
   /** What it last said to this very job, where it would not take a unit. */
@@ -69,23 +69,23 @@ export function verdictOf(
   if (!node.hasAnswered) return { ...about, kind: 'unreachable', text: UNREACHABLE[node.state] }
   const maintenance = maintenanceText(node.attributes, wanted)
   if (maintenance !== undefined) return { ...about, kind: 'draining', text: maintenance }
-  const lack = lackOf(node.attributes, wanted)
-  if (lack !== undefined && node.room !== undefined && !isLargeEnough(node.room, wanted))
+  const shortfall = shortfallOf(node.attributes, wanted)
+  if (shortfall !== undefined && node.report !== undefined && !isLargeEnough(node.report, wanted))
     return {
       ...about,
       kind: 'too-small',
-      text: `${needText(wanted)} wanted; ${roomText(node.room)} is all that it gives to jobs`,
+      text: `${needText(wanted)} wanted; ${capacityText(node.report)} is all that it gives to jobs`,
     }
   if (node.avoided !== undefined) {
     const { jobsCount, leftMs } = node.avoided
     const text = `avoided for ${spanText(leftMs)}: the last ${jobsCount} jobs there failed within seconds`
     return { ...about, kind: 'avoided', text }
   }
-  const reserved = node.room && reservedInTheWay(node.room, wanted, runtime.wallMs)
+  const reserved = node.report && reservedInTheWay(node.report, wanted, runtime.wallMs)
   if (reserved !== undefined) return { ...about, kind: 'reserved', text: reserved }
   if (node.queued !== undefined) return { ...about, kind: 'busy', text: queueText(node.queued, node.attributes) }
-  if (lack !== undefined) return { ...about, ...busy(lack, node, wanted, runtime.wallMs) }
-  const kept = node.room && keptForNext(node.room, wanted)
+  if (shortfall !== undefined) return { ...about, ...busy(shortfall, node, wanted, runtime.wallMs) }
+  const kept = node.report && keptForNext(node.report, wanted)
   if (kept !== undefined) return { ...about, kind: 'busy', text: kept }
   if (node.refusal !== undefined) {
     const { reason, agoMs } = node.refusal
@@ -128,7 +128,7 @@ function maintenanceText(attributes: Attributes, { limitMs }: Wanted): string | 
 }
 
 /** What of a unit's share is not free; undefined where all is. A node that does not say has room, as far as anybody knows. */
-function lackOf(attributes: Attributes, { cores, memoryBytes }: Wanted): string | undefined {
+function shortfallOf(attributes: Attributes, { cores, memoryBytes }: Wanted): string | undefined {
   const freeCores = attributeOf(attributes, 'FreeCores')
   const freeBytes = attributeOf(attributes, 'FreeMemory')
   if (typeof freeCores === 'number' && freeCores < cores) return `${countText(cores, 'core')} wanted, ${freeCores} free`
@@ -172,14 +172,14 @@ function withForecast(text: string, attributes: Attributes): string {
 }
 
 function busy(
-  lack: string,
-  { room, attributes }: NodeFacts,
+  shortfall: string,
+  { report, attributes }: NodeFacts,
   wanted: Wanted,
   wallMs: number,
 ): Pick<Verdict, 'kind' | 'text' | 'roomAtMs'> {
-  const atMs = room && roomAtMs(room, wanted)
-  if (atMs === undefined) return { kind: 'busy', text: withForecast(lack, attributes) }
-  return { kind: 'busy', text: `${lack}; room in ${spanText(atMs - wallMs)} at the latest`, roomAtMs: atMs }
+  const atMs = report && availableAtMs(report, wanted)
+  if (atMs === undefined) return { kind: 'busy', text: withForecast(shortfall, attributes) }
+  return { kind: 'busy', text: `${shortfall}; room in ${spanText(atMs - wallMs)} at the latest`, roomAtMs: atMs }
 }
 
 function needText({ cores, memoryBytes }: Wanted): string {
@@ -187,6 +187,6 @@ function needText({ cores, memoryBytes }: Wanted): string {
   return `${countText(cores, 'core')}${memory}`
 }
 
-function roomText({ capacity }: CapacityReport): string {
+function capacityText({ capacity }: CapacityReport): string {
   return `${countText(capacity.cores, 'core')} and ${bytesText(capacity.memoryBytes)}`
 }

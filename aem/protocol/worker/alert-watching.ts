@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { jobIdOf, shorten, type JobId } from '../base/index.ts'
-import { unlessStopping, type JobWorld, type Launcher } from '../ports/index.ts'
+import { unlessStopping, type JobContext, type Launcher } from '../ports/index.ts'
 import { AlertWatch, factsOf } from '../spec/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
@@ -12,28 +12,35 @@ export const ALERT_LOOK_MS = 2_000
  * so is one event. A daemon that has restarted tells once more what is still so: it does not know who has heard it.
  */
 export async function watchAlerts(
-  world: JobWorld,
+  context: JobContext,
   unit: UnitRecord,
-  { launcher, controllerOf }: { readonly launcher: Launcher; readonly controllerOf: (home: PeerId) => PeerId },
+  { launcher, controllerOf }: { readonly launcher: Launcher; readonly controllerOf: (origin: PeerId) => PeerId },
 ): Promise<void> {
-  const { alerts, controller: home } = unit.order
+  const { alerts, controller: origin } = unit.order
   if (alerts === undefined || unit.isWatched) return
   unit.isWatched = true
-  const { runtime } = world
+  const { runtime } = context
   const watch = new AlertWatch(alerts)
   /** What was sent and not answered yet, by name. */
   const sent = new Map<string, { readonly value: string; readonly wish: JobId }>()
-  for (; !unit.hasEnded; await world.sleep(ALERT_LOOK_MS))
+  for (; !unit.hasEnded; await context.sleep(ALERT_LOOK_MS))
     for (const alarm of watch.look(factsOf(unit.metrics, launcher.usageOf?.(unit.id)), runtime)) {
       const { name, value } = alarm
       const before = sent.get(name)
       const isAgain = before?.value === value
-      const wish = isAgain ? before.wish : jobIdOf([unit.id, name, runtime.rng.real()], runtime.crypto)
-      sent.set(name, { value, wish })
-      const event = { type: 'unit-event', unitId: unit.id, home, name, data: shorten(value), wish } as const
-      const reply = await world.ask(controllerOf(home), event).catch(unlessStopping)
+      const requestId = isAgain ? before.wish : jobIdOf([unit.id, name, runtime.rng.real()], runtime.crypto)
+      sent.set(name, { value, wish: requestId })
+      const event = {
+        type: 'unit-event',
+        unitId: unit.id,
+        home: origin,
+        name,
+        data: shorten(value),
+        wish: requestId,
+      } as const
+      const reply = await context.ask(controllerOf(origin), event).catch(unlessStopping)
       if (reply === undefined) continue
-      watch.told(alarm)
+      watch.markReported(alarm)
       sent.delete(name)
     }
 }

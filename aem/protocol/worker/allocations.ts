@@ -7,9 +7,9 @@ import type { Capacity } from '../ports/index.ts'
  * promises never exceeds what the node has, so that two controllers never get the same core. Every promise takes at least one core, which
  * bounds their number. Who gets room that is free is the queue's business (`node-queue.ts`).
  */
-export class Calendar {
+export class Allocations {
   readonly #capacity: Capacity
-  readonly #promises = new Map<UnitId, UnitPromise>()
+  readonly #allocations = new Map<UnitId, Allocation>()
 
   constructor(capacity: Capacity) {
     this.#capacity = capacity
@@ -19,62 +19,67 @@ export class Calendar {
   hold(
     unitId: UnitId,
     needed: Capacity,
-    { nowMs, untilMs, claim, within }: Omit<Promised, 'untilMs'> & { readonly nowMs: number; readonly untilMs: number },
+    {
+      nowMs,
+      untilMs,
+      claim,
+      within,
+    }: Omit<AllocationTerms, 'untilMs'> & { readonly nowMs: number; readonly untilMs: number },
   ): string | undefined {
-    const before = this.#promises.get(unitId)
+    const before = this.#allocations.get(unitId)
     if (before?.untilMs === undefined && before) return undefined
-    this.#promises.delete(unitId)
+    this.#allocations.delete(unitId)
     const free = this.free(nowMs)
     if (free.cores < needed.cores) return `${needed.cores} cores wanted, ${free.cores} free`
     if (free.memoryBytes < needed.memoryBytes)
       return `${needed.memoryBytes} bytes of memory wanted, ${free.memoryBytes} free`
-    this.#promises.set(unitId, { ...needed, untilMs, claim, within })
+    this.#allocations.set(unitId, { ...needed, untilMs, claim, within })
     return undefined
   }
 
   /** Whether something is promised to it at this moment. */
   has(unitId: UnitId, nowMs: number): boolean {
     this.#expire(nowMs)
-    return this.#promises.has(unitId)
+    return this.#allocations.has(unitId)
   }
 
   /** As what the unit came to its hold; nothing where it was not said. */
   claimOf(unitId: UnitId): Claim | undefined {
-    return this.#promises.get(unitId)?.claim
+    return this.#allocations.get(unitId)?.claim
   }
 
   /** To whom what is promised. */
-  promised(nowMs: number): readonly (readonly [UnitId, UnitPromise])[] {
+  allocated(nowMs: number): readonly (readonly [UnitId, Allocation])[] {
     this.#expire(nowMs)
-    return [...this.#promises]
+    return [...this.#allocations]
   }
 
   /** Makes a hold of at least this much last until `release`; a reason where there is none, or not any more. */
   confirm(unitId: UnitId, needed: Capacity, nowMs: number, within?: JobId): string | undefined {
     this.#expire(nowMs)
-    const held = this.#promises.get(unitId)
+    const held = this.#allocations.get(unitId)
     if (!held) return 'nothing is held for it, or not any more'
     if (held.cores < needed.cores || held.memoryBytes < needed.memoryBytes) return 'less is held for it than it needs'
     if (held.within !== within) return 'it is held in a reservation that is not what was signed'
     const { cores, memoryBytes } = needed
-    this.#promises.set(unitId, { cores, memoryBytes, claim: held.claim, within })
+    this.#allocations.set(unitId, { cores, memoryBytes, claim: held.claim, within })
     return undefined
   }
 
   /** Takes up the promise to a unit that was confirmed in an earlier life, even where the node has shrunk since. */
   restore(unitId: UnitId, { cores, memoryBytes }: Capacity, within?: JobId): void {
-    this.#promises.set(unitId, { cores, memoryBytes, within })
+    this.#allocations.set(unitId, { cores, memoryBytes, within })
   }
 
   release(unitId: UnitId): void {
-    this.#promises.delete(unitId)
+    this.#allocations.delete(unitId)
   }
 
   /** What may still be promised. */
   free(nowMs: number): Capacity {
     this.#expire(nowMs)
     let { cores, memoryBytes } = this.#capacity
-    for (const promise of this.#promises.values()) {
+    for (const promise of this.#allocations.values()) {
       cores -= promise.cores
       memoryBytes -= promise.memoryBytes
     }
@@ -82,12 +87,12 @@ export class Calendar {
   }
 
   #expire(nowMs: number): void {
-    for (const [unitId, promise] of this.#promises)
-      if (promise.untilMs !== undefined && promise.untilMs <= nowMs) this.#promises.delete(unitId)
+    for (const [unitId, promise] of this.#allocations)
+      if (promise.untilMs !== undefined && promise.untilMs <= nowMs) this.#allocations.delete(unitId)
   }
 }
 
-interface Promised {
+interface AllocationTerms {
   /** Monotonic time at which a hold ends; a confirmed promise has none. */
   readonly untilMs?: number
   readonly claim?: Claim | undefined
@@ -95,4 +100,4 @@ interface Promised {
   readonly within?: JobId | undefined
 }
 
-type UnitPromise = Capacity & Promised
+type Allocation = Capacity & AllocationTerms

@@ -1,3 +1,3 @@
 export { UnitHost } from './unit-host.ts'
-export { isPassing } from './unit-publisher.ts'
+export { isTransient } from './unit-publisher.ts'
 export { startOf } from './unit-record.ts'

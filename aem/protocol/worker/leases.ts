@@ -1,8 +1,8 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { Backoff, LEASE_BACKOFF, LEASE_RENEWALS, Waker } from '../base/index.ts'
 import { RENEWED_COUNT_MAX } from '../model/index.ts'
-import { inBackground, isStopping, surely, type JobWorld, type Launcher } from '../ports/index.ts'
-import { seekController, type Obedience } from './controller-search.ts'
+import { inBackground, isStopping, retryForever, type JobContext, type Launcher } from '../ports/index.ts'
+import { discoverController, type ControllerLookup } from './controller-search.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -18,51 +18,51 @@ import type { UnitRecord } from './unit-record.ts'
  * is stopped together with its clock breaks that: when it goes on, so do its units, until their lease is over or its daemon has asked.
  */
 export class UnitLeases {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #launcher: Launcher
   readonly #actions: LeaseActions
   /** Homes whose leases are looked after. */
-  readonly #homes = new Map<PeerId, Waker>()
+  readonly #origins = new Map<PeerId, Waker>()
   /** Of those, the ones whose leases are due and not yet renewed. */
   readonly #overdue = new Set<Waker>()
 
-  constructor(world: JobWorld, launcher: Launcher, actions: LeaseActions) {
-    this.#world = world
+  constructor(context: JobContext, launcher: Launcher, actions: LeaseActions) {
+    this.#context = context
     this.#launcher = launcher
     this.#actions = actions
   }
 
   /** Resolves when the unit may start, or was told to end. Its confirmation came with a first lease, which a restart forgets. */
   async ready(unit: UnitRecord): Promise<void> {
-    const backoff = new Backoff(this.#world.runtime.rng, LEASE_BACKOFF)
+    const backoff = new Backoff(this.#context.runtime.rng, LEASE_BACKOFF)
     while (unit.status.stopping === undefined && this.#leftMs(unit) <= 0)
-      if (!(await this.#renew([unit]))) await this.#world.sleep(backoff.next())
+      if (!(await this.#renew([unit]))) await this.#context.sleep(backoff.next())
   }
 
   /** Renews a unit's lease until it ends. */
   keep({ order }: UnitRecord): void {
-    const home = order.controller
+    const origin = order.controller
     if (order.leaseMs === undefined) return
-    const waker = this.#homes.get(home)
-    if (waker) return waker.poke()
-    const fresh = new Waker(this.#world.sleep)
-    this.#homes.set(home, fresh)
+    const waker = this.#origins.get(origin)
+    if (waker) return waker.wake()
+    const fresh = new Waker(this.#context.sleep)
+    this.#origins.set(origin, fresh)
     inBackground(
-      this.#world,
-      home,
-      this.#keepAll(home, fresh).finally(() => this.#homes.delete(home)),
+      this.#context,
+      origin,
+      this.#keepAll(origin, fresh).finally(() => this.#origins.delete(origin)),
     )
   }
 
   /** The node of a controller is back, or another controls the jobs now: what is overdue is asked for at once. */
-  poke(): void {
-    for (const waker of this.#overdue) waker.poke()
+  wake(): void {
+    for (const waker of this.#overdue) waker.wake()
   }
 
-  async #keepAll(home: PeerId, waker: Waker): Promise<void> {
-    const backoff = new Backoff(this.#world.runtime.rng, LEASE_BACKOFF)
+  async #keepAll(origin: PeerId, waker: Waker): Promise<void> {
+    const backoff = new Backoff(this.#context.runtime.rng, LEASE_BACKOFF)
     for (;;) {
-      const units = this.#actions.leasedOf(home)
+      const units = this.#actions.leasedOf(origin)
       this.#overdue.delete(waker)
       if (units.length === 0) return
       const dueInMs = Math.min(...units.map(renewalDueMs)) - this.#launcher.uptimeMs
@@ -80,11 +80,15 @@ export class UnitLeases {
   async #renew(all: readonly UnitRecord[]): Promise<boolean> {
     const units = all.toSorted((one, other) => this.#leftMs(one) - this.#leftMs(other)).slice(0, RENEWED_COUNT_MAX)
     const { order } = units[0]!
-    const { controller: home } = order
+    const { controller: origin } = order
     const askedMs = this.#launcher.uptimeMs
     try {
       const ids = units.map(({ id }) => id)
-      const reply = await this.#world.ask(this.#actions.controllerOf(home), { type: 'renew', home, units: ids })
+      const reply = await this.#context.ask(this.#actions.controllerOf(origin), {
+        type: 'renew',
+        home: origin,
+        units: ids,
+      })
       if (reply.type !== 'renewed') return false
       const unwanted = new Set(reply.unwanted)
       for (const unit of units) if (!unwanted.has(unit.id)) this.#extend(unit, askedMs)
@@ -92,20 +96,20 @@ export class UnitLeases {
       return true
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      await seekController(this.#world, order, this.#actions)
+      await discoverController(this.#context, order, this.#actions)
       return false
     }
   }
 
   #extend(unit: UnitRecord, askedMs: number): void {
     unit.leasedUntilMs = askedMs + unit.order.leaseMs!
-    inBackground(this.#world, unit.id, this.#launcher.lease(unit.id, unit.leasedUntilMs))
+    inBackground(this.#context, unit.id, this.#launcher.lease(unit.id, unit.leasedUntilMs))
   }
 
   /** Where that cannot be written down their leases run out all the same. */
   async #giveUp(units: readonly UnitRecord[]): Promise<void> {
     for (const unit of units)
-      await surely(this.#world, unit.id, () => this.#actions.giveUp(unit, 'its controller has given it up'))
+      await retryForever(this.#context, unit.id, () => this.#actions.giveUp(unit, 'its controller has given it up'))
   }
 
   #leftMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number {
@@ -118,9 +122,9 @@ function renewalDueMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number 
   return leasedUntilMs - order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
 }
 
-export interface LeaseActions extends Obedience {
+export interface LeaseActions extends ControllerLookup {
   /** Units of this home that are started, or about to be, and are to go on. */
-  leasedOf(home: PeerId): readonly UnitRecord[]
+  leasedOf(origin: PeerId): readonly UnitRecord[]
   /** Ends a unit that its controller does not want any more. */
   giveUp(unit: UnitRecord, reason: string): Promise<void>
 }

@@ -41,24 +41,24 @@ export class Maintenance {
   }
 
   /** Why such a unit may not start now. */
-  keepsFromStarting(unit: Limited): string | undefined {
+  startBlocker(unit: Limited): string | undefined {
     const { nowMs, ahead } = this.#look()
-    return openFrom(unit, nowMs, ahead) > nowMs ? wordsFor(unit, ahead[0]!, nowMs) : undefined
+    return openFrom(unit, nowMs, ahead) > nowMs ? describeClosure(unit, ahead[0]!, nowMs) : undefined
   }
 
   /** Why such a unit may not even wait: it had better look elsewhere. */
-  keepsFromWaiting(unit: Limited): string | undefined {
+  queueBlocker(unit: Limited): string | undefined {
     const { nowMs, ahead } = this.#look()
     const isVain = isOn(ahead[0], nowMs) || openFrom(unit, nowMs, ahead) === Infinity
-    return isVain ? wordsFor(unit, ahead[0]!, nowMs) : undefined
+    return isVain ? describeClosure(unit, ahead[0]!, nowMs) : undefined
   }
 
   /** Why the node is not there for all of that time. */
   closedDuring({ fromMs, untilMs }: Span): string | undefined {
     const { wallMs } = this.#runtime
-    const isMeant = (window: MaintenanceWindow): boolean =>
+    const isSelected = (window: MaintenanceWindow): boolean =>
       window.fromMs < untilMs && (window.untilMs ?? Infinity) > Math.max(fromMs, wallMs)
-    const window = this.#windows().find(isMeant)
+    const window = this.#windows().find(isSelected)
     return window && `draining: ${window.reason}`
   }
 
@@ -88,7 +88,7 @@ function isOn(first: Closure | undefined, nowMs: number): boolean {
 }
 
 /** What keeps a unit from starting now is always the first that is ahead. */
-function wordsFor({ limitMs }: Limited, first: Ahead, nowMs: number): string {
+function describeClosure({ limitMs }: Limited, first: Ahead, nowMs: number): string {
   if (isOn(first, nowMs)) return `draining: ${first.reason}`
   return closingText(first.fromMs - nowMs, limitMs)
 }

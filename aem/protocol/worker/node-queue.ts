@@ -10,7 +10,7 @@ import {
   type JobId,
 } from '../base/index.ts'
 import type { Claim, JobReply, JobRequest, QueuePlace } from '../model/index.ts'
-import { inBackground, isStopping, unlessStopping, type Capacity, type JobWorld } from '../ports/index.ts'
+import { inBackground, isStopping, unlessStopping, type Capacity, type JobContext } from '../ports/index.ts'
 import {
   UnitQueue,
   type Estimate,
@@ -22,7 +22,7 @@ import {
   type UnitRequest,
 } from '../scheduling/index.ts'
 import { PRIORITY_MAX } from '../spec/index.ts'
-import type { RoomOfNext } from '../why/index.ts'
+import type { BackfillWindow } from '../why/index.ts'
 
 /**
  * Whose turn it is at a node. Jobs for which there was no room wait here, and in the queues of a few other nodes; the controller takes whichever has room first, as
@@ -36,7 +36,7 @@ import type { RoomOfNext } from '../why/index.ts'
  * The queue is in memory alone: who waits here comes again after a while, in the place that he had.
  */
 export class NodeQueue {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #node: QueuedNode
   readonly #queue: UnitQueue
   readonly #entries = new Map<string, Entry>()
@@ -44,11 +44,11 @@ export class NodeQueue {
   #offered: ReadonlySet<Entry> = new Set()
   #lent: ReadonlySet<Entry> = new Set()
   #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Estimate> } | undefined
-  #isLookedAt = false
+  #isPolling = false
   #isToSettle = false
 
-  constructor(world: JobWorld, node: QueuedNode) {
-    this.#world = world
+  constructor(context: JobContext, node: QueuedNode) {
+    this.#context = context
     this.#node = node
     this.#queue = new UnitQueue(node)
   }
@@ -65,25 +65,25 @@ export class NodeQueue {
   }
 
   /** What is kept for the first that cannot start yet. */
-  get next(): RoomOfNext | undefined {
+  get next(): BackfillWindow | undefined {
     const node = this.#node.state()
     const { reserved } = this.#queue.plan(node)
     return reserved && { startInMs: Math.ceil(reserved.fromMs - node.nowMs), spare: reserved.spare }
   }
 
   wait(from: PeerId, asked: JobRequest & { type: 'wait' }): JobReply {
-    const { nowMs } = this.#world.runtime
+    const { nowMs } = this.#context.runtime
     const request = this.#requestOf(from, asked, asked.claim)
     const { unitId: id } = request
-    const refusal = this.#node.keepsFromWaiting(request) ?? this.#add(request)
+    const refusal = this.#node.queueBlocker(request) ?? this.#add(request)
     if (refusal !== undefined) return { type: 'refused', reason: shorten(refusal) }
     this.#queue.expect(id, asked.notBeforeInMs === undefined ? undefined : nowMs + asked.notBeforeInMs)
     const untilMs = nowMs + asked.forMs
     const entry = this.#entries.get(id)
     if (entry) entry.untilMs = untilMs
     else {
-      const waker = new Waker(this.#world.sleep)
-      this.#entries.set(id, { id, request, jobId: asked.jobId, controller: from, waker, untilMs, isTold: false })
+      const waker = new Waker(this.#context.sleep)
+      this.#entries.set(id, { id, request, jobId: asked.jobId, controller: from, waker, untilMs, isOffering: false })
     }
     this.#settleSoon()
     this.#node.onWaiting()
@@ -126,8 +126,8 @@ export class NodeQueue {
     for (const entry of next) entry.keptSinceMs ??= node.nowMs
     for (const entry of this.#offered) {
       if (before.has(entry)) continue
-      if (entry.isTold) entry.waker.poke()
-      else inBackground(this.#world, entry.jobId, this.#tell(entry))
+      if (entry.isOffering) entry.waker.wake()
+      else inBackground(this.#context, entry.jobId, this.#send(entry))
     }
     this.#node.onWaiting()
   }
@@ -145,11 +145,11 @@ export class NodeQueue {
     if (this.#node.state().free.cores === 0 || this.#isToSettle) return
     if (this.#queue.count < SETTLED_AT_ONCE_MAX) return this.settle()
     this.#isToSettle = true
-    const settling = this.#world.sleep(SETTLE_MS).then(() => {
+    const settling = this.#context.sleep(SETTLE_MS).then(() => {
       this.#isToSettle = false
       this.settle()
     })
-    inBackground(this.#world, this.#world.runtime.self, settling)
+    inBackground(this.#context, this.#context.runtime.self, settling)
   }
 
   /** Nobody waits here any more. */
@@ -158,44 +158,44 @@ export class NodeQueue {
   }
 
   /** Offers its room to a controller until that takes it, does not want it, or is silent: then the others come first. */
-  async #tell(entry: Entry): Promise<void> {
-    const { runtime } = this.#world
+  async #send(entry: Entry): Promise<void> {
+    const { runtime } = this.#context
     const backoff = new Backoff(runtime.rng, OFFER_BACKOFF)
     let heardMs = runtime.nowMs
-    entry.isTold = true
+    entry.isOffering = true
     while (this.#isOffered(entry)) {
       try {
-        const reply = await this.#world.ask(entry.controller, { type: 'offer', jobId: entry.jobId })
+        const reply = await this.#context.ask(entry.controller, { type: 'offer', jobId: entry.jobId })
         heardMs = runtime.nowMs
         const keptMs = heardMs - (entry.keptSinceMs ?? heardMs)
         if (reply.type === 'given-up' || keptMs >= OFFER_MS_MAX) this.leave(entry.controller, entry.jobId)
       } catch (thrown) {
         if (isStopping(thrown)) throw thrown
         const isSilent = runtime.nowMs - heardMs >= OFFER_SILENCE_MS
-        if (isSilent && this.#isOffered(entry)) return this.#passOver(entry)
+        if (isSilent && this.#isOffered(entry)) return this.#skipSilentController(entry)
       }
       if (this.#isOffered(entry)) await entry.waker.wait(backoff.next())
     }
-    entry.isTold = false
+    entry.isOffering = false
   }
 
   /** Has all that a silent controller has here wait outside of the queue, until it answers or they go. */
-  async #passOver(entry: Entry): Promise<void> {
+  async #skipSilentController(entry: Entry): Promise<void> {
     const { controller } = entry
     const ownEntries = (): Entry[] => [...this.#entries.values()].filter((each) => each.controller === controller)
     for (const { id } of ownEntries()) this.#queue.remove(id)
     this.settle()
     for (let [first] = ownEntries(); first; [first] = ownEntries())
       try {
-        await this.#world.sleep(OFFER_SILENCE_MS)
-        const reply = await this.#world.ask(controller, { type: 'offer', jobId: first.jobId })
+        await this.#context.sleep(OFFER_SILENCE_MS)
+        const reply = await this.#context.ask(controller, { type: 'offer', jobId: first.jobId })
         if (reply.type === 'given-up') this.#forget(first.id)
         for (const each of ownEntries()) if (this.#add(each.request) !== undefined) this.#forget(each.id)
         break
       } catch (thrown) {
         if (isStopping(thrown)) throw thrown
       }
-    entry.isTold = false
+    entry.isOffering = false
     this.settle()
   }
 
@@ -216,56 +216,56 @@ export class NodeQueue {
     if (!entry) return
     this.#entries.delete(id)
     this.#queue.remove(id)
-    entry.waker.poke()
+    entry.waker.wake()
   }
 
   /** Time alone makes room too: a hold ends, and the other nodes of a gang are ready. */
   #look(): void {
-    if (this.#isLookedAt) return
-    this.#isLookedAt = true
+    if (this.#isPolling) return
+    this.#isPolling = true
     const looking = async (): Promise<void> => {
       while (this.#entries.size > 0) {
-        await this.#world.sleep(QUEUE_LOOK_MS)
-        const { nowMs } = this.#world.runtime
+        await this.#context.sleep(QUEUE_LOOK_MS)
+        const { nowMs } = this.#context.runtime
         for (const { id, untilMs } of this.#entries.values()) if (untilMs <= nowMs) this.#forget(id)
-        this.#sendAway()
+        this.#evictUnstartable()
         this.settle()
       }
-      this.#isLookedAt = false
+      this.#isPolling = false
     }
-    inBackground(this.#world, this.#world.runtime.self, looking())
+    inBackground(this.#context, this.#context.runtime.self, looking())
   }
 
   /**
    * Who can start here no more has to wait elsewhere. An offer says so: its controller comes for the room, is refused with the reason, and leaves the
    * node out.
    */
-  #sendAway(): void {
+  #evictUnstartable(): void {
     const semaphore = new Semaphore(SENT_AWAY_AT_ONCE)
     for (const { id, request, jobId, controller } of this.#entries.values()) {
-      if (this.#node.keepsFromWaiting(request) === undefined) continue
+      if (this.#node.queueBlocker(request) === undefined) continue
       this.#forget(id)
-      const telling = semaphore.run(() => this.#world.ask(controller, { type: 'offer', jobId }))
-      inBackground(this.#world, jobId, telling.catch(unlessStopping))
+      const offering = semaphore.run(() => this.#context.ask(controller, { type: 'offer', jobId }))
+      inBackground(this.#context, jobId, offering.catch(unlessStopping))
     }
   }
 
   /** The whole queue is gone through for it, so the longer it is the older may an answer be. */
   #placeOf(id: string): QueuePlace | undefined {
-    const { nowMs } = this.#world.runtime
+    const { nowMs } = this.#context.runtime
     if (!this.#estimates || nowMs - this.#estimates.madeMs >= Math.min(this.#queue.count, ESTIMATE_REUSED_MS_MAX)) {
       const estimates = this.#queue.estimate(this.#node.state())
       this.#estimates = { madeMs: nowMs, byId: new Map(estimates.map((estimate) => [estimate.unitId, estimate])) }
     }
     const estimate = this.#estimates.byId.get(id)
     if (!estimate) return undefined
-    const { aheadCount, startMs, roomAtMs, isGuess } = estimate
+    const { aheadCount, startMs, roomAtMs: availableAtMs, isGuess } = estimate
     const inMs = (atMs: number): number => Math.max(0, Math.ceil(atMs - nowMs))
     return {
       aheadCount,
       isGuess,
       ...(startMs !== undefined && { startInMs: inMs(startMs) }),
-      ...(roomAtMs !== undefined && { roomInMs: inMs(roomAtMs) }),
+      ...(availableAtMs !== undefined && { roomInMs: inMs(availableAtMs) }),
     }
   }
 
@@ -277,7 +277,7 @@ export class NodeQueue {
       cores,
       memoryBytes,
       priority,
-      queuedAtMs: this.#world.runtime.nowMs - waitedMs,
+      queuedAtMs: this.#context.runtime.nowMs - waitedMs,
       ...(limitMs !== undefined && { limitMs }),
       ...(gangSinceMs !== undefined && { gang: { jobId, sinceMs: gangSinceMs } }),
     }
@@ -292,7 +292,7 @@ interface Wanted extends Capacity {
 export interface QueuedNode extends QueueNode {
   state(): NodeState
   /** Why such a unit would wait here in vain. */
-  keepsFromWaiting(request: UnitRequest): string | undefined
+  queueBlocker(request: UnitRequest): string | undefined
   /** Some wait, and it may be others than before, or beside others that run. */
   onWaiting(): void
 }
@@ -316,7 +316,7 @@ interface Entry {
   readonly waker: Waker
   /** It goes then, unless its controller comes again. */
   untilMs: number
-  isTold: boolean
+  isOffering: boolean
   /** Since when room is kept for it that it could take. */
   keptSinceMs?: number
 }

@@ -1,22 +1,22 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
 import { HOLD_MS_MAX, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
-import type { Capacity, JobPorts, JobWorld } from '../ports/index.ts'
+import type { Capacity, JobPorts, JobContext } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX, type Present } from '../reservations/index.ts'
 import { fits, type NodeState } from '../scheduling/index.ts'
-import { promiseOf, ROOM_PROMISES_MAX, type CapacityReport } from '../why/index.ts'
-import { Calendar } from './allocations.ts'
+import { allocationOf, REPORTED_ALLOCATIONS_MAX, type CapacityReport } from '../why/index.ts'
+import { Allocations } from './allocations.ts'
 import { Maintenance } from './maintenance.ts'
 import { NodeQueue } from './node-queue.ts'
 import { Preemptor } from './preemptor.ts'
-import { Usage, type PastUse } from './recent-usage.ts'
-import { refused, type Asked } from './replies.ts'
+import { RecentUsage, type PastUse } from './recent-usage.ts'
+import { refused, type RequestOf } from './replies.ts'
 import { reservedBy, ReservedUnits, type ReservedUnitsNode } from './reserved-units.ts'
 import { startOf, steadyMs, type UnitRecord } from './unit-record.ts'
 
 /** The operations on units that resource management needs. */
 interface UnitControl extends Pick<ReservedUnitsNode, 'ask' | 'end' | 'exited'> {
-  readonly controllerOf: (home: PeerId) => PeerId
+  readonly controllerOf: (origin: PeerId) => PeerId
 }
 
 /**
@@ -24,27 +24,27 @@ interface UnitControl extends Pick<ReservedUnitsNode, 'ask' | 'end' | 'exited'> 
  * windows, the local queue and preemption.
  */
 export class NodeResources {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: JobPorts
   readonly #units: ReadonlyMap<UnitId, UnitRecord>
-  readonly #calendar: Calendar
+  readonly #allocations: Allocations
   readonly maintenance: Maintenance
   /** What is promised for times to come. */
   readonly reserved: ReservedUnits
   readonly #queue: NodeQueue
   /** Only where the node's owner wants that. */
   readonly #preemptor: Preemptor | undefined
-  #usage: Usage
+  #usage: RecentUsage
   #isDraining = false
 
-  constructor(world: JobWorld, ports: JobPorts, units: ReadonlyMap<UnitId, UnitRecord>, control: UnitControl) {
-    this.#world = world
+  constructor(context: JobContext, ports: JobPorts, units: ReadonlyMap<UnitId, UnitRecord>, control: UnitControl) {
+    this.#context = context
     this.#ports = ports
     this.#units = units
     const { controllerOf, ask, end, exited } = control
-    this.#calendar = new Calendar(ports.capacity)
-    this.maintenance = new Maintenance(world.runtime, ports.maintenance)
-    this.reserved = new ReservedUnits(world, {
+    this.#allocations = new Allocations(ports.capacity)
+    this.maintenance = new Maintenance(context.runtime, ports.maintenance)
+    this.reserved = new ReservedUnits(context, {
       capacity: ports.capacity,
       present: () => this.#present(),
       closures: () => this.maintenance.closures,
@@ -54,16 +54,16 @@ export class NodeResources {
       end,
       exited,
     })
-    this.#usage = new Usage(world.runtime.nowMs)
-    this.#queue = new NodeQueue(world, {
+    this.#usage = new RecentUsage(context.runtime.nowMs)
+    this.#queue = new NodeQueue(context, {
       capacity: ports.capacity,
       state: () => this.#nodeState(),
       factorOf: (owner, nowMs) => this.#usage.factorOf(owner, nowMs),
-      keepsFromWaiting: (request) => this.maintenance.keepsFromWaiting(request),
+      queueBlocker: (request) => this.maintenance.queueBlocker(request),
       onWaiting: () => this.#preemptor?.look(),
     })
     if (ports.preempts)
-      this.#preemptor = new Preemptor(world, {
+      this.#preemptor = new Preemptor(context, {
         present: () => this.#present(),
         unit: (unitId) => this.#units.get(unitId),
         plan: (preemptible) => this.#queue.preemptions(preemptible),
@@ -74,8 +74,8 @@ export class NodeResources {
   /** What a newcomer may have: neither promised, nor reserved, nor somebody's whose turn it is. Nothing while the node drains. */
   get free(): Capacity {
     if (this.maintenance.isOn) return { cores: 0, memoryBytes: 0 }
-    const { cores, memoryBytes } = this.#queue.beside(this.#calendar.free(this.#world.runtime.nowMs))
-    const spare = this.reserved.room.spareAt(this.#world.runtime.wallMs) ?? { cores, memoryBytes }
+    const { cores, memoryBytes } = this.#queue.beside(this.#allocations.free(this.#context.runtime.nowMs))
+    const spare = this.reserved.calendar.spareAt(this.#context.runtime.wallMs) ?? { cores, memoryBytes }
     return {
       cores: Math.max(0, Math.min(cores, spare.cores)),
       memoryBytes: Math.max(0, Math.min(memoryBytes, spare.memoryBytes)),
@@ -93,16 +93,16 @@ export class NodeResources {
   }
 
   /** What is promised to whom, and until when. */
-  get room(): CapacityReport {
-    const isPromise = ({ hasEnded, order }: UnitRecord): boolean => !hasEnded && order.reserved === undefined
-    const promises = [...this.#units.values()].filter(isPromise).slice(0, ROOM_PROMISES_MAX)
-    const reserved = this.reserved.room.list.slice(0, RESERVED_COUNT_MAX)
+  get capacityReport(): CapacityReport {
+    const isAllocated = ({ hasEnded, order }: UnitRecord): boolean => !hasEnded && order.reserved === undefined
+    const allocations = [...this.#units.values()].filter(isAllocated).slice(0, REPORTED_ALLOCATIONS_MAX)
+    const reserved = this.reserved.calendar.list.slice(0, RESERVED_COUNT_MAX)
     const { next } = this.#queue
     return {
       capacity: this.#ports.capacity,
       free: this.free,
       ...(next && { next }),
-      promises: promises.map((unit) => promiseOf(unit.order, startOf(unit))),
+      promises: allocations.map((unit) => allocationOf(unit.order, startOf(unit))),
       ...(reserved.length > 0 && {
         reserved: reserved.map(({ span, jobId: _jobId, ...one }) => ({ ...one, ...span })),
       }),
@@ -111,7 +111,7 @@ export class NodeResources {
 
   /** What runs here, or is being started; not what is only reserved. */
   get running(): readonly UnitRecord[] {
-    return this.promised().filter(({ status }) => status.phase === 'starting' || status.phase === 'running')
+    return this.allocated().filter(({ status }) => status.phase === 'starting' || status.phase === 'running')
   }
 
   /** Holds nothing more: this node is about to go down. Gangs that it is held for still start. */
@@ -121,25 +121,25 @@ export class NodeResources {
   }
 
   /** Who waits has the room before who comes. CapacityReport that is reserved is for its owner alone, who waits for nobody there. */
-  hold(from: PeerId, asked: Asked<'hold'>): JobReply {
+  hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
     const { unitId, cores, memoryBytes, holdMs, claim, reservation } = asked
     const need = { cores, memoryBytes }
     if (this.#isDraining) return refused('the node is going down')
-    const { nowMs } = this.#world.runtime
+    const { nowMs } = this.#context.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
     const { jobId } = parseUnitId(unitId)!
     if (asked.reserved) {
       const reserved = { ...need, jobId, owner: claim?.owner ?? from, span: asked.reserved }
-      return this.#held(this.reserved.room.hold(unitId, reserved, untilMs))
+      return this.#held(this.reserved.calendar.hold(unitId, reserved, untilMs))
     }
-    const isNew = !this.#calendar.has(unitId, nowMs)
-    const closed = isNew ? this.#keepsFromStarting({ ...need, limitMs: claim?.limitMs, reservation }) : undefined
+    const isNew = !this.#allocations.has(unitId, nowMs)
+    const closed = isNew ? this.#startBlocker({ ...need, limitMs: claim?.limitMs, reservation }) : undefined
     if (closed !== undefined) return refused(closed)
-    if (isNew && reservation === undefined && fits(need, this.#calendar.free(nowMs))) {
+    if (isNew && reservation === undefined && fits(need, this.#allocations.free(nowMs))) {
       const reason = this.#queue.admit(from, { ...need, jobId }, claim)
       if (reason !== undefined) return refused(reason)
     }
-    return this.#held(this.#calendar.hold(unitId, need, { nowMs, untilMs, claim, within: reservation }))
+    return this.#held(this.#allocations.hold(unitId, need, { nowMs, untilMs, claim, within: reservation }))
   }
 
   #held(reason: string | undefined): JobReply {
@@ -152,24 +152,24 @@ export class NodeResources {
   confirm(order: UnitOrder): string | undefined {
     const { unitId } = order
     return order.reserved
-      ? this.reserved.room.confirm(unitId, reservedBy(order))
+      ? this.reserved.calendar.confirm(unitId, reservedBy(order))
       : (this.#ports.launcher.objectionTo?.(order) ??
-          this.#keepsFromConfirming(order) ??
-          this.#calendar.confirm(unitId, needOf(order), this.#world.runtime.nowMs, order.reservation))
+          this.#confirmBlocker(order) ??
+          this.#allocations.confirm(unitId, needOf(order), this.#context.runtime.nowMs, order.reservation))
   }
 
   /** Returns the queue claim that came with a unit's hold. */
   claimOf(unitId: UnitId): Claim | undefined {
-    return this.#calendar.claimOf(unitId)
+    return this.#allocations.claimOf(unitId)
   }
 
   /** Rebuilds fair-share usage from the unit logs after a restart. */
   restoreUsage(): void {
-    this.#usage = new Usage(this.#world.runtime.nowMs, this.#pastUse())
+    this.#usage = new RecentUsage(this.#context.runtime.nowMs, this.#pastUse())
   }
 
-  whenFree({ jobId, cores, memoryBytes, owner, reserved: span }: Asked<'when-free'>): JobReply {
-    const { atMs, reason } = this.reserved.room.freeFrom({ jobId, cores, memoryBytes, owner, span })
+  whenFree({ jobId, cores, memoryBytes, owner, reserved: span }: RequestOf<'when-free'>): JobReply {
+    const { atMs, reason } = this.reserved.calendar.freeFrom({ jobId, cores, memoryBytes, owner, span })
     return {
       type: 'free-from',
       ...(atMs !== undefined && { atMs }),
@@ -177,65 +177,67 @@ export class NodeResources {
     }
   }
 
-  wait(from: PeerId, asked: Asked<'wait'>): JobReply {
+  wait(from: PeerId, asked: RequestOf<'wait'>): JobReply {
     return this.#isDraining ? refused('the node is going down') : this.#queue.wait(from, asked)
   }
 
-  leave(from: PeerId, { jobId }: Asked<'leave'>): JobReply {
+  leave(from: PeerId, { jobId }: RequestOf<'leave'>): JobReply {
     this.#queue.leave(from, jobId)
     return { type: 'noted' }
   }
 
   restore(order: UnitOrder): void {
-    if (order.reserved) this.reserved.room.restore(order.unitId, reservedBy(order))
-    else this.#calendar.restore(order.unitId, needOf(order), order.reservation)
+    if (order.reserved) this.reserved.calendar.restore(order.unitId, reservedBy(order))
+    else this.#allocations.restore(order.unitId, needOf(order), order.reservation)
   }
 
   /** Room has come, and somebody may wait for it. */
   release(unitId: UnitId): void {
-    this.#calendar.release(unitId)
-    this.reserved.room.release(unitId)
+    this.#allocations.release(unitId)
+    this.reserved.calendar.release(unitId)
     this.#queue.settle()
   }
 
   /** To be called before what is used changes; `ending` still counts. */
   countUse(ending?: UnitRecord): void {
-    const used = this.promised().filter((unit) => !unit.hasEnded || unit === ending)
+    const used = this.allocated().filter((unit) => !unit.hasEnded || unit === ending)
     this.#usage.count(
       used.map((unit) => unit.order),
-      this.#world.runtime.nowMs,
+      this.#context.runtime.nowMs,
     )
   }
 
   /** Confirmed units that have room now: a few, among a thousand that have ended. */
-  promised(): UnitRecord[] {
-    return this.#calendar.promised(this.#world.runtime.nowMs).flatMap(([unitId]) => this.#units.get(unitId) ?? [])
+  allocated(): UnitRecord[] {
+    return this.#allocations.allocated(this.#context.runtime.nowMs).flatMap(([unitId]) => this.#units.get(unitId) ?? [])
   }
 
   /** Why such a unit may not start now, wherever it is in the queue. */
-  #keepsFromStarting({ reservation, ...unit }: Starting): string | undefined {
+  #startBlocker({ reservation, ...unit }: Starting): string | undefined {
     // Its time is that of the reservation, with which it ends.
     if (reservation !== undefined)
-      return this.maintenance.keepsFromStarting({ limitMs: 0 }) ?? this.reserved.room.keepsOut(reservation, unit)
-    return this.maintenance.keepsFromStarting(unit) ?? this.reserved.room.keepsFromStarting(unit)
+      return (
+        this.maintenance.startBlocker({ limitMs: 0 }) ?? this.reserved.calendar.reservationBlocker(reservation, unit)
+      )
+    return this.maintenance.startBlocker(unit) ?? this.reserved.calendar.startBlocker(unit)
   }
 
   /** The same once room is held for it, and it is known whose it is. */
-  #keepsFromConfirming({ owner, limits, reservation }: UnitOrder): string | undefined {
-    if (reservation === undefined) return this.maintenance.keepsFromStarting({ limitMs: limits.timeMs })
-    const reserved = this.reserved.room.list.find(({ jobId }) => jobId === reservation)
+  #confirmBlocker({ owner, limits, reservation }: UnitOrder): string | undefined {
+    if (reservation === undefined) return this.maintenance.startBlocker({ limitMs: limits.timeMs })
+    const reserved = this.reserved.calendar.list.find(({ jobId }) => jobId === reservation)
     if (reserved && reserved.owner !== owner)
       throw new RoostError('DENIED', `reservation ${reservation} belongs to another member`)
-    return reserved ? this.maintenance.keepsFromStarting({ limitMs: 0 }) : 'its reservation is not here, or over'
+    return reserved ? this.maintenance.startBlocker({ limitMs: 0 }) : 'its reservation is not here, or over'
   }
 
   #nodeState(): NodeState {
-    const { nowMs } = this.#world.runtime
+    const { nowMs } = this.#context.runtime
     this.countUse()
-    const closures = [...this.maintenance.closures, ...this.reserved.room.closures]
+    const closures = [...this.maintenance.closures, ...this.reserved.calendar.closures]
     return {
       nowMs,
-      free: this.#calendar.free(nowMs),
+      free: this.#allocations.free(nowMs),
       running: this.#present(),
       closures: closures.toSorted((one, other) => one.fromMs - other.fromMs),
     }
@@ -243,10 +245,10 @@ export class NodeResources {
 
   /** Whoever has room now, and until when at the latest. */
   #present(): readonly Present[] {
-    const { nowMs } = this.#world.runtime
-    return this.#calendar.promised(nowMs).map(([unitId, { cores, memoryBytes, claim, within }]) => {
+    const { nowMs } = this.#context.runtime
+    return this.#allocations.allocated(nowMs).map(([unitId, { cores, memoryBytes, claim, within }]) => {
       const unit = this.#units.get(unitId)
-      const startedAtMs = steadyMs(this.#world.runtime, unit && startOf(unit))
+      const startedAtMs = steadyMs(this.#context.runtime, unit && startOf(unit))
       const limitMs = unit ? unit.order.limits.timeMs : claim?.limitMs
       const limitedMs = limitMs === undefined ? undefined : startedAtMs + limitMs
       // So that nobody slips into the room that is being made.
@@ -259,12 +261,12 @@ export class NodeResources {
     return [...this.#units.values()].flatMap((unit) => {
       const beganMs = startOf(unit)
       if (beganMs === undefined) return []
-      const endedMs = unit.news.find(({ type }) => type === 'exited')?.atMs
+      const endedMs = unit.unitEvents.find(({ type }) => type === 'exited')?.atMs
       return [
         {
           order: unit.order,
-          fromMs: steadyMs(this.#world.runtime, beganMs),
-          untilMs: steadyMs(this.#world.runtime, endedMs),
+          fromMs: steadyMs(this.#context.runtime, beganMs),
+          untilMs: steadyMs(this.#context.runtime, endedMs),
         },
       ]
     })

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import { PREEMPT_GAP_MS, PREEMPT_WORD_MS, QUEUE_LOOK_MS } from '../base/index.ts'
+import { PREEMPT_GAP_MS, PREEMPT_TTL_MS, QUEUE_LOOK_MS } from '../base/index.ts'
 import type { JobRequest } from '../model/index.ts'
-import { inBackground, unlessStopping, type JobWorld } from '../ports/index.ts'
+import { inBackground, unlessStopping, type JobContext } from '../ports/index.ts'
 import type { Occupied, Preemptible } from '../scheduling/index.ts'
 import type { PlannedPreemption } from './node-queue.ts'
 import type { UnitRecord } from './unit-record.ts'
@@ -15,15 +15,15 @@ import type { UnitRecord } from './unit-record.ts'
  * All of it is said again while it is wanted, and forgotten when it is not said any more.
  */
 export class Preemptor {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: PreemptorPorts
   /** When the controller of a unit was last asked to take it away, and whether it would not. */
-  readonly #asked = new WeakMap<UnitRecord, { readonly atMs: number; readonly isInVain: boolean }>()
+  readonly #asked = new WeakMap<UnitRecord, { readonly atMs: number; readonly isRefused: boolean }>()
   #isBusy = false
   #isDue = false
 
-  constructor(world: JobWorld, ports: PreemptorPorts) {
-    this.#world = world
+  constructor(context: JobContext, ports: PreemptorPorts) {
+    this.#context = context
     this.#ports = ports
   }
 
@@ -35,7 +35,7 @@ export class Preemptor {
 
   /** Whether its room is about to be free. */
   isLeaving(unit: UnitRecord): boolean {
-    return unit.status.stopping !== undefined || this.#wordOn(unit)?.isInVain === false
+    return unit.status.stopping !== undefined || this.#lastRequestFor(unit)?.isRefused === false
   }
 
   /** To be called whenever the queue has changed, or what runs. */
@@ -46,19 +46,19 @@ export class Preemptor {
     const looking = async (): Promise<void> => {
       while (this.#isDue) {
         this.#isDue = false
-        await this.#makeRoom()
-        await this.#world.sleep(PREEMPT_GAP_MS)
+        await this.#preemptForWaiting()
+        await this.#context.sleep(PREEMPT_GAP_MS)
       }
     }
-    const { self } = this.#world.runtime
+    const { self } = this.#context.runtime
     inBackground(
-      this.#world,
+      this.#context,
       self,
       looking().finally(() => (this.#isBusy = false)),
     )
   }
 
-  async #makeRoom(): Promise<void> {
+  async #preemptForWaiting(): Promise<void> {
     for (const { controller, jobId, request, victims } of this.#ports.plan(this.#preemptible())) {
       if (!(await this.#isGranted(controller, { type: 'could-preempt', jobId }))) return
       const reason = `preempted for job ${jobId}, which has priority ${request.priority}`
@@ -70,19 +70,19 @@ export class Preemptor {
 
   /** Whether it leaves. */
   async #preempt(unit: UnitRecord, reason: string): Promise<boolean> {
-    const { nowMs } = this.#world.runtime
-    const isJustAsked = nowMs - (this.#wordOn(unit)?.atMs ?? -Infinity) < QUEUE_LOOK_MS
+    const { nowMs } = this.#context.runtime
+    const isJustAsked = nowMs - (this.#lastRequestFor(unit)?.atMs ?? -Infinity) < QUEUE_LOOK_MS
     if (unit.hasEnded || unit.status.stopping !== undefined || isJustAsked) return true
-    this.#asked.set(unit, { atMs: nowMs, isInVain: false })
-    const home = unit.order.controller
-    const request = { type: 'unit-preempt', unitId: unit.id, home, reason } as const
-    const isLeaving = await this.#isGranted(this.#ports.controllerOf(home), request)
-    if (!isLeaving) this.#asked.set(unit, { atMs: this.#world.runtime.nowMs, isInVain: true })
+    this.#asked.set(unit, { atMs: nowMs, isRefused: false })
+    const origin = unit.order.controller
+    const request = { type: 'unit-preempt', unitId: unit.id, home: origin, reason } as const
+    const isLeaving = await this.#isGranted(this.#ports.controllerOf(origin), request)
+    if (!isLeaving) this.#asked.set(unit, { atMs: this.#context.runtime.nowMs, isRefused: true })
     return isLeaving
   }
 
   async #isGranted(controller: PeerId, request: JobRequest): Promise<boolean> {
-    const reply = await this.#world.ask(controller, request).catch(unlessStopping)
+    const reply = await this.#context.ask(controller, request).catch(unlessStopping)
     return reply?.type === 'noted'
   }
 
@@ -90,15 +90,17 @@ export class Preemptor {
   #preemptible(): Preemptible[] {
     return this.#ports.present().flatMap((present) => {
       const unit = this.#ports.unit(present.unitId)
-      if (!unit || !canBeginAnew(unit)) return []
+      if (!unit || !isRestartable(unit)) return []
       const isLeaving = this.isLeaving(unit)
-      return isLeaving || !this.#wordOn(unit) ? [{ ...present, priority: unit.order.priority ?? 0, isLeaving }] : []
+      return isLeaving || !this.#lastRequestFor(unit)
+        ? [{ ...present, priority: unit.order.priority ?? 0, isLeaving }]
+        : []
     })
   }
 
-  #wordOn(unit: UnitRecord): { readonly atMs: number; readonly isInVain: boolean } | undefined {
-    const word = this.#asked.get(unit)
-    return word && this.#world.runtime.nowMs - word.atMs < PREEMPT_WORD_MS ? word : undefined
+  #lastRequestFor(unit: UnitRecord): { readonly atMs: number; readonly isRefused: boolean } | undefined {
+    const request = this.#asked.get(unit)
+    return request && this.#context.runtime.nowMs - request.atMs < PREEMPT_TTL_MS ? request : undefined
   }
 }
 
@@ -107,10 +109,10 @@ export interface PreemptorPorts {
   present(): readonly Occupied[]
   unit(unitId: string): UnitRecord | undefined
   plan(preemptible: readonly Preemptible[]): readonly PlannedPreemption[]
-  controllerOf(home: PeerId): PeerId
+  controllerOf(origin: PeerId): PeerId
 }
 
 /** A process that was attached cannot, the room of a reservation is promised, and what only publishes its outputs has done its work. */
-function canBeginAnew({ order, status, isEnding }: UnitRecord): boolean {
+function isRestartable({ order, status, isEnding }: UnitRecord): boolean {
   return status.phase === 'running' && !isEnding && !order.attached && order.reservation === undefined
 }

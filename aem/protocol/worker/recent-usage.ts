@@ -13,7 +13,7 @@ export interface PastUse {
  * What each user has used of this node of late. It is counted while it is used, so that whoever fills a node for days is behind the others after
  * hours; to be called before what is used changes. After a restart it is taken from the logs that the node still has.
  */
-export class Usage {
+export class RecentUsage {
   readonly #shares: FairShare
   #countedMs: number
 

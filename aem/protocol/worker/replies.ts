@@ -1,7 +1,7 @@
 import { shorten } from '../base/index.ts'
 import type { JobReply, JobRequest, UnitOrder } from '../model/index.ts'
 
-export type Asked<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
+export type RequestOf<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
 
 export function confirmed({ leaseMs }: UnitOrder): JobReply {
   return { type: 'confirmed', ...(leaseMs !== undefined && { isLeased: true }) }

@@ -1,7 +1,7 @@
 import { EVICT_MS, RESERVED_LOOK_MS, Waker, type UnitExit } from '../base/index.ts'
 import type { UnitOrder } from '../model/index.ts'
-import { inBackground, type JobWorld } from '../ports/index.ts'
-import { ReservedRoom, type Reserved, type ReservingNode } from '../reservations/index.ts'
+import { inBackground, type JobContext } from '../ports/index.ts'
+import { ReservationCalendar, type Reserved, type ReservingNode } from '../reservations/index.ts'
 import type { Span } from '../spec/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
@@ -12,32 +12,32 @@ import type { UnitRecord } from './unit-record.ts'
  * A process ends one day, and its lease sooner. What is kept for a time in weeks does neither, so its node asks now and then whether it is still wanted.
  */
 export class ReservedUnits {
-  readonly room: ReservedRoom
-  readonly #world: JobWorld
+  readonly calendar: ReservationCalendar
+  readonly #context: JobContext
   readonly #node: ReservedUnitsNode
   readonly #wakers = new Set<Waker>()
 
-  constructor(world: JobWorld, node: ReservedUnitsNode) {
-    this.#world = world
+  constructor(context: JobContext, node: ReservedUnitsNode) {
+    this.#context = context
     this.#node = node
-    this.room = new ReservedRoom(world.runtime, node)
+    this.calendar = new ReservationCalendar(context.runtime, node)
   }
 
   /** Until its time is over, or it was ended. */
   async keep(unit: UnitRecord): Promise<void> {
     const span = unit.order.reserved!
-    const waker = new Waker(this.#world.sleep)
+    const waker = new Waker(this.#context.sleep)
     this.#wakers.add(waker)
     try {
       while (!unit.hasEnded) {
-        const { wallMs } = this.#world.runtime
+        const { wallMs } = this.#context.runtime
         const closed = this.#node.closedDuring(span)
         if (wallMs >= span.untilMs) await this.#node.exited(unit, { kind: 'exited', code: 0 })
         else if (closed !== undefined) await this.#node.exited(unit, { kind: 'unstartable', reason: closed })
         else {
           const clearMs = span.fromMs - EVICT_MS
           this.#clear(wallMs < clearMs ? wallMs : Math.max(wallMs, span.fromMs))
-          inBackground(this.#world, unit.id, this.#node.ask(unit))
+          inBackground(this.#context, unit.id, this.#node.ask(unit))
           const nextMs = [clearMs, span.fromMs].find((atMs) => wallMs < atMs) ?? span.untilMs
           await waker.wait(Math.min(nextMs - wallMs, RESERVED_LOOK_MS))
         }
@@ -48,32 +48,32 @@ export class ReservedUnits {
   }
 
   /** Whoever is asked whether they are wanted may have come back. */
-  poke(): void {
-    for (const waker of this.#wakers) waker.poke()
+  wake(): void {
+    for (const waker of this.#wakers) waker.wake()
   }
 
   /** What runs in a reservation ends with it. To be called when one is over, and when a unit begins: one that was only confirmed still does, with its gang. */
-  endGuests(): void {
-    const reservations = new Set(this.room.list.map(({ jobId }) => jobId))
+  stopOrphanedUnits(): void {
+    const reservations = new Set(this.calendar.list.map(({ jobId }) => jobId))
     for (const unit of this.#node.units()) {
       const { reservation } = unit.order
       if (unit.status.phase === 'running' && reservation !== undefined && !reservations.has(reservation))
-        inBackground(this.#world, unit.id, this.#node.end(unit, 'its reservation is over'))
+        inBackground(this.#context, unit.id, this.#node.end(unit, 'its reservation is over'))
     }
   }
 
   /** Ends who should be gone by his limit, and waited for files or stood still, where he has room that is reserved at this time. */
   #clear(atMs: number): void {
-    const { wallMs } = this.#world.runtime
-    let { cores, memoryBytes } = this.room.spareAt(atMs) ?? { cores: 0, memoryBytes: 0 }
+    const { wallMs } = this.#context.runtime
+    let { cores, memoryBytes } = this.calendar.spareAt(atMs) ?? { cores: 0, memoryBytes: 0 }
     for (const unit of this.#node.units()) {
       if (cores >= 0 && memoryBytes >= 0) return
       const { limits, reserved, reservation } = unit.order
-      const isLate = unit.news[0]!.atMs + (limits.timeMs ?? Infinity) <= wallMs
+      const isLate = unit.unitEvents[0]!.atMs + (limits.timeMs ?? Infinity) <= wallMs
       if (unit.hasEnded || !isLate || reserved || reservation !== undefined) continue
       cores += unit.order.cores
       memoryBytes += unit.order.memoryBytes ?? 0
-      inBackground(this.#world, unit.id, this.#node.end(unit, 'its time limit is over, and its room is reserved'))
+      inBackground(this.#context, unit.id, this.#node.end(unit, 'its time limit is over, and its room is reserved'))
     }
   }
 }

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import { unlessStopping, type JobWorld, type Launcher } from '../ports/index.ts'
+import { unlessStopping, type JobContext, type Launcher } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -7,18 +7,20 @@ import type { UnitRecord } from './unit-record.ts'
  * sums only grow, and the next sample has them.
  */
 export async function sampleUnit(
-  world: JobWorld,
+  context: JobContext,
   unit: UnitRecord,
-  { launcher, controllerOf }: { readonly launcher: Launcher; readonly controllerOf: (home: PeerId) => PeerId },
+  { launcher, controllerOf }: { readonly launcher: Launcher; readonly controllerOf: (origin: PeerId) => PeerId },
 ): Promise<void> {
-  const { sampleMs, controller: home } = unit.order
+  const { sampleMs, controller: origin } = unit.order
   if (sampleMs === undefined || unit.isSampled) return
   unit.isSampled = true
   for (;;) {
-    await world.sleep(sampleMs)
+    await context.sleep(sampleMs)
     if (unit.hasEnded) return
     const usage = launcher.usageOf?.(unit.id)
     if (usage !== undefined)
-      await world.ask(controllerOf(home), { type: 'unit-sample', unitId: unit.id, home, usage }).catch(unlessStopping)
+      await context
+        .ask(controllerOf(origin), { type: 'unit-sample', unitId: unit.id, home: origin, usage })
+        .catch(unlessStopping)
   }
 }

@@ -1,12 +1,12 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { EVENTS_COUNT_MAX, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
 import type { Assignment, JobReply, UnitOrder } from '../model/index.ts'
-import { inBackground, surely, type JobPorts, type JobWorld } from '../ports/index.ts'
-import { Governors } from './controller-registry.ts'
+import { inBackground, retryForever, type JobPorts, type JobContext } from '../ports/index.ts'
+import { ControllerRegistry } from './controller-registry.ts'
 import { NodeResources } from './node-resources.ts'
-import { confirmed, refused, type Asked } from './replies.ts'
+import { confirmed, refused, type RequestOf } from './replies.ts'
 import { steadyMs, UnitRecord } from './unit-record.ts'
-import { KeptUnits } from './unit-retention.ts'
+import { UnitRetention } from './unit-retention.ts'
 import { UnitRunner } from './unit-runner.ts'
 import { matchesClaim, verifyOrder } from './verify-order.ts'
 
@@ -25,33 +25,35 @@ export const UNITS_COUNT_MAX = 10_000
  * Only who controls the jobs of the unit's home may confirm, start, stop or read it (`governors.ts`).
  */
 export class UnitHost {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: JobPorts
   readonly resources: NodeResources
   readonly #runner: UnitRunner
-  readonly #governors: Governors
+  readonly #registry: ControllerRegistry
   readonly #units = new Map<UnitId, UnitRecord>()
-  readonly #kept: KeptUnits
+  readonly #kept: UnitRetention
   /** Confirmations whose log is being written; all else about these units waits for it. */
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
 
-  constructor(world: JobWorld, ports: JobPorts) {
-    this.#world = world
+  constructor(context: JobContext, ports: JobPorts) {
+    this.#context = context
     this.#ports = ports
-    this.#kept = new KeptUnits(world, ports, (unitId) => this.#units.delete(unitId))
-    this.#governors = new Governors(ports.governors, world.runtime.crypto, (home) => this.#isOf(home))
-    this.resources = new NodeResources(world, ports, this.#units, {
-      controllerOf: (home) => this.controllerOf(home),
+    this.#kept = new UnitRetention(context, ports, (unitId) => this.#units.delete(unitId))
+    this.#registry = new ControllerRegistry(ports.registry, context.runtime.crypto, (origin) =>
+      this.#hasUnitsOf(origin),
+    )
+    this.resources = new NodeResources(context, ports, this.#units, {
+      controllerOf: (origin) => this.controllerOf(origin),
       ask: (unit) => this.#runner.reporter.ask(unit),
       end: (unit, reason) => this.#runner.end(unit, reason),
       exited: (unit, exit) => this.#runner.noteExit(unit, exit),
     })
     this.#runner = new UnitRunner({
-      world,
+      context,
       ports,
       units: this.#units,
       kept: this.#kept,
-      governors: this.#governors,
+      registry: this.#registry,
       resources: this.resources,
     })
   }
@@ -62,8 +64,8 @@ export class UnitHost {
 
   /** Takes up the units of an earlier life, before anything is answered. */
   async recover(): Promise<void> {
-    const { runtime, sleep } = this.#world
-    await this.#governors.recover()
+    const { runtime, sleep } = this.#context
+    await this.#registry.recover()
     const unitIds = await this.#ports.units.list()
     for (let from = 0; from < unitIds.length; from += READ_AT_ONCE_COUNT) {
       const some = unitIds.slice(from, from + READ_AT_ONCE_COUNT)
@@ -71,31 +73,31 @@ export class UnitHost {
         if (events.length === 0) continue
         const unit = new UnitRecord(events, this.#ports.units, runtime, sleep)
         this.#units.set(unit.id, unit)
-        if (unit.status.isSettled) this.#kept.restore(unit.id, steadyMs(this.#world.runtime, lastNewsMs(unit)))
+        if (unit.status.isSettled) this.#kept.restore(unit.id, steadyMs(this.#context.runtime, lastEventMs(unit)))
       }
     }
     this.resources.restoreUsage()
-    const recovered = await this.#ports.launcher.recover((unitId) => this.#isShelved(unitId))
+    const recovered = await this.#ports.launcher.recover((unitId) => this.#isUnloaded(unitId))
     const found = new Map(recovered.map((unit) => [unit.order.unitId, unit]))
     this.#kept.resume()
     for (const unit of this.#units.values()) {
       if (!unit.hasEnded) this.resources.restore(unit.order)
-      if (!unit.hasEnded) inBackground(this.#world, unit.id, this.#runner.resume(unit, found.get(unit.id)))
+      if (!unit.hasEnded) inBackground(this.#context, unit.id, this.#runner.resume(unit, found.get(unit.id)))
       if (!unit.status.isSettled) this.#runner.report(unit)
     }
-    this.resources.reserved.endGuests()
+    this.resources.reserved.stopOrphanedUnits()
     for (const { order, state } of found.values()) {
       if (this.#units.has(order.unitId) || state === 'exited' || order.attached) continue
-      this.#world.trouble(order.unitId, new RoostError('INTERNAL', 'a process runs for a unit that has no log here'))
-      inBackground(this.#world, order.unitId, this.#ports.launcher.signal(order.unitId, 'KILL'))
+      this.#context.onError(order.unitId, new RoostError('INTERNAL', 'a process runs for a unit that has no log here'))
+      inBackground(this.#context, order.unitId, this.#ports.launcher.signal(order.unitId, 'KILL'))
     }
   }
 
-  hold(from: PeerId, asked: Asked<'hold'>): JobReply {
+  hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
     return this.#isOver(asked.unitId) ? refused('the unit is over') : this.resources.hold(from, asked)
   }
 
-  async confirm(from: PeerId, { room, ...assignment }: Asked<'confirm'>): Promise<JobReply> {
+  async confirm(from: PeerId, { room, ...assignment }: RequestOf<'confirm'>): Promise<JobReply> {
     const unitId = unitIdOf(assignment.jobId, assignment.attempt, assignment.index)
     if (!room) return this.#confirm(from, unitId, assignment)
     if (this.#isOver(unitId)) return { type: 'given-up', reason: 'the unit is over' }
@@ -117,9 +119,9 @@ export class UnitHost {
       this.#require(known, from)
       return known.status.phase === 'released' ? refused('it was stopped') : confirmed(known.order)
     }
-    if (this.#isShelved(unitId)) return refused('the unit is over')
-    this.#governors.require(assignment.controller, from)
-    const order = verifyOrder(assignment, this.#world.runtime, this.#ports)
+    if (this.#isUnloaded(unitId)) return refused('the unit is over')
+    this.#registry.require(assignment.controller, from)
+    const order = verifyOrder(assignment, this.#context.runtime, this.#ports)
     const claim = this.resources.claimOf(unitId)
     if (claim && !matchesClaim(claim, order)) return refused('it did not wait here as what was signed')
     if (this.#units.size >= UNITS_COUNT_MAX) return refused('the node keeps too many units already')
@@ -135,7 +137,7 @@ export class UnitHost {
     }
   }
 
-  async start(from: PeerId, { unitId }: Asked<'start'>): Promise<JobReply> {
+  async start(from: PeerId, { unitId }: RequestOf<'start'>): Promise<JobReply> {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const unit = this.#units.get(unitId)
     if (!unit) return refused('nothing is confirmed for it')
@@ -145,7 +147,7 @@ export class UnitHost {
     return unit.status.phase === 'released' ? refused('it was stopped') : { type: 'noted' }
   }
 
-  async stop(from: PeerId, { unitId, reason, isOnlyHeld }: Asked<'stop'>): Promise<JobReply> {
+  async stop(from: PeerId, { unitId, reason, isOnlyHeld }: RequestOf<'stop'>): Promise<JobReply> {
     // Not even a moment where there is nothing to wait for: a confirmation could begin in it, and would lose its room.
     while (this.#confirming.has(unitId)) await this.#confirming.get(unitId)!.catch(() => undefined)
     const unit = this.#units.get(unitId)
@@ -158,7 +160,7 @@ export class UnitHost {
     return { type: 'noted' }
   }
 
-  async suspend(from: PeerId, { unitId, isOn }: Asked<'suspend'>): Promise<JobReply> {
+  async suspend(from: PeerId, { unitId, isOn }: RequestOf<'suspend'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }
     if (unit.status.phase !== 'running') return refused('it has not begun yet')
@@ -168,35 +170,35 @@ export class UnitHost {
     return { type: 'noted' }
   }
 
-  async regroup(from: PeerId, { unitId, ...lineup }: Asked<'regroup'>): Promise<JobReply> {
+  async regroup(from: PeerId, { unitId, ...peerList }: RequestOf<'regroup'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }
     if (unit.status.phase !== 'running') return refused('it has not begun yet')
-    if (!unit.order.reserved) await this.#ports.launcher.regroup(unitId, lineup)
+    if (!unit.order.reserved) await this.#ports.launcher.regroup(unitId, peerList)
     return { type: 'noted' }
   }
 
-  async signal(from: PeerId, { unitId, signal, wish }: Asked<'signal'>): Promise<JobReply> {
+  async signal(from: PeerId, { unitId, signal, wish: requestId }: RequestOf<'signal'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.status.phase !== 'running') return refused('it does not run')
-    if (unit.signalled.isNew(wish)) await this.#ports.launcher.signal(unitId, signal)
+    if (unit.signalled.isNew(requestId)) await this.#ports.launcher.signal(unitId, signal)
     return { type: 'noted' }
   }
 
-  async save(from: PeerId, request: Asked<'save'>): Promise<JobReply> {
+  async save(from: PeerId, request: RequestOf<'save'>): Promise<JobReply> {
     return this.#runner.saver.save(await this.#find(request.unitId, from), request)
   }
 
-  async events(from: PeerId, request: Asked<'unit-events'>): Promise<JobReply> {
+  async events(from: PeerId, request: RequestOf<'unit-events'>): Promise<JobReply> {
     const unit = await this.#find(request.unitId, from)
-    const events = unit.news.filter((event) => event.number >= request.from).slice(0, EVENTS_COUNT_MAX)
+    const events = unit.unitEvents.filter((event) => event.number >= request.from).slice(0, EVENTS_COUNT_MAX)
     return { type: 'events', events }
   }
 
   async #find(unitId: UnitId, from: PeerId): Promise<UnitRecord> {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const unit = this.#units.get(unitId)
-    if (!unit) throw new RoostError('UNIT_NOT_FOUND', `${this.#world.runtime.self} has no unit ${unitId}`)
+    if (!unit) throw new RoostError('UNIT_NOT_FOUND', `${this.#context.runtime.self} has no unit ${unitId}`)
     this.#require(unit, from)
     return unit
   }
@@ -204,36 +206,36 @@ export class UnitHost {
   /** The launcher says that a unit's process is over; it may say so twice. */
   exited(unitId: UnitId, exit: UnitExit): void {
     const unit = this.#units.get(unitId)
-    if (unit) inBackground(this.#world, unitId, this.#runner.finish(unit, exit))
+    if (unit) inBackground(this.#context, unitId, this.#runner.finish(unit, exit))
   }
 
   /** A node is back: what it has not been told yet, it is told now. */
   nodeIsBack(node: PeerId): void {
     for (const unit of this.#units.values())
-      if (this.controllerOf(unit.order.controller) === node) unit.reporting.poke()
-    this.#runner.leases.poke()
-    this.resources.reserved.poke()
+      if (this.controllerOf(unit.order.controller) === node) unit.reporting.wake()
+    this.#runner.leases.wake()
+    this.resources.reserved.wake()
   }
 
   /** Who controls the jobs of a home, as far as this node was told. */
-  controllerOf(home: PeerId): PeerId {
-    return this.#governors.of(home)
+  controllerOf(origin: PeerId): PeerId {
+    return this.#registry.of(origin)
   }
 
-  async govern(from: PeerId, word: Asked<'govern'>): Promise<JobReply> {
-    await this.#governors.govern(from, word)
+  async register(from: PeerId, request: RequestOf<'govern'>): Promise<JobReply> {
+    await this.#registry.register(from, request)
     this.nodeIsBack(from)
     return { type: 'noted' }
   }
 
   async #admit(order: UnitOrder, askedMs: number): Promise<JobReply> {
-    const { runtime, sleep } = this.#world
+    const { runtime, sleep } = this.#context
     const event = { type: 'confirmed', order, number: 1, atMs: Math.floor(runtime.wallMs) } as const
     try {
       await this.#ports.units.append(order.unitId, [event])
     } catch (thrown) {
       // It may be on the disk all the same, and would claim its cores after a restart: they are free once it surely is not.
-      await surely(this.#world, order.unitId, () => this.#ports.units.remove(order.unitId))
+      await retryForever(this.#context, order.unitId, () => this.#ports.units.remove(order.unitId))
       this.resources.release(order.unitId)
       throw thrown
     }
@@ -246,15 +248,15 @@ export class UnitHost {
   }
 
   #require(unit: UnitRecord, from: PeerId): void {
-    this.#governors.require(unit.order.controller, from)
+    this.#registry.require(unit.order.controller, from)
   }
 
-  #isOf(home: PeerId): boolean {
-    for (const unit of this.#units.values()) if (unit.order.controller === home) return true
+  #hasUnitsOf(origin: PeerId): boolean {
+    for (const unit of this.#units.values()) if (unit.order.controller === origin) return true
     return false
   }
 
-  #isShelved(unitId: UnitId): boolean {
+  #isUnloaded(unitId: UnitId): boolean {
     return this.#kept.has(unitId) && !this.#units.has(unitId)
   }
 
@@ -263,8 +265,8 @@ export class UnitHost {
   }
 }
 
-function lastNewsMs({ news }: UnitRecord): number {
-  return news.at(-1)!.atMs
+function lastEventMs({ unitEvents }: UnitRecord): number {
+  return unitEvents.at(-1)!.atMs
 }
 
 /** Logs that are read together at a start: there may be 20,000, and no lease is renewed meanwhile. */

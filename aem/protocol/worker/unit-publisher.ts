@@ -1,10 +1,10 @@
 import { asRoostError, type ErrorCode } from '../../../overlay/index.ts'
 import { Backoff, PUBLISH_MS_MAX, REPEAT_BACKOFF, shorten, type UnitExit } from '../base/index.ts'
-import { isStopping, reasonOf, type JobPorts, type JobWorld } from '../ports/index.ts'
+import { isStopping, reasonOf, type JobPorts, type JobContext } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /** Failures that pass: who has the volume is away, or has too much to do. */
-const PASSING_CODES: ReadonlySet<ErrorCode> = new Set([
+const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
   'BUSY',
   'CALL_TIMEOUT',
   'CONNECTION_LOST',
@@ -16,8 +16,8 @@ const PASSING_CODES: ReadonlySet<ErrorCode> = new Set([
   'VOLUME_NOT_FOUND',
 ])
 
-export function isPassing(thrown: unknown): boolean {
-  return PASSING_CODES.has(asRoostError(thrown).code)
+export function isTransient(thrown: unknown): boolean {
+  return TRANSIENT_CODES.has(asRoostError(thrown).code)
 }
 
 /**
@@ -25,7 +25,7 @@ export function isPassing(thrown: unknown): boolean {
  * restarted in between finds a unit that has not ended, and does it again.
  */
 export async function publishOutputs(
-  { runtime, sleep }: JobWorld,
+  { runtime, sleep }: JobContext,
   unit: UnitRecord,
   exit: UnitExit,
   { publisher, launcher }: Pick<JobPorts, 'publisher' | 'launcher'>,
@@ -44,7 +44,7 @@ export async function publishOutputs(
     } catch (thrown) {
       if (unit.status.stopping !== undefined) return exit
       if (isStopping(thrown)) throw thrown
-      if (!isPassing(thrown) || runtime.nowMs >= untilMs)
+      if (!isTransient(thrown) || runtime.nowMs >= untilMs)
         return { kind: 'unpublished', reason: shorten(`${publishTo}: ${reasonOf(thrown)}`) }
     }
     await sleep(backoff.next())

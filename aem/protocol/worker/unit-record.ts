@@ -1,13 +1,13 @@
 import { Mutex, type Attributes, type Runtime } from '../../../overlay/index.ts'
-import { Waker, Wishes, type Sleep, type UnitId } from '../base/index.ts'
+import { Waker, RecentRequests, type Sleep, type UnitId } from '../base/index.ts'
 import {
   applyUnitEvent,
   hasEnded,
-  newsOf,
+  toReportedEvent,
   type JobReply,
   type UnitEvent,
-  type UnitHappening,
-  type UnitNews,
+  type UnitEventPayload,
+  type ReportedEvent,
   type UnitOrder,
   type UnitStatus,
   type UsageRecord,
@@ -22,7 +22,7 @@ export class UnitRecord {
   readonly #mutex = new Mutex()
   #status: UnitStatus
   /** The log without its order: a handful of small events. */
-  readonly news: UnitNews[]
+  readonly unitEvents: ReportedEvent[]
   /** The number of the last event that the controller has taken. */
   reportedNumber = 0
   /** Wakes who reports its news. */
@@ -40,7 +40,7 @@ export class UnitRecord {
   /** What its programs say of themselves, in this life of the daemon. */
   metrics: Attributes = {}
   /** Signals that were passed on, by what asked for them. */
-  readonly signalled = new Wishes()
+  readonly signalled = new RecentRequests()
   /** The last checkpoint that its controller asked for, and what came of it. */
   saving: { readonly checkpoint: number; outcome: JobReply | undefined } | undefined
   /** It stands still for that, and nobody else may stop it or let it go on. */
@@ -53,7 +53,7 @@ export class UnitRecord {
     this.id = this.#status.order.unitId
     this.#store = store
     this.#runtime = runtime
-    this.news = events.map(newsOf)
+    this.unitEvents = events.map(toReportedEvent)
     this.reporting = new Waker(sleep)
   }
 
@@ -73,27 +73,27 @@ export class UnitRecord {
    * Appends what `decide` says about the unit as it stands then, or nothing; one decision at a time. Resolves when it is durable. Where the
    * store fails nothing has happened as far as anybody here knows, and the next event takes the number.
    */
-  append(decide: (status: UnitStatus) => UnitHappening | undefined): Promise<boolean> {
+  append(decide: (status: UnitStatus) => UnitEventPayload | undefined): Promise<boolean> {
     return this.#mutex.run(async () => {
-      const happening = decide(this.#status)
-      if (!happening) return false
+      const payload = decide(this.#status)
+      if (!payload) return false
       const event: UnitEvent = {
-        ...happening,
+        ...payload,
         number: this.#status.lastNumber + 1,
         atMs: Math.floor(this.#runtime.wallMs),
       }
       await this.#store.append(this.id, [event])
       this.#status = applyUnitEvent(this.#status, event)
-      this.news.push(newsOf(event))
-      this.reporting.poke()
+      this.unitEvents.push(toReportedEvent(event))
+      this.reporting.wake()
       return true
     })
   }
 }
 
 /** When its process began, in Unix time. */
-export function startOf({ news }: UnitRecord): number | undefined {
-  return news.find(({ type }) => type === 'started')?.atMs
+export function startOf({ unitEvents }: UnitRecord): number | undefined {
+  return unitEvents.find(({ type }) => type === 'started')?.atMs
 }
 
 /** When something was that a log has in Unix time; now, where it has not been yet. */

@@ -1,7 +1,7 @@
-import { Backoff, CONFIRMED_ASK_MS, CONFIRMED_MS_MAX, REPEAT_BACKOFF, STARTED_TELL_MS } from '../base/index.ts'
-import { recordOf, WAITED_IN_VAIN, type UsageRecord } from '../model/index.ts'
-import { isStopping, surely, type JobWorld, type LedgerStore } from '../ports/index.ts'
-import { seekController, type Obedience } from './controller-search.ts'
+import { Backoff, CONFIRMED_ASK_MS, CONFIRMED_MS_MAX, REPEAT_BACKOFF, START_REPORT_DELAY_MS } from '../base/index.ts'
+import { recordOf, CONTROLLER_TIMEOUT_REASON, type UsageRecord } from '../model/index.ts'
+import { isStopping, retryForever, type JobContext, type LedgerStore } from '../ports/index.ts'
+import { discoverController, type ControllerLookup } from './controller-search.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -9,11 +9,11 @@ import type { UnitRecord } from './unit-record.ts'
  * only confirmed, the same message asks whether it is still wanted, so that a placing that was given up leaves nothing behind.
  */
 export class UnitReporter {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #actions: ReporterActions
 
-  constructor(world: JobWorld, actions: ReporterActions) {
-    this.#world = world
+  constructor(context: JobContext, actions: ReporterActions) {
+    this.#context = context
     this.#actions = actions
   }
 
@@ -21,19 +21,19 @@ export class UnitReporter {
   async report(unit: UnitRecord): Promise<void> {
     if (unit.isReporting) return
     unit.isReporting = true
-    const backoff = new Backoff(this.#world.runtime.rng, REPEAT_BACKOFF)
-    let answeredMs = this.#world.runtime.nowMs
+    const backoff = new Backoff(this.#context.runtime.rng, REPEAT_BACKOFF)
+    let answeredMs = this.#context.runtime.nowMs
     try {
-      while (!isAllTold(unit)) {
+      while (!isFullyReported(unit)) {
         const isWaiting = unit.status.phase === 'confirmed'
         if (isWaiting) await unit.reporting.wait(CONFIRMED_ASK_MS)
         if (isWaiting && unit.status.phase !== 'confirmed') continue
         if (unit.status.phase === 'running') await this.#linger(unit)
-        if (await this.#tell(unit)) {
-          answeredMs = this.#world.runtime.nowMs
+        if (await this.#send(unit)) {
+          answeredMs = this.#context.runtime.nowMs
           backoff.reset()
-        } else if (isWaiting && this.#world.runtime.nowMs - answeredMs > CONFIRMED_MS_MAX) {
-          await this.#actions.giveUp(unit, WAITED_IN_VAIN)
+        } else if (isWaiting && this.#context.runtime.nowMs - answeredMs > CONFIRMED_MS_MAX) {
+          await this.#actions.giveUp(unit, CONTROLLER_TIMEOUT_REASON)
         } else if (!isWaiting) {
           await unit.reporting.wait(backoff.next())
         }
@@ -44,9 +44,9 @@ export class UnitReporter {
     if (!unit.hasEnded) return
     // Here too, since those who may control the job may all be gone one day.
     const record = this.#recordOf(unit)
-    if (record) await surely(this.#world, unit.id, () => this.#actions.ledger.put([record]))
+    if (record) await retryForever(this.#context, unit.id, () => this.#actions.ledger.put([record]))
     // Its time to be kept counts from here: without this it would stay until the daemon starts anew.
-    await surely(this.#world, unit.id, () =>
+    await retryForever(this.#context, unit.id, () =>
       unit.append(({ isSettled }) => (isSettled ? undefined : { type: 'settled' })),
     )
     unit.usageRecord = undefined
@@ -55,49 +55,49 @@ export class UnitReporter {
   /** Tells all of it once more, to hear whether it is still wanted. */
   async ask(unit: UnitRecord): Promise<void> {
     unit.reportedNumber = 0
-    await this.#tell(unit)
+    await this.#send(unit)
   }
 
   /** A moment, or until it has ended. */
   async #linger(unit: UnitRecord): Promise<void> {
-    const { runtime } = this.#world
-    const untilMs = runtime.nowMs + STARTED_TELL_MS
+    const { runtime } = this.#context
+    const untilMs = runtime.nowMs + START_REPORT_DELAY_MS
     while (!unit.hasEnded && runtime.nowMs < untilMs) await unit.reporting.wait(untilMs - runtime.nowMs)
   }
 
   /** Whether the controller answered. */
-  async #tell(unit: UnitRecord): Promise<boolean> {
-    const events = unit.news.filter((event) => event.number > unit.reportedNumber)
-    const { controller: home } = unit.order
+  async #send(unit: UnitRecord): Promise<boolean> {
+    const events = unit.unitEvents.filter((event) => event.number > unit.reportedNumber)
+    const { controller: origin } = unit.order
     try {
-      const controller = this.#actions.controllerOf(home)
+      const controller = this.#actions.controllerOf(origin)
       const record = this.#recordOf(unit)
-      const report = { type: 'unit-report', unitId: unit.id, home, events, ...(record && { record }) } as const
-      const reply = await this.#world.ask(controller, report)
+      const report = { type: 'unit-report', unitId: unit.id, home: origin, events, ...(record && { record }) } as const
+      const reply = await this.#context.ask(controller, report)
       unit.reportedNumber = events.at(-1)?.number ?? unit.reportedNumber
       if (reply.type === 'given-up') await this.#actions.giveUp(unit, reply.reason)
       return true
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      await seekController(this.#world, unit.order, this.#actions)
+      await discoverController(this.#context, unit.order, this.#actions)
       return false
     }
   }
 
   #recordOf(unit: UnitRecord): UsageRecord | undefined {
-    const { self, crypto } = this.#world.runtime
-    return (unit.usageRecord ??= recordOf(unit.order, unit.news, { self, crypto }))
+    const { self, crypto } = this.#context.runtime
+    return (unit.usageRecord ??= recordOf(unit.order, unit.unitEvents, { self, crypto }))
   }
 }
 
-export interface ReporterActions extends Obedience {
+export interface ReporterActions extends ControllerLookup {
   readonly ledger: LedgerStore
   /** Ends a unit that its controller does not want any more. */
   giveUp(unit: UnitRecord, reason: string): Promise<void>
 }
 
 /** A confirmed unit has always something to ask, one that is being started nothing to tell yet. */
-function isAllTold(unit: UnitRecord): boolean {
+function isFullyReported(unit: UnitRecord): boolean {
   const { phase, lastNumber } = unit.status
   return phase === 'starting' || (phase !== 'confirmed' && unit.reportedNumber >= lastNumber)
 }

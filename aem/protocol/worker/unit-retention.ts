@@ -1,5 +1,5 @@
 import { EXPIRY_GAP_MS, KEEP_MS, type UnitId } from '../base/index.ts'
-import { inBackground, type JobPorts, type JobWorld } from '../ports/index.ts'
+import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
 
 /** The most ended units that keep their sandbox and output; beyond it the oldest go before their time. Each is a log to read when the daemon starts. */
 export const UNITS_KEPT_COUNT_MAX = 20_000
@@ -12,9 +12,9 @@ export const UNITS_FORGOTTEN_COUNT = 50
  * Units of which all is told, and what they have left: it stays for a set time. All but the most recent are *shelved*: their log and directory are
  * on the disk, and in memory is no more than their id, so that many of them make nothing slow or large.
  */
-export class KeptUnits {
-  readonly #world: JobWorld
-  readonly #ports: KeptUnitsPorts
+export class UnitRetention {
+  readonly #context: JobContext
+  readonly #ports: UnitRetentionPorts
   readonly #drop: (unitId: UnitId) => void
   /** Until when each stays, by the steady clock; the oldest first. */
   #untilMs = new Map<UnitId, number>()
@@ -23,8 +23,8 @@ export class KeptUnits {
   #isExpiring = false
 
   /** `drop` takes a unit out of the node's memory. */
-  constructor(world: JobWorld, ports: KeptUnitsPorts, drop: (unitId: UnitId) => void) {
-    this.#world = world
+  constructor(context: JobContext, ports: UnitRetentionPorts, drop: (unitId: UnitId) => void) {
+    this.#context = context
     this.#ports = ports
     this.#drop = drop
   }
@@ -36,7 +36,7 @@ export class KeptUnits {
   /** All was told of it just now. */
   add(unitId: UnitId): void {
     if (this.has(unitId)) return
-    this.restore(unitId, this.#world.runtime.nowMs)
+    this.restore(unitId, this.#context.runtime.nowMs)
     if (this.#untilMs.size > UNITS_KEPT_COUNT_MAX) void this.#forget(this.#oldest())
     this.#watch()
   }
@@ -48,7 +48,7 @@ export class KeptUnits {
     this.#recent.sort((one, other) => this.#untilMs.get(one)! - this.#untilMs.get(other)!)
     for (const old of this.#recent.splice(0, UNITS_FORGOTTEN_COUNT)) {
       this.#drop(old)
-      this.#ports.launcher.shelve?.(old)
+      this.#ports.launcher.unload?.(old)
     }
   }
 
@@ -61,12 +61,12 @@ export class KeptUnits {
   #watch(): void {
     if (this.#isExpiring) return
     this.#isExpiring = true
-    inBackground(this.#world, this.#world.runtime.self, this.#expire())
+    inBackground(this.#context, this.#context.runtime.self, this.#expire())
   }
 
   /** One sleep for all, until the time of the oldest is over. */
   async #expire(): Promise<void> {
-    const { runtime, sleep } = this.#world
+    const { runtime, sleep } = this.#context
     while (this.#untilMs.size > 0) {
       const leftMs = this.#untilMs.values().next().value! - runtime.nowMs
       await sleep(leftMs > 0 ? leftMs + EXPIRY_GAP_MS : 0)
@@ -90,9 +90,9 @@ export class KeptUnits {
       await this.#ports.units.remove(unitId)
     })
     this.#recent = this.#recent.filter((unitId) => this.has(unitId))
-    for (const [index, removal] of removals.entries()) inBackground(this.#world, unitIds[index]!, removal)
+    for (const [index, removal] of removals.entries()) inBackground(this.#context, unitIds[index]!, removal)
     await Promise.allSettled(removals)
   }
 }
 
-type KeptUnitsPorts = Pick<JobPorts, 'launcher' | 'units' | 'keepMs'>
+type UnitRetentionPorts = Pick<JobPorts, 'launcher' | 'units' | 'keepMs'>

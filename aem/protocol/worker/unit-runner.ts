@@ -4,62 +4,64 @@ import {
   inBackground,
   isStopping,
   reasonOf,
-  surely,
+  retryForever,
   type JobPorts,
-  type JobWorld,
+  type JobContext,
   type RecoveredUnit,
 } from '../ports/index.ts'
 import { watchAlerts } from './alert-watching.ts'
-import type { Governors } from './controller-registry.ts'
-import type { Governed } from './controller-search.ts'
+import type { ControllerRegistry } from './controller-registry.ts'
+import type { RegisterController } from './controller-search.ts'
 import { UnitLeases } from './leases.ts'
 import type { NodeResources } from './node-resources.ts'
 import { sampleUnit } from './sampler.ts'
 import { publishOutputs } from './unit-publisher.ts'
 import type { UnitRecord } from './unit-record.ts'
 import { UnitReporter } from './unit-reporter.ts'
-import type { KeptUnits } from './unit-retention.ts'
+import type { UnitRetention } from './unit-retention.ts'
 import { UnitSaver } from './unit-saver.ts'
 
 interface UnitRunnerDependencies {
-  readonly world: JobWorld
+  readonly context: JobContext
   readonly ports: JobPorts
   readonly units: ReadonlyMap<UnitId, UnitRecord>
-  readonly kept: KeptUnits
-  readonly governors: Governors
+  readonly kept: UnitRetention
+  readonly registry: ControllerRegistry
   readonly resources: NodeResources
 }
 
 /** Starts and stops the processes of confirmed units, logs each step, and reports it to the controller. */
 export class UnitRunner {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: JobPorts
   readonly #units: ReadonlyMap<UnitId, UnitRecord>
-  readonly #kept: KeptUnits
-  readonly #governors: Governors
+  readonly #kept: UnitRetention
+  readonly #registry: ControllerRegistry
   readonly #resources: NodeResources
   readonly reporter: UnitReporter
   readonly leases: UnitLeases
   readonly saver: UnitSaver
 
-  constructor({ world, ports, units, kept, governors, resources }: UnitRunnerDependencies) {
-    this.#world = world
+  constructor({ context, ports, units, kept, registry, resources }: UnitRunnerDependencies) {
+    this.#context = context
     this.#ports = ports
     this.#units = units
     this.#kept = kept
-    this.#governors = governors
+    this.#registry = registry
     this.#resources = resources
-    const governed: Governed = (from, home, right) => this.#governors.govern(from, { home, ...right })
+    const registerController: RegisterController = (from, origin, right) =>
+      this.#registry.register(from, { home: origin, ...right })
     const giveUp = (unit: UnitRecord, reason: string): Promise<void> => this.end(unit, reason)
-    const controllerOf = (home: PeerId): PeerId => this.#governors.of(home)
-    this.reporter = new UnitReporter(world, { controllerOf, governed, giveUp, ledger: ports.ledger })
-    this.leases = new UnitLeases(world, ports.launcher, {
+    const controllerOf = (origin: PeerId): PeerId => this.#registry.of(origin)
+    this.reporter = new UnitReporter(context, { controllerOf, registerController, giveUp, ledger: ports.ledger })
+    this.leases = new UnitLeases(context, ports.launcher, {
       controllerOf,
-      governed,
+      registerController,
       giveUp,
-      leasedOf: (home) => this.#resources.promised().filter((unit) => unit.order.controller === home && isLeased(unit)),
+      leasedOf: (origin) =>
+        this.#resources.allocated().filter((unit) => unit.order.controller === origin && isLeased(unit)),
     })
-    this.saver = new UnitSaver(world, {
+    this.saver = new UnitSaver(context, {
       launcher: ports.launcher,
       saver: ports.saver,
       units: () => this.#units.values(),
@@ -71,7 +73,7 @@ export class UnitRunner {
   launch(unit: UnitRecord): void {
     if (unit.order.reserved) {
       const keeping = this.#noteStart(unit).then(() => this.#resources.reserved.keep(unit))
-      return inBackground(this.#world, unit.id, keeping)
+      return inBackground(this.#context, unit.id, keeping)
     }
     const launching = this.#startProcess(unit).then(
       () => this.#noteStart(unit),
@@ -81,7 +83,7 @@ export class UnitRunner {
         return this.noteExit(unit, { kind: 'unstartable', reason: shorten(reasonOf(thrown)) })
       },
     )
-    inBackground(this.#world, unit.id, launching)
+    inBackground(this.#context, unit.id, launching)
   }
 
   async #startProcess(unit: UnitRecord): Promise<void> {
@@ -93,16 +95,16 @@ export class UnitRunner {
   }
 
   async #noteStart(unit: UnitRecord): Promise<void> {
-    await surely(this.#world, unit.id, () =>
+    await retryForever(this.#context, unit.id, () =>
       unit.append(({ phase }) => (phase === 'starting' ? { type: 'started' } : undefined)),
     )
     this.report(unit)
     if (unit.order.checkpoint) this.saver.watch()
-    const controllerOf = (home: PeerId): PeerId => this.#governors.of(home)
+    const controllerOf = (origin: PeerId): PeerId => this.#registry.of(origin)
     const watching = { launcher: this.#ports.launcher, controllerOf }
-    inBackground(this.#world, unit.id, sampleUnit(this.#world, unit, watching))
-    inBackground(this.#world, unit.id, watchAlerts(this.#world, unit, watching))
-    if (unit.order.reservation !== undefined) this.#resources.reserved.endGuests()
+    inBackground(this.#context, unit.id, sampleUnit(this.#context, unit, watching))
+    inBackground(this.#context, unit.id, watchAlerts(this.#context, unit, watching))
+    if (unit.order.reservation !== undefined) this.#resources.reserved.stopOrphanedUnits()
     // Told to end while it was being started: there was no process yet that could have heard it.
     if (unit.status.stopping !== undefined && !unit.hasEnded) await this.#ports.launcher.signal(unit.id, 'TERM')
   }
@@ -112,17 +114,17 @@ export class UnitRunner {
     if (unit.isEnding) return
     unit.isEnding = true
     if (unit.order.publishTo !== undefined) this.leases.keep(unit)
-    await this.noteExit(unit, await publishOutputs(this.#world, unit, exit, this.#ports))
+    await this.noteExit(unit, await publishOutputs(this.#context, unit, exit, this.#ports))
   }
 
   async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {
     const { launcher } = this.#ports
     const [usage, empty = []] = [launcher.usageOf?.(unit.id), launcher.emptyStreamsOf?.(unit.id)]
     const end = { exit, ...(usage && { usage }), ...(empty.length > 0 && { empty }) }
-    await surely(this.#world, unit.id, () =>
+    await retryForever(this.#context, unit.id, () =>
       unit.append((status) => (unit.hasEnded || status.phase === 'confirmed' ? undefined : { type: 'exited', ...end })),
     )
-    this.#over(unit)
+    this.#cleanUp(unit)
   }
 
   /** Ends a unit, whatever it is doing: durable when it resolves, over when its log says so. */
@@ -131,9 +133,9 @@ export class UnitRunner {
       if (phase === 'confirmed') return { type: 'released', reason: shorten(reason) }
       return unit.hasEnded || stopping !== undefined ? undefined : { type: 'stopping', reason: shorten(reason) }
     })
-    if (unit.hasEnded) this.#over(unit)
+    if (unit.hasEnded) this.#cleanUp(unit)
     else if (unit.order.reserved) await this.noteExit(unit, { kind: 'signalled', signal: 'TERM' })
-    else inBackground(this.#world, unit.id, this.#kill(unit))
+    else inBackground(this.#context, unit.id, this.#kill(unit))
   }
 
   async #kill(unit: UnitRecord): Promise<void> {
@@ -141,28 +143,28 @@ export class UnitRunner {
     unit.isKilling = true
     this.#ports.publisher?.stop(unit.id)
     for (let signal = 'TERM'; !unit.hasEnded; signal = 'KILL') {
-      inBackground(this.#world, unit.id, this.#tellToEnd(unit.id, signal))
-      await this.#world.sleep(KILL_AFTER_MS)
+      inBackground(this.#context, unit.id, this.#signalAndResume(unit.id, signal))
+      await this.#context.sleep(KILL_AFTER_MS)
     }
   }
 
   /** What stands still hears nothing. */
-  async #tellToEnd(unitId: UnitId, signal: string): Promise<void> {
+  async #signalAndResume(unitId: UnitId, signal: string): Promise<void> {
     const { launcher } = this.#ports
     await launcher.signal(unitId, signal)
     await launcher.resume(unitId)
   }
 
-  #over(unit: UnitRecord): void {
+  #cleanUp(unit: UnitRecord): void {
     this.#resources.countUse(unit)
     this.#resources.release(unit.id)
     this.report(unit)
-    if (unit.order.reserved) this.#resources.reserved.endGuests()
+    if (unit.order.reserved) this.#resources.reserved.stopOrphanedUnits()
   }
 
   report(unit: UnitRecord): void {
     inBackground(
-      this.#world,
+      this.#context,
       unit.id,
       this.reporter.report(unit).then(() => this.#keep(unit)),
     )
@@ -175,7 +177,7 @@ export class UnitRunner {
     if (unit.order.reserved) return this.launch(unit)
     if (found?.state === 'exited' && found.exit) return this.finish(unit, found.exit)
     if (found?.state === 'running') {
-      if (stopping !== undefined) inBackground(this.#world, unit.id, this.#kill(unit))
+      if (stopping !== undefined) inBackground(this.#context, unit.id, this.#kill(unit))
       this.leases.keep(unit)
       return this.#noteStart(unit)
     }

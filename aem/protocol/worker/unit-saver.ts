@@ -1,17 +1,17 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten, WRITTEN_LOOK_MS } from '../base/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
-import { inBackground, isStopping, reasonOf, type JobWorld, type Launcher, type Saver } from '../ports/index.ts'
+import { inBackground, isStopping, reasonOf, type JobContext, type Launcher, type Saver } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /** The node's side of checkpoints: saves units when their controllers ask for that, and asks them itself to take units elsewhere when the node is to be empty. */
 export class UnitSaver {
-  readonly #world: JobWorld
+  readonly #context: JobContext
   readonly #ports: UnitSaverPorts
   #isMovingOut = false
 
-  constructor(world: JobWorld, ports: UnitSaverPorts) {
-    this.#world = world
+  constructor(context: JobContext, ports: UnitSaverPorts) {
+    this.#context = context
     this.#ports = ports
   }
 
@@ -24,15 +24,18 @@ export class UnitSaver {
     if (unit.saving && !outcome) return { type: 'saving' }
     const saving: UnitRecord['saving'] = (unit.saving = { checkpoint: asked.checkpoint, outcome: undefined })
     const work = this.#save(unit, asked).then((reply) => (saving.outcome = reply))
-    inBackground(this.#world, unit.id, work)
+    inBackground(this.#context, unit.id, work)
     return { type: 'saving' }
   }
 
-  async #save(unit: UnitRecord, { checkpoint, place, keepers }: JobRequest & { type: 'save' }): Promise<JobReply> {
+  async #save(
+    unit: UnitRecord,
+    { checkpoint, place, keepers: replicas }: JobRequest & { type: 'save' },
+  ): Promise<JobReply> {
     try {
-      await this.#haveWritten(unit)
+      await this.#waitForStateWrite(unit)
       const bytes = await this.#pack(unit, checkpoint)
-      await this.#ports.saver.give(unit.id, { checkpoint, place, keepers })
+      await this.#ports.saver.give(unit.id, { checkpoint, place, keepers: replicas })
       return { type: 'saved', bytes }
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
@@ -50,10 +53,10 @@ export class UnitSaver {
   }
 
   /** Tells a program that wants to know, and gives it its time, or until it ends. */
-  async #haveWritten(unit: UnitRecord): Promise<void> {
+  async #waitForStateWrite(unit: UnitRecord): Promise<void> {
     const { signal, withinMs = 0, tool } = unit.order.checkpoint ?? {}
     if (signal === undefined || unit.hasEnded) return
-    const { runtime, sleep } = this.#world
+    const { runtime, sleep } = this.#context
     await this.#ports.launcher.signal(unit.id, signal)
     for (const untilMs = runtime.nowMs + withinMs; !unit.hasEnded && runtime.nowMs < untilMs;) {
       if (tool !== undefined && (await this.#ports.saver.hasToolFailed?.(unit.id)))
@@ -70,8 +73,8 @@ export class UnitSaver {
     if (this.#isMovingOut) return
     this.#isMovingOut = true
     inBackground(
-      this.#world,
-      this.#world.runtime.self,
+      this.#context,
+      this.#context.runtime.self,
       this.#moveOut().finally(() => (this.#isMovingOut = false)),
     )
   }
@@ -80,20 +83,20 @@ export class UnitSaver {
     const movable = (): UnitRecord[] => [...this.#ports.units()].filter(isMovable)
     while (movable().length > 0) {
       const reason = this.#ports.movesOut()
-      const { nowMs } = this.#world.runtime
+      const { nowMs } = this.#context.runtime
       const asking = movable().filter(({ moveAskedMs = -Infinity }) => nowMs - moveAskedMs >= MOVE_AGAIN_MS)
       if (reason !== undefined) await Promise.all(asking.map((unit) => this.#move(unit, reason)))
-      await this.#world.sleep(MOVE_LOOK_MS)
+      await this.#context.sleep(MOVE_LOOK_MS)
     }
   }
 
   /** Once its controller has taken that up, it may still fail, and is said again much later. */
   async #move(unit: UnitRecord, reason: string): Promise<void> {
-    const home = unit.order.controller
-    const request = { type: 'unit-move', unitId: unit.id, home, reason } as const
+    const origin = unit.order.controller
+    const request = { type: 'unit-move', unitId: unit.id, home: origin, reason } as const
     try {
-      const reply = await this.#world.ask(this.#ports.controllerOf(home), request)
-      if (reply.type === 'noted') unit.moveAskedMs = this.#world.runtime.nowMs
+      const reply = await this.#context.ask(this.#ports.controllerOf(origin), request)
+      if (reply.type === 'noted') unit.moveAskedMs = this.#context.runtime.nowMs
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
     }
@@ -105,7 +108,7 @@ export interface UnitSaverPorts {
   readonly saver: Saver
   /** All that this node knows of. */
   units(): Iterable<UnitRecord>
-  controllerOf(home: PeerId): PeerId
+  controllerOf(origin: PeerId): PeerId
   /** Why the node is to be empty, where it is. */
   movesOut(): string | undefined
 }

@@ -1,24 +1,24 @@
 import type { Crypto, PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
-import type { Boards, CheckStatement, JobService } from '../../protocol/index.ts'
+import type { LogGroups, CheckStatement, JobAgent } from '../../protocol/index.ts'
 import type { DiskArchive, InputFiles } from '../../store/index.ts'
-import type { Growth, Readers, Reading } from '../http/index.ts'
-import type { Controllers, JobsElsewhere } from '../peers/index.ts'
+import type { LogNotifier, ReadAccess, Reading } from '../http/index.ts'
+import type { ControllerClient, RemoteJobs } from '../peers/index.ts'
 import type { ExecSessions } from './exec-sessions.ts'
 
 export interface ApiDependencies {
   readonly self: PeerId
-  readonly service: JobService
+  readonly agent: JobAgent
   readonly launcher: BackEnd
   readonly inputs: InputFiles
-  readonly controllers: Controllers
-  readonly boards: Boards
+  readonly controllers: ControllerClient
+  readonly logGroups: LogGroups
   readonly archive: DiskArchive
-  readonly growth: Growth
+  readonly growth: LogNotifier
   readonly check: CheckStatement
-  readonly readers: Readers
+  readonly readers: ReadAccess
   readonly crypto: Pick<Crypto, 'hash'>
-  readonly elsewhere: JobsElsewhere
+  readonly remoteJobs: RemoteJobs
   readonly sessions: ExecSessions
   readonly sendsMail: boolean
   /** Whether files of volumes can be used from here. */
@@ -26,6 +26,6 @@ export interface ApiDependencies {
 }
 
 /** A request that may have to be asked elsewhere. */
-export interface Asking extends Reading {
+export interface ApiRequest extends Reading {
   readonly signal: AbortSignal
 }

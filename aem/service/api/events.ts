@@ -1,11 +1,11 @@
 import { asRoostError } from '../../../overlay/index.ts'
 import { elementReader, parseElementId, publicEvent, submittedIdOf, type JobEvent } from '../../protocol/index.ts'
 import { bodyOf, eventStream, jsonLines, type EventsQuery, type SentQuery } from '../http/index.ts'
-import type { ApiDependencies, Asking } from './context.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
 import { jobOf } from './in-job.ts'
 import type { JobLocation, JobResolver } from './job-resolver.ts'
 
-type Dependencies = Pick<ApiDependencies, 'self' | 'service' | 'growth' | 'elsewhere'>
+type Dependencies = Pick<ApiDependencies, 'self' | 'agent' | 'growth' | 'remoteJobs'>
 
 /** Streams a job's events from its controller, and keeps following them across a failover. */
 export class EventApi {
@@ -18,56 +18,56 @@ export class EventApi {
   }
 
   /** Of an element those that the log of its array has of it, numbered on their own. */
-  async events(prefix: string, query: EventsQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
-    const place = await this.#resolver.resolve(prefix, asking)
+  async events(prefix: string, query: EventsQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
+    const place = await this.#resolver.resolve(prefix, call)
     const element = parseElementId(place.id)?.element
-    if (element === undefined) return jsonLines(await this.#events(place, query, asking), asking.signal)
+    if (element === undefined) return jsonLines(await this.#events(place, query, call), call.signal)
     if (place.controller !== undefined) {
       const path = `/jobs/${place.id}/events?from=${query.from}&follow=${query.follow}`
-      return bodyOf(await this.#dependencies.elsewhere.ask(place.id, path, { signal: asking.signal }))
+      return bodyOf(await this.#dependencies.remoteJobs.ask(place.id, path, { signal: call.signal }))
     }
-    await this.#dependencies.service.find(place.id)
-    const events = await this.#events({ id: submittedIdOf(place.id) }, { ...query, from: 1 }, asking)
-    return jsonLines((signal) => eventsOfElement(events(signal), element, query.from), asking.signal)
+    await this.#dependencies.agent.find(place.id)
+    const events = await this.#events({ id: submittedIdOf(place.id) }, { ...query, from: 1 }, call)
+    return jsonLines((signal) => eventsOfElement(events(signal), element, query.from), call.signal)
   }
 
   async #events(
     { id, controller }: JobLocation,
     query: EventsQuery,
-    asking: Asking,
+    call: ApiRequest,
   ): Promise<(signal: AbortSignal) => AsyncGenerator<JobEvent, void, void>> {
-    const { service, growth, elsewhere, self } = this.#dependencies
+    const { agent, growth, remoteJobs, self } = this.#dependencies
     if (controller !== undefined) {
-      if (!query.follow) return () => eachOf(elsewhere.events(id, query.from, asking.signal))
+      if (!query.follow) return () => eachOf(remoteJobs.events(id, query.from, call.signal))
       // Asked once before the first byte, so that a controller that cannot be reached is told as such.
-      await elsewhere.events(id, query.from, asking.signal)
-      return (signal) => elsewhere.follow(id, controller, query.from, signal)
+      await remoteJobs.events(id, query.from, call.signal)
+      return (signal) => remoteJobs.follow(id, controller, query.from, signal)
     }
     return async function* (signal) {
       let next = query.from
       try {
-        const events = eventStream(id, (from) => service.events(id, from), growth, { ...query, signal })
+        const events = eventStream(id, (from) => agent.events(id, from), growth, { ...query, signal })
         for await (const event of events) {
           next = event.number + 1
           yield publicEvent(event)
         }
       } catch (thrown) {
         // Another node controls it now.
-        if (!query.follow || asking.caller.via === 'peer' || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
-        yield* elsewhere.follow(id, self, next, signal)
+        if (!query.follow || call.caller.via === 'peer' || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
+        yield* remoteJobs.follow(id, self, next, signal)
       }
     }
   }
 
   /** What was sent to the caller's own job, under one of these names or any, until the job has ended or there were enough. */
-  async sent({ from, name, count }: SentQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
-    const place = await this.#resolver.resolve(jobOf(asking.caller).id, asking)
+  async sent({ from, name, count }: SentQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
+    const place = await this.#resolver.resolve(jobOf(call.caller).id, call)
     const element = parseElementId(place.id)?.element
     const query = { from: element === undefined ? from : 1, follow: true }
-    const events = await this.#events({ ...place, id: submittedIdOf(place.id) }, query, asking)
+    const events = await this.#events({ ...place, id: submittedIdOf(place.id) }, query, call)
     const own = (signal: AbortSignal): AsyncIterable<JobEvent> =>
       element === undefined ? events(signal) : eventsOfElement(events(signal), element, from)
-    return jsonLines((signal) => sentIn(own(signal), { names: name?.split(','), count }), asking.signal)
+    return jsonLines((signal) => sentIn(own(signal), { names: name?.split(','), count }), call.signal)
   }
 }
 

@@ -3,7 +3,7 @@ import type { Caller } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { ExecSession, type BackEnd, type ExecOutput } from '../../execution/index.ts'
 import { EXEC_ACTION, readExec, type CheckStatement, type TerminalSize, type UnitId } from '../../protocol/index.ts'
-import { comesBy } from '../http/index.ts'
+import { arrivedVia } from '../http/index.ts'
 
 /** Programs that run beside units at once. */
 export const SESSIONS_COUNT_MAX = 64
@@ -36,7 +36,7 @@ export class ExecSessions {
     const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })
     const { jobId, unit: index, via, command, terminal } = readExec(body, 'exec')
     const { order } = unit
-    if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !comesBy(via, caller, this.#self))
+    if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !arrivedVia(via, caller, this.#self))
       throw new RoostError('DENIED', `only its owner may run something in job ${order.jobId}`)
     if (this.#sessions.size >= SESSIONS_COUNT_MAX)
       throw new RoostError('BUSY', `${SESSIONS_COUNT_MAX} programs run beside units here already`)
@@ -46,7 +46,7 @@ export class ExecSessions {
     void this.#launcher.whenEnded(unitId).then(() => session.end())
     const lines = new TransformStream<ExecOutput, Uint8Array>({
       start: (controller) => controller.enqueue(line({ session: name })),
-      transform: (output, controller) => controller.enqueue(line(told(output))),
+      transform: (output, controller) => controller.enqueue(line(encodeOutput(output))),
     })
     void session
       .output()
@@ -56,7 +56,7 @@ export class ExecSessions {
     return lines.readable
   }
 
-  async tell(name: string, { input, isOver, terminal }: ExecInput): Promise<void> {
+  async write(name: string, { input, isOver, terminal }: ExecInput): Promise<void> {
     const session = this.#sessions.get(name)
     if (session === undefined) throw new RoostError('RECORD_NOT_FOUND', 'the program has ended')
     if (terminal !== undefined) session.resize(terminal)
@@ -65,7 +65,7 @@ export class ExecSessions {
   }
 }
 
-function told(output: ExecOutput): object {
+function encodeOutput(output: ExecOutput): object {
   if ('exitCode' in output) return output
   const [[stream, bytes]] = Object.entries(output) as [[string, Uint8Array]]
   return { [stream]: Buffer.from(bytes).toString('base64') }

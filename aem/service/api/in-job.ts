@@ -2,9 +2,9 @@ import type { Caller, JobCaller } from '../../../overlay/contract/index.ts'
 import { RoostError, type Attributes } from '../../../overlay/index.ts'
 import type { Size } from '../../protocol/index.ts'
 import type { SentEvent } from '../http/index.ts'
-import type { ApiDependencies, Asking } from './context.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
 
-type Dependencies = Pick<ApiDependencies, 'service'>
+type Dependencies = Pick<ApiDependencies, 'agent'>
 
 /** Serves the requests that a program makes about its own job, through its unit's socket. */
 export class InJobApi {
@@ -15,18 +15,18 @@ export class InJobApi {
   }
 
   /** An event of a program to all who listen to its own job. */
-  async send(event: SentEvent, { caller }: Asking): Promise<void> {
-    await this.#dependencies.service.sendFrom(jobOf(caller).unit, event)
+  async send(event: SentEvent, { caller }: ApiRequest): Promise<void> {
+    await this.#dependencies.agent.sendFrom(jobOf(caller).unit, event)
   }
 
   /** What a program says of itself. */
-  measure(metrics: Attributes, { caller }: Asking): void {
-    this.#dependencies.service.measured(jobOf(caller).unit, metrics)
+  measure(metrics: Attributes, { caller }: ApiRequest): void {
+    this.#dependencies.agent.measured(jobOf(caller).unit, metrics)
   }
 
   /** Another size of its own job, for a program in it. */
-  async resize(size: Size, { caller }: Asking): Promise<void> {
-    await this.#dependencies.service.resizeFrom(jobOf(caller).unit, size)
+  async resize(size: Size, { caller }: ApiRequest): Promise<void> {
+    await this.#dependencies.agent.resizeFrom(jobOf(caller).unit, size)
   }
 }
 

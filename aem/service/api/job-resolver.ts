@@ -1,12 +1,12 @@
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { isJobId, splitElement, type JobId } from '../../protocol/index.ts'
-import type { ApiDependencies, Asking } from './context.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
 
 /** Ids that are told of a prefix: more than one say that it is ambiguous. */
 const KEPT_COUNT_MAX = 10
 
-type Dependencies = Pick<ApiDependencies, 'service' | 'controllers' | 'boards' | 'archive'>
+type Dependencies = Pick<ApiDependencies, 'agent' | 'controllers' | 'logGroups' | 'archive'>
 
 /**
  * Resolves an id prefix to a job and its controller. A request from a peer is resolved locally, so that requests
@@ -19,23 +19,23 @@ export class JobResolver {
     this.#dependencies = dependencies
   }
 
-  async resolve(text: string, { caller }: Asking): Promise<JobLocation> {
+  async resolve(text: string, { caller }: ApiRequest): Promise<JobLocation> {
     const { submitted, element } = splitElement(text)
     const { id, ...where } = await this.#placeSubmitted(submitted, caller)
     return { id: `${id}${element}`, ...where }
   }
 
   async #placeSubmitted(prefix: string, caller: Caller): Promise<JobLocation> {
-    const { service, controllers, boards } = this.#dependencies
-    await boards.takenUp()
+    const { agent, controllers, logGroups } = this.#dependencies
+    await logGroups.waitForTakeover()
     try {
-      return { id: service.resolve(prefix) }
+      return { id: agent.resolve(prefix) }
     } catch (thrown) {
       if (!(thrown instanceof RoostError) || thrown.code !== 'JOB_NOT_FOUND') throw thrown
       const text = prefix.toLowerCase()
-      if (isJobId(text) && (await service.answersFor(text))) return { id: text }
+      if (isJobId(text) && (await agent.answersFor(text))) return { id: text }
       if (caller.via === 'peer' || text === '') throw thrown
-      const [id, other] = boards.ids(text)
+      const [id, other] = logGroups.ids(text)
       if (id !== undefined && other === undefined) return controllers.resolve(id)
       return controllers.resolve(text, isJobId(text) ? [] : await this.storedIds(text))
     }
@@ -43,8 +43,8 @@ export class JobResolver {
 
   /** Jobs whose logs lie here, whoever controls them, if anybody does. */
   async storedIds(prefix: string): Promise<JobId[]> {
-    const { boards, archive } = this.#dependencies
-    const ids = new Set([...boards.ids(prefix), ...(await archive.ids(prefix, KEPT_COUNT_MAX))])
+    const { logGroups, archive } = this.#dependencies
+    const ids = new Set([...logGroups.ids(prefix), ...(await archive.ids(prefix, KEPT_COUNT_MAX))])
     return [...ids].slice(0, KEPT_COUNT_MAX)
   }
 }

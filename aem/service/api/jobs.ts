@@ -16,14 +16,14 @@ import {
   JOB_BYTES_MAX,
   jobSchema,
   ownJob,
-  passedOn,
+  forwardedInit,
   publicJob,
   type Job,
   type JobList,
   type JobListQuery,
   type JobSummary,
 } from '../http/index.ts'
-import type { ApiDependencies, Asking } from './context.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { JobResolver } from './job-resolver.ts'
 
 /** Jobs in one list; there may be more, and these are the newest. */
@@ -31,7 +31,7 @@ const JOBS_LISTED_MAX = 1_000
 
 type Dependencies = Pick<
   ApiDependencies,
-  'service' | 'inputs' | 'controllers' | 'boards' | 'archive' | 'readers' | 'elsewhere'
+  'agent' | 'inputs' | 'controllers' | 'logGroups' | 'archive' | 'readers' | 'remoteJobs'
 >
 
 /** Lists, shows and acts on jobs. A request about a job that another node controls is forwarded there. */
@@ -44,11 +44,11 @@ export class JobApi {
     this.#resolver = resolver
   }
 
-  async list(query: JobListQuery, { caller }: Asking): Promise<JobList> {
-    const { service, controllers, archive, boards } = this.#dependencies
-    await boards.takenUp()
-    const logs = boards.statuses()
-    const own = service.views().filter(filterJobs(query)).map(summaryOf)
+  async list(query: JobListQuery, { caller }: ApiRequest): Promise<JobList> {
+    const { agent, controllers, archive, logGroups } = this.#dependencies
+    await logGroups.waitForTakeover()
+    const logs = logGroups.statuses()
+    const own = agent.views().filter(filterJobs(query)).map(summaryOf)
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.of(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
@@ -64,15 +64,15 @@ export class JobApi {
     }
   }
 
-  async show(prefix: string, asking: Asking): Promise<Job> {
-    const { service, readers, boards } = this.#dependencies
-    const place = await this.#resolver.resolve(prefix, asking)
+  async show(prefix: string, call: ApiRequest): Promise<Job> {
+    const { agent, readers, logGroups } = this.#dependencies
+    const place = await this.#resolver.resolve(prefix, call)
     if (place.controller === undefined) {
-      const view = await service.find(place.id)
-      const job = readers.mayRead(view, asking) ? ownJob(view) : publicJob(view)
-      return { ...job, copies: boards.copiesOf(view.controller) }
+      const view = await agent.find(place.id)
+      const job = readers.mayRead(view, call) ? ownJob(view) : publicJob(view)
+      return { ...job, copies: logGroups.copiesOf(view.controller) }
     }
-    const response = await this.#dependencies.elsewhere.ask(place.id, `/jobs/${place.id}`, passedOn(asking))
+    const response = await this.#dependencies.remoteJobs.ask(place.id, `/jobs/${place.id}`, forwardedInit(call))
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
     // What its owner signs next is about the job that is named here.
     if (job.id !== place.id)
@@ -81,42 +81,42 @@ export class JobApi {
   }
 
   /** What its owner signed to have run. */
-  async written(prefix: string, asking: Asking): Promise<Record<string, unknown>> {
-    const { service, readers, elsewhere } = this.#dependencies
-    const { id, controller } = await this.#resolver.resolve(prefix, asking)
+  async written(prefix: string, call: ApiRequest): Promise<Record<string, unknown>> {
+    const { agent, readers, remoteJobs } = this.#dependencies
+    const { id, controller } = await this.#resolver.resolve(prefix, call)
     if (controller !== undefined) {
-      const response = await elsewhere.ask(id, `/jobs/${id}/description`, passedOn(asking))
+      const response = await remoteJobs.ask(id, `/jobs/${id}/description`, forwardedInit(call))
       return (await boundedJson(response, JOB_BYTES_MAX)) as Record<string, unknown>
     }
-    readers.require(await service.find(id), asking)
-    const [first] = await service.events(submittedIdOf(id), 1)
+    readers.require(await agent.find(id), call)
+    const [first] = await agent.events(submittedIdOf(id), 1)
     const { body } = first as JobEvent & { readonly type: 'submitted' }
     return (body as { readonly description: Record<string, unknown> }).description
   }
 
   /** What the owner of a job wants of it, signed. */
-  async wish(what: JobAction, prefix: string, statement: Uint8Array, asking: Asking): Promise<Job> {
-    const { service } = this.#dependencies
-    const place = await this.#resolver.resolve(prefix, asking)
-    if (place.controller === undefined && !service.view(submittedIdOf(place.id))) {
-      const past = await service.find(place.id)
-      if (!JOB_ACTIONS[what].isNoOpWhenArchived) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
+  async perform(action: JobAction, prefix: string, statement: Uint8Array, call: ApiRequest): Promise<Job> {
+    const { agent } = this.#dependencies
+    const place = await this.#resolver.resolve(prefix, call)
+    if (place.controller === undefined && !agent.view(submittedIdOf(place.id))) {
+      const past = await agent.find(place.id)
+      if (!JOB_ACTIONS[action].isNoOpWhenArchived) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
       return publicJob(past)
     }
-    if (place.controller === undefined) return ownJob(await service.perform(what, place.id, decodeStatement(statement)))
-    const response = await this.#dependencies.elsewhere.ask(place.id, `/jobs/${place.id}/${what}`, {
+    if (place.controller === undefined) return ownJob(await agent.perform(action, place.id, decodeStatement(statement)))
+    const response = await this.#dependencies.remoteJobs.ask(place.id, `/jobs/${place.id}/${action}`, {
       method: 'POST',
       headers: { 'content-type': 'application/cbor' },
       body: statement as Uint8Array<ArrayBuffer>,
-      signal: asking.signal,
+      signal: call.signal,
     })
     return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
   }
 
   /** Only for nodes that run a unit of the job: what the user gave is nobody else's. */
-  async input(id: JobId, name: string, { caller }: Asking): Promise<ReadableStream<Uint8Array>> {
-    const { service, inputs, boards } = this.#dependencies
-    const view = service.view(id) ?? boards.view(id)
+  async input(id: JobId, name: string, { caller }: ApiRequest): Promise<ReadableStream<Uint8Array>> {
+    const { agent, inputs, logGroups } = this.#dependencies
+    const view = agent.view(id) ?? logGroups.view(id)
     if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control a job ${id}`)
     const isOurs = caller.via === 'peer' && view.units.some((unit) => unit.node === caller.peer)
     if (!isOurs) throw new RoostError('DENIED', 'input files are for the nodes that run the job')

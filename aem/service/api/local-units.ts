@@ -3,7 +3,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { listOutputs, openOutput, readOutput, requireKept } from '../../execution/index.ts'
 import type { UnitId, UnitWait } from '../../protocol/index.ts'
 import { decodeStatement, type Attachable, type OutputFiles, type OutputQuery } from '../http/index.ts'
-import type { ApiDependencies, Asking } from './context.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 
 type Dependencies = Pick<ApiDependencies, 'launcher' | 'readers' | 'sessions'>
@@ -17,29 +17,29 @@ export class LocalUnitApi {
   }
 
   /** These are of units that this very node ran. */
-  unitExec(unitId: UnitId, statement: Uint8Array, { caller }: Asking): ReadableStream<Uint8Array> {
+  unitExec(unitId: UnitId, statement: Uint8Array, { caller }: ApiRequest): ReadableStream<Uint8Array> {
     return this.#dependencies.sessions.open(unitId, decodeStatement(statement), caller)
   }
 
-  async unitTellExec(session: string, input: ExecInput): Promise<void> {
-    await this.#dependencies.sessions.tell(session, input)
+  async unitWriteExec(session: string, input: ExecInput): Promise<void> {
+    await this.#dependencies.sessions.write(session, input)
   }
 
   /** Who is elsewhere has no business with the processes of this machine. */
-  attachable(pid: number, { caller }: Asking): Attachable {
+  attachable(pid: number, { caller }: ApiRequest): Attachable {
     if (caller.via === 'peer') throw new RoostError('DENIED', 'a process is attached by who is at its machine')
     return this.#dependencies.launcher.attachable(pid)
   }
 
-  async unitWait(unitId: UnitId, asking: Asking): Promise<UnitWait | undefined> {
-    this.#requireReader(unitId, { ...asking, isPassedOn: true })
+  async unitWait(unitId: UnitId, call: ApiRequest): Promise<UnitWait | undefined> {
+    this.#requireReader(unitId, { ...call, isPassedOn: true })
     return this.#dependencies.launcher.waitOf(unitId)
   }
 
-  async unitOutput(unitId: UnitId, query: OutputQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+  async unitOutput(unitId: UnitId, query: OutputQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const { launcher } = this.#dependencies
-    const { signal } = asking
-    this.#requireReader(unitId, asking)
+    const { signal } = call
+    this.#requireReader(unitId, call)
     const file = launcher.directoryOf(unitId).stream(query.stream)
     await requireKept(file, query.from)
     return readOutput(file, {
@@ -49,25 +49,25 @@ export class LocalUnitApi {
     })
   }
 
-  async unitFiles(unitId: UnitId, asking: Asking): Promise<OutputFiles> {
+  async unitFiles(unitId: UnitId, call: ApiRequest): Promise<OutputFiles> {
     const { launcher } = this.#dependencies
-    this.#requireReader(unitId, asking)
+    this.#requireReader(unitId, call)
     return listOutputs(launcher.directoryOf(unitId).work, launcher.orderOf(unitId)?.outputs ?? [])
   }
 
-  async unitFile(unitId: UnitId, name: string, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+  async unitFile(unitId: UnitId, name: string, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const { launcher } = this.#dependencies
-    this.#requireReader(unitId, asking)
+    this.#requireReader(unitId, call)
     const outputs = launcher.orderOf(unitId)?.outputs ?? []
     const handle = await openOutput(launcher.directoryOf(unitId).work, outputs, name)
     return Readable.toWeb(handle.createReadStream()) as ReadableStream<Uint8Array>
   }
 
   /** What a unit has left here is its owner's; one that has left nothing is `UNIT_NOT_FOUND`. */
-  #requireReader(unitId: UnitId, asking: Asking): void {
+  #requireReader(unitId: UnitId, call: ApiRequest): void {
     const { launcher, readers } = this.#dependencies
     const order = launcher.orderOf(unitId)
-    if (order !== undefined) readers.require({ id: order.jobId, owner: order.owner }, asking)
+    if (order !== undefined) readers.require({ id: order.jobId, owner: order.owner }, call)
     else launcher.directoryOf(unitId)
   }
 }

@@ -5,36 +5,36 @@ import {
   malformedJob,
   VerifiedSubmission,
   volumesOf,
-  type Boards,
+  type LogGroups,
   type CheckStatement,
   type JobDescription,
-  type JobService,
+  type JobAgent,
   type JobView,
 } from '../../protocol/index.ts'
 import type { InputFiles } from '../../store/index.ts'
 import type { SubmittedForm } from '../http/index.ts'
-import type { Controllers } from '../peers/index.ts'
-import { spreadInputs } from '../staging/index.ts'
+import type { ControllerClient } from '../peers/index.ts'
+import { replicateInputs } from '../staging/index.ts'
 
 export interface SubmitDependencies {
-  readonly service: JobService
+  readonly agent: JobAgent
   readonly inputs: InputFiles
   readonly check: CheckStatement
   readonly crypto: Pick<Crypto, 'hash'>
   readonly self: PeerId
-  readonly controllers: Controllers
-  readonly boards: Boards
+  readonly controllers: ControllerClient
+  readonly logGroups: LogGroups
   /** Whether files of volumes can be used from here. */
   readonly hasVolumes: boolean
 }
 
 /** Keeps the input files and takes the job on, both on disk when it resolves. The same statement again, or the same job under the same key, is one job. */
 export async function submitJob(form: SubmittedForm, dependencies: SubmitDependencies): Promise<JobView> {
-  const { service, inputs, check, crypto } = dependencies
+  const { agent, inputs, check, crypto } = dependencies
   const jobId = jobIdOf(form.statement, crypto)
   // Verify before storing anything. The nonce is used up only when the job is accepted.
   const verified = VerifiedSubmission.verify(form.statement, check)
-  const { inputs: files, controller: home, description } = verified.submission
+  const { inputs: files, controller: origin, description } = verified.submission
   const [volume] = volumesOf(description)
   if (volume !== undefined && !dependencies.hasVolumes)
     throw new RoostError(
@@ -45,16 +45,16 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
       },
     )
   requireFeasible(description)
-  const submitted = await service.submitted(verified)
+  const submitted = await agent.submitted(verified)
   if (submitted) return submitted
   await inputs.write(jobId, files, bytesByName(files, form))
-  if (files.length > 0) await spread(form, home, dependencies)
+  if (files.length > 0) await spread(form, origin, dependencies)
   try {
-    return await service.submit(verified)
+    return await agent.submit(verified)
   } catch (thrown) {
     const error = asRoostError(thrown)
     // Where it may have been taken on all the same it keeps its files: a sweep at the next start settles it.
-    if (error.certain && service.view(jobId) === undefined) await inputs.remove(jobId)
+    if (error.certain && agent.view(jobId) === undefined) await inputs.remove(jobId)
     throw error
   }
 }
@@ -68,13 +68,13 @@ function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
 }
 
 /** Gives the input files to those who keep the job: to most of them, or the submission fails. */
-async function spread(form: SubmittedForm, home: PeerId, dependencies: SubmitDependencies): Promise<void> {
-  const { self, boards, controllers } = dependencies
-  const holders = boards.holdersOf(home)
-  const others = holders.filter((holder) => holder !== self)
-  const copiesCount = 1 + (await spreadInputs(form, others, controllers))
-  if (2 * copiesCount > holders.length) return
-  throw new RoostError('GROUP_UNREACHABLE', `${copiesCount} of ${holders.length} nodes keep the input files`, {
+async function spread(form: SubmittedForm, origin: PeerId, dependencies: SubmitDependencies): Promise<void> {
+  const { self, logGroups, controllers } = dependencies
+  const replicas = logGroups.replicasOf(origin)
+  const others = replicas.filter((replica) => replica !== self)
+  const copiesCount = 1 + (await replicateInputs(form, others, controllers))
+  if (2 * copiesCount > replicas.length) return
+  throw new RoostError('GROUP_UNREACHABLE', `${copiesCount} of ${replicas.length} nodes keep the input files`, {
     certain: true,
     hint: "most of the nodes that keep this node's jobs must be there; try again in a moment",
   })
@@ -84,7 +84,7 @@ async function spread(form: SubmittedForm, home: PeerId, dependencies: SubmitDep
 export async function copyInputs(
   form: SubmittedForm,
   { inputs, check, crypto }: Pick<SubmitDependencies, 'inputs' | 'check' | 'crypto'>,
-  permit: (home: PeerId) => void,
+  permit: (origin: PeerId) => void,
 ): Promise<void> {
   const { inputs: files, controller } = VerifiedSubmission.verify(form.statement, check).submission
   permit(controller)

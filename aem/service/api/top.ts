@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Nodes } from '../../../overlay/contract/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
-import { CONTROLLERS_ASKED_MAX, type JobService } from '../../protocol/index.ts'
+import { CONTROLLERS_ASKED_MAX, type JobAgent } from '../../protocol/index.ts'
 import { boundedJson, topSchema, type Top, type TopNode } from '../http/index.ts'
-import { unreachedNode, type Controllers } from '../peers/index.ts'
-import type { Asking } from './context.ts'
+import { unreachedNode, type ControllerClient } from '../peers/index.ts'
+import type { ApiRequest } from './context.ts'
 
 /** How long nodes have to say how they do: who does not, is told of as such, and asked again for the next look. */
 const ASK_TIMEOUT_MS = 1_500
@@ -15,26 +15,26 @@ const TOP_BYTES_MAX = 8_388_608
 /** Who watches at the same time shares one look at the grid. */
 const SHARED_MS = 900
 
-export interface WatchDependencies {
+export interface TopDependencies {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'get'>
-  readonly service: Pick<JobService, 'running'>
+  readonly agent: Pick<JobAgent, 'running'>
   readonly launcher: Pick<BackEnd, 'readings' | 'usageOf'>
-  readonly controllers: Pick<Controllers, 'of' | 'ask' | 'nodeCoverage'>
+  readonly controllers: Pick<ControllerClient, 'of' | 'ask' | 'nodeCoverage'>
 }
 
 /** How the machines and the units on them do at this moment. */
-export class Watch {
-  readonly #dependencies: WatchDependencies
+export class TopSampler {
+  readonly #dependencies: TopDependencies
   readonly #processors = new Processors()
   #last: { readonly atMs: number; readonly top: Promise<Top> } | undefined
 
-  constructor(dependencies: WatchDependencies) {
+  constructor(dependencies: TopDependencies) {
     this.#dependencies = dependencies
   }
 
   /** Of all nodes that answer; a node that is asked by another one tells of itself. */
-  look({ caller }: Pick<Asking, 'caller'>): Promise<Top> {
+  look({ caller }: Pick<ApiRequest, 'caller'>): Promise<Top> {
     if (caller.via === 'peer') return this.#own().then((node) => ({ nodes: [node], unreached: [] }))
     const nowMs = performance.now()
     if (this.#last === undefined || nowMs - this.#last.atMs > SHARED_MS) this.#last = { atMs: nowMs, top: this.#ask() }
@@ -42,7 +42,7 @@ export class Watch {
   }
 
   /** Again and again, until whoever looks has seen enough. */
-  async *follow(everyMs: number, { caller }: Asking, signal: AbortSignal): AsyncGenerator<Top, void, void> {
+  async *follow(everyMs: number, { caller }: ApiRequest, signal: AbortSignal): AsyncGenerator<Top, void, void> {
     while (!signal.aborted) {
       yield await this.look({ caller })
       await sleep(everyMs, undefined, { signal }).catch(() => undefined)
@@ -54,13 +54,13 @@ export class Watch {
     const others = await controllers.of(undefined)
     const asked = others.slice(0, CONTROLLERS_ASKED_MAX)
     const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
-    const asking = asked.map(async (node) => {
+    const call = asked.map(async (node) => {
       const response = await controllers.ask(node, '/top', { signal })
       const { nodes } = topSchema.parse(await boundedJson(response, TOP_BYTES_MAX))
       // Nobody tells of others.
       return nodes.filter(({ id }) => id === node)
     })
-    const [own, answers] = await Promise.all([this.#own(), Promise.allSettled(asking)])
+    const [own, answers] = await Promise.all([this.#own(), Promise.allSettled(call)])
     const nodes = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
     const unreached = answers.flatMap((answer, index) =>
       answer.status === 'rejected' ? [unreachedNode(asked[index]!, answer.reason)] : [],
@@ -70,7 +70,7 @@ export class Watch {
   }
 
   async #own(): Promise<TopNode> {
-    const { self, nodes, service, launcher } = this.#dependencies
+    const { self, nodes, agent, launcher } = this.#dependencies
     const busyCores = await this.#processors.busy()
     const readings = launcher.readings()
     return {
@@ -81,7 +81,7 @@ export class Watch {
       load: loadavg()[0]!,
       memoryBytes: totalmem(),
       freeMemoryBytes: freemem(),
-      units: service.running().map(({ order, startedAtMs, metrics }) => {
+      units: agent.running().map(({ order, startedAtMs, metrics }) => {
         const { unitId, jobId, index, name, owner, cores } = order
         const reading = readings.get(unitId)
         const usage = launcher.usageOf?.(unitId)

@@ -13,13 +13,13 @@ import {
   boundedJson,
   FILES_BYTES_MAX,
   filesSchema,
-  passedOn,
+  forwardedInit,
   type AttemptQuery,
   type Job,
   type OutputFiles,
   type OutputQuery,
 } from '../http/index.ts'
-import type { ApiDependencies, Asking } from './context.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
@@ -30,7 +30,7 @@ export interface UnitAt {
   readonly attempt?: number | undefined
 }
 
-type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'elsewhere'>
+type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'remoteJobs'>
 
 /** Routes a request for a unit's output, files or exec sessions to the node that ran the unit. */
 export class UnitApi {
@@ -44,16 +44,21 @@ export class UnitApi {
     this.#local = local
   }
 
-  async output(prefix: string, index: number, query: OutputQuery, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+  async output(
+    prefix: string,
+    index: number,
+    query: OutputQuery,
+    call: ApiRequest,
+  ): Promise<ReadableStream<Uint8Array>> {
     const path = `/output?stream=${query.stream}&from=${query.from}&follow=${query.follow}`
     const at = { index, attempt: query.attempt }
-    return this.#atUnit(prefix, at, asking, { path }, (unitId) => this.#local.unitOutput(unitId, query, asking))
+    return this.#atUnit(prefix, at, call, { path }, (unitId) => this.#local.unitOutput(unitId, query, call))
   }
 
-  async files(prefix: string, index: number, { attempt }: AttemptQuery, asking: Asking): Promise<OutputFiles> {
-    const job = await this.#jobs.show(prefix, asking)
-    const stream = await this.#atUnitOf(job, { index, attempt }, asking, { path: '/files' }, async (unitId) =>
-      bodyOf(Response.json(await this.#local.unitFiles(unitId, asking))),
+  async files(prefix: string, index: number, { attempt }: AttemptQuery, call: ApiRequest): Promise<OutputFiles> {
+    const job = await this.#jobs.show(prefix, call)
+    const stream = await this.#atUnitOf(job, { index, attempt }, call, { path: '/files' }, async (unitId) =>
+      bodyOf(Response.json(await this.#local.unitFiles(unitId, call))),
     )
     const { files, ...listing } = filesSchema.parse(await boundedJson(new Response(stream), FILES_BYTES_MAX))
     // They are written into a directory of the owner's: the unit's node does not choose under which names.
@@ -61,9 +66,9 @@ export class UnitApi {
     return { files: files.filter(({ name }) => patterns.matches(name)), ...listing }
   }
 
-  async file(prefix: string, at: UnitAt, name: string, asking: Asking): Promise<ReadableStream<Uint8Array>> {
+  async file(prefix: string, at: UnitAt, name: string, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const path = `/files/${encodeURIComponent(name)}`
-    return this.#atUnit(prefix, at, asking, { path }, (unitId) => this.#local.unitFile(unitId, name, asking))
+    return this.#atUnit(prefix, at, call, { path }, (unitId) => this.#local.unitFile(unitId, name, call))
   }
 
   /** Begins a program beside those of a unit; what is said to it goes the same way. */
@@ -71,42 +76,42 @@ export class UnitApi {
     prefix: string,
     index: number,
     statement: Uint8Array,
-    asking: Asking,
+    call: ApiRequest,
   ): Promise<ReadableStream<Uint8Array>> {
     const body = statement as Uint8Array<ArrayBuffer>
     const init = { method: 'POST', headers: { 'content-type': 'application/cbor' }, body }
     const here = async (unitId: UnitId): Promise<ReadableStream<Uint8Array>> =>
-      this.#local.unitExec(unitId, statement, asking)
-    return this.#atUnit(prefix, { index }, asking, { path: '/sessions', init }, here)
+      this.#local.unitExec(unitId, statement, call)
+    return this.#atUnit(prefix, { index }, call, { path: '/sessions', init }, here)
   }
 
-  async tellExec(prefix: string, index: number, session: string, input: ExecInput, asking: Asking): Promise<void> {
+  async writeExec(prefix: string, index: number, session: string, input: ExecInput, call: ApiRequest): Promise<void> {
     const body = JSON.stringify(input)
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
     const here = async (): Promise<ReadableStream<Uint8Array>> => {
-      await this.#local.unitTellExec(session, input)
+      await this.#local.unitWriteExec(session, input)
       return new Blob([]).stream()
     }
-    const answer = await this.#atUnit(prefix, { index }, asking, { path: `/sessions/${session}`, init }, here)
+    const answer = await this.#atUnit(prefix, { index }, call, { path: `/sessions/${session}`, init }, here)
     await answer.cancel()
   }
 
   async #atUnit(
     prefix: string,
     at: UnitAt,
-    asking: Asking,
-    there: Elsewhere,
-    here: Here,
+    call: ApiRequest,
+    there: RemoteRequest,
+    here: LocalHandler,
   ): Promise<ReadableStream<Uint8Array>> {
-    return this.#atUnitOf(await this.#jobs.show(prefix, asking), at, asking, there, here)
+    return this.#atUnitOf(await this.#jobs.show(prefix, call), at, call, there, here)
   }
 
   async #atUnitOf(
     job: Job,
     { index, attempt }: UnitAt,
-    asking: Asking,
-    there: Elsewhere,
-    here: Here,
+    call: ApiRequest,
+    there: RemoteRequest,
+    here: LocalHandler,
   ): Promise<ReadableStream<Uint8Array>> {
     const unit = job.units[index]
     if (unit === undefined)
@@ -115,29 +120,29 @@ export class UnitApi {
         `job ${job.id} has ${job.units.length} units, and none with index ${index}`,
       )
     if (attempt !== undefined && attempt !== unit.attempt) {
-      const node = await this.#nodeIn(job, { index, attempt }, asking.signal)
-      return this.#atNode(node, unitIdOf(job.id, attempt, index), asking, there, here)
+      const node = await this.#nodeIn(job, { index, attempt }, call.signal)
+      return this.#atNode(node, unitIdOf(job.id, attempt, index), call, there, here)
     }
     if (unit.node === undefined || unit.unitId === undefined)
       throw new RoostError('CONFLICT', `unit ${index} has not started: ${unit.reason}`, {
         hint: '`roost show JOB` says what it waits for',
       })
-    return this.#atNode(unit.node, unit.unitId, asking, there, here)
+    return this.#atNode(unit.node, unit.unitId, call, there, here)
   }
 
   async #atNode(
     node: PeerId,
     unitId: UnitId,
-    asking: Asking,
-    there: Elsewhere,
-    here: Here,
+    call: ApiRequest,
+    there: RemoteRequest,
+    here: LocalHandler,
   ): Promise<ReadableStream<Uint8Array>> {
     const { self, controllers } = this.#dependencies
     if (node === self) return here(unitId)
     // It would come there as if its owner had asked here.
-    if (asking.caller.via === 'peer') throw new RoostError('DENIED', `a node asks about unit ${unitId} where it is`)
+    if (call.caller.via === 'peer') throw new RoostError('DENIED', `a node asks about unit ${unitId} where it is`)
     const { path, init } = there
-    return bodyOf(await controllers.ask(node, `/units/${unitId}${path}`, { ...passedOn(asking), ...init }))
+    return bodyOf(await controllers.ask(node, `/units/${unitId}${path}`, { ...forwardedInit(call), ...init }))
   }
 
   /** Where a unit was in an earlier attempt, as the job's log has it. */
@@ -146,7 +151,7 @@ export class UnitApi {
     const read = element === undefined ? (event: JobEvent) => [event] : elementReader(element)
     const nodes: PeerId[] = []
     for (let from = 1; ;) {
-      const events = await this.#dependencies.elsewhere.events(submittedIdOf(id), from, signal)
+      const events = await this.#dependencies.remoteJobs.events(submittedIdOf(id), from, signal)
       for (const event of events.flatMap(read))
         if ((event.type === 'matched' || event.type === 'joining') && event.attempt === attempt)
           nodes.push(...event.nodes)
@@ -159,10 +164,10 @@ export class UnitApi {
 }
 
 /** What the node of a unit is asked, behind the unit's own path. */
-interface Elsewhere {
+interface RemoteRequest {
   readonly path: string
   readonly init?: RequestInit
 }
 
 /** The same where that is this node. */
-type Here = (unitId: UnitId) => Promise<ReadableStream<Uint8Array>>
+type LocalHandler = (unitId: UnitId) => Promise<ReadableStream<Uint8Array>>

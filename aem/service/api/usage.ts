@@ -1,10 +1,10 @@
 import { RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
 import { RECORD_FORMATS, recordFromJson, Totals, type FormatName, type RecordFormat } from '../../accounting/index.ts'
-import { CONTROLLERS_ASKED_MAX, isTrueRecord, type UsageRecord } from '../../protocol/index.ts'
+import { CONTROLLERS_ASKED_MAX, isAuthenticRecord, type UsageRecord } from '../../protocol/index.ts'
 import type { UsageLedger } from '../../store/index.ts'
 import { boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
-import { unreachedNode, type Controllers, type Coverage } from '../peers/index.ts'
-import type { Asking } from './context.ts'
+import { unreachedNode, type ControllerClient, type Coverage } from '../peers/index.ts'
+import type { ApiRequest } from './context.ts'
 
 /** How long the other nodes have to begin with what they have, and to come to its end. */
 const ASK_TIMEOUT_MS = 5_000
@@ -16,7 +16,7 @@ const AT_ONCE_COUNT = 50
 
 export interface UsageDependencies {
   readonly ledger: UsageLedger
-  readonly controllers: Pick<Controllers, 'of' | 'ask' | 'nodeCoverage'>
+  readonly controllers: Pick<ControllerClient, 'of' | 'ask' | 'nodeCoverage'>
   readonly crypto: Pick<Crypto, 'verify'>
   /** Fingerprint of the grid's authority. */
   readonly vo: string
@@ -35,8 +35,8 @@ export class UsageAccounts {
     this.#dependencies = dependencies
   }
 
-  async sums({ by, ...query }: UsageTotalsQuery, asking: Asking): Promise<UsageSums> {
-    const { records, unreached } = await this.#ask(query, asking)
+  async sums({ by, ...query }: UsageTotalsQuery, call: ApiRequest): Promise<UsageSums> {
+    const { records, unreached } = await this.#ask(query, call)
     const totals = new Totals(by)
     for await (const record of records) totals.add(record)
     return { totals: totals.list(), ...this.#dependencies.controllers.nodeCoverage(unreached) }
@@ -46,18 +46,18 @@ export class UsageAccounts {
   async records(
     query: UsageQuery,
     format: FormatName,
-    asking: Asking,
+    call: ApiRequest,
   ): Promise<{ type: string; body: ReadableStream<Uint8Array> } & Coverage> {
-    const { records, unreached } = await this.#ask(query, asking)
-    const written = writtenAs(wholeOf(records, unreached), RECORD_FORMATS[format], this.#dependencies.vo)
+    const { records, unreached } = await this.#ask(query, call)
+    const written = writtenAs(requireComplete(records, unreached), RECORD_FORMATS[format], this.#dependencies.vo)
     const coverage =
-      asking.caller.via === 'peer' ? { unreached: [] } : this.#dependencies.controllers.nodeCoverage(unreached)
+      call.caller.via === 'peer' ? { unreached: [] } : this.#dependencies.controllers.nodeCoverage(unreached)
     return { type: RECORD_FORMATS[format].type, ...coverage, body: ReadableStream.from(written) }
   }
 
   async #ask(
     query: UsageQuery,
-    { caller, signal }: Asking,
+    { caller, signal }: ApiRequest,
   ): Promise<{ records: AsyncGenerator<UsageRecord, void, void>; unreached: Unreached }> {
     const nodes = caller.via === 'peer' ? [] : await this.#dependencies.controllers.of(undefined)
     const parameters = new URLSearchParams({ format: 'json' })
@@ -95,7 +95,7 @@ export class UsageAccounts {
   ): AsyncGenerator<UsageRecord, void, void> {
     const seen = new Set<string>()
     for await (const record of this.#dependencies.ledger.read(query)) {
-      if (!isMeant(record, query)) continue
+      if (!isSelected(record, query)) continue
       seen.add(record.unitId)
       yield record
     }
@@ -103,8 +103,8 @@ export class UsageAccounts {
       try {
         for await (const record of recordsIn(response)) {
           // Another node's word for what a third one has said counts only with the signature of that one.
-          const isNews = !seen.has(record.unitId) && isMeant(record, query)
-          if (!isNews || !isTrueRecord(record, this.#dependencies.crypto)) continue
+          const isNew = !seen.has(record.unitId) && isSelected(record, query)
+          if (!isNew || !isAuthenticRecord(record, this.#dependencies.crypto)) continue
           seen.add(record.unitId)
           yield record
         }
@@ -115,13 +115,13 @@ export class UsageAccounts {
 }
 
 /** Who reads records one by one was told at the beginning whose are missing: where there are more by the end, the stream breaks off. */
-async function* wholeOf(
+async function* requireComplete(
   records: AsyncIterable<UsageRecord>,
   unreached: Unreached,
 ): AsyncGenerator<UsageRecord, void, void> {
-  const toldCount = unreached.length
+  const reportedCount = unreached.length
   yield* records
-  const [gone] = unreached.slice(toldCount)
+  const [gone] = unreached.slice(reportedCount)
   if (gone) throw new RoostError('CONNECTION_LOST', `the records of ${gone.node} broke off: ${gone.reason}`)
 }
 
@@ -135,12 +135,12 @@ export async function* recordsIn(response: Response): AsyncGenerator<UsageRecord
   }
 }
 
-function isMeant({ owner, node, home, unitId, endedAtMs }: UsageRecord, query: UsageQuery): boolean {
-  const { user, node: wantedNode, home: wantedHome, job, fromMs, untilMs } = query
+function isSelected({ owner, node, home: origin, unitId, endedAtMs }: UsageRecord, query: UsageQuery): boolean {
+  const { user, node: wantedNode, home: wantedOrigin, job, fromMs, untilMs } = query
   return (
     (user === undefined || owner === user) &&
     (wantedNode === undefined || node === wantedNode) &&
-    (wantedHome === undefined || home === wantedHome) &&
+    (wantedOrigin === undefined || origin === wantedOrigin) &&
     (job === undefined || unitId.startsWith(job)) &&
     endedAtMs >= fromMs &&
     endedAtMs < untilMs

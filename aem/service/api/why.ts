@@ -3,22 +3,22 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
   explain,
   isGrowing,
-  lackOf,
+  shortfallOf,
   longestOf,
-  parseRoom,
+  parseCapacityReport,
   readDescription,
   requirementOf,
-  standingOf,
+  describeStatus,
   submittedIdOf,
   waitText,
-  type Boards,
+  type LogGroups,
   type CapacityReport,
   type Explained,
   type JobDescription,
   type JobId,
-  type JobService,
+  type JobAgent,
   type JobView,
-  type Lack,
+  type Shortfall,
   type NodeFacts,
   type UnitWait,
 } from '../../protocol/index.ts'
@@ -26,15 +26,15 @@ import {
   avoidedSchema,
   boundedJson,
   forgivenSchema,
-  passedOn,
+  forwardedInit,
   waitSchema,
   whySchema,
   type AvoidedNodes,
-  type NodeRoom,
+  type NodeCapacity,
   type Why,
 } from '../http/index.ts'
-import type { Controllers } from '../peers/index.ts'
-import type { Asking } from './context.ts'
+import type { ControllerClient } from '../peers/index.ts'
+import type { ApiRequest } from './context.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
 
@@ -45,32 +45,32 @@ const MATCHING_COUNT = 100
 /** How long nodes have to say what they are, and then to say what they have promised. */
 const ASK_MS = 3_000
 /** Busy nodes that are asked until when, and as many free ones for whom they keep room; of the others it is not told. */
-const ROOMS_ASKED_MAX = 32
+const CAPACITY_QUERIES_MAX = 32
 /** Units that begin later whose nodes are asked what they wait for: the others wait for the same, or begin soon. */
 const WAITS_ASKED_MAX = 8
 const WAIT_BYTES_MAX = 4_096
 /** Answers under way at once on one node: each wakes hundreds of others. More are `BUSY`. */
 const AT_ONCE_MAX = 4
 /** A node's promises, and a whole answer of five hundred nodes with a long reason each. */
-const ROOM_BYTES_MAX = 262_144
+const CAPACITY_BYTES_MAX = 262_144
 const WHY_BYTES_MAX = 4_194_304
 
 export interface WhyDependencies {
   readonly self: PeerId
   readonly nodes: Host['nodes']
   readonly runtime: Host['runtime']
-  readonly service: Pick<
-    JobService,
-    'answersFor' | 'view' | 'find' | 'refusals' | 'places' | 'room' | 'avoided' | 'forgive' | 'tenures'
+  readonly agent: Pick<
+    JobAgent,
+    'answersFor' | 'view' | 'find' | 'refusals' | 'places' | 'capacityReport' | 'avoided' | 'forgive' | 'leaderships'
   >
-  readonly boards: Pick<Boards, 'holdersOf' | 'ownHolder'>
-  readonly controllers: Pick<Controllers, 'ask' | 'resolve'>
+  readonly logGroups: Pick<LogGroups, 'replicasOf' | 'ownLeader'>
+  readonly controllers: Pick<ControllerClient, 'ask' | 'resolve'>
   readonly jobs: Pick<JobApi, 'show'>
   readonly localUnits: Pick<LocalUnitApi, 'unitWait'>
 }
 
 /** Why a job does not run: asks the nodes what they are at this moment, and sorts them by what stands in the way. */
-export class WhyNot {
+export class JobExplainer {
   readonly #dependencies: WhyDependencies
   #underWayCount = 0
 
@@ -79,9 +79,9 @@ export class WhyNot {
   }
 
   /** Of a job, by its controller: that one knows who refused it. One that runs or has ended is told of in the headline alone. */
-  async ofJob(prefix: string, asking: Asking): Promise<Why> {
-    const { service, controllers, jobs, nodes } = this.#dependencies
-    const { id, state, reason, description } = await jobs.show(prefix, asking)
+  async ofJob(prefix: string, call: ApiRequest): Promise<Why> {
+    const { agent, controllers, jobs, nodes } = this.#dependencies
+    const { id, state, reason, description } = await jobs.show(prefix, call)
     if (description === undefined)
       throw new RoostError(
         'DENIED',
@@ -90,94 +90,94 @@ export class WhyNot {
           hint: '`roost show JOB` says whose it is and how it stands',
         },
       )
-    if (!(await service.answersFor(submittedIdOf(id)))) {
+    if (!(await agent.answersFor(submittedIdOf(id)))) {
       const { controller } = await controllers.resolve(submittedIdOf(id))
-      const response = await controllers.ask(controller, `/jobs/${id}/why`, passedOn(asking))
+      const response = await controllers.ask(controller, `/jobs/${id}/why`, forwardedInit(call))
       return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
     }
-    const view = await service.find(id)
+    const view = await agent.find(id)
     const job = { id, state, reason }
-    const standing = standingOf(view, (node) => nodes.get(node)?.name || node)
-    if (standing !== undefined && isGrowing(view)) {
-      const lack = lackOf(view)
-      const explained = await this.#explain(view.description, asking, { jobId: id, lack })
-      const wanted = `${lack.count} more ${lack.count === 1 ? 'unit' : 'units'} wanted`
-      return { job, ...whyOf({ ...explained, headline: `${standing}; ${wanted}: ${explained.headline}` }) }
+    const status = describeStatus(view, (node) => nodes.get(node)?.name || node)
+    if (status !== undefined && isGrowing(view)) {
+      const shortfall = shortfallOf(view)
+      const explained = await this.#explain(view.description, call, { jobId: id, shortfall })
+      const wanted = `${shortfall.count} more ${shortfall.count === 1 ? 'unit' : 'units'} wanted`
+      return { job, ...whyOf({ ...explained, headline: `${status}; ${wanted}: ${explained.headline}` }) }
     }
-    if (standing !== undefined) {
-      const wait = longestOf(await this.#waits(view, asking))
-      return { job, ...settled(wait ? `${standing}; ${waitText(wait)}` : standing, view.description) }
+    if (status !== undefined) {
+      const wait = longestOf(await this.#waits(view, call))
+      return { job, ...settled(wait ? `${status}; ${waitText(wait)}` : status, view.description) }
     }
-    return { job, ...whyOf(await this.#explain(view.description, asking, { jobId: id, lack: lackOf(view) })) }
+    return { job, ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view) })) }
   }
 
   /** Of a description that was not submitted. Only for who is at this node: another one asks its own. */
-  async ofDescription(raw: unknown, asking: Asking): Promise<Why> {
-    if (asking.caller.via === 'peer') throw new RoostError('DENIED', 'ask the node that you are at')
-    return whyOf(await this.#explain(readDescription(raw), asking))
+  async ofDescription(raw: unknown, call: ApiRequest): Promise<Why> {
+    if (call.caller.via === 'peer') throw new RoostError('DENIED', 'ask the node that you are at')
+    return whyOf(await this.#explain(readDescription(raw), call))
   }
 
   /** Nodes that get no jobs from this one for a while, or from who controls its jobs in its place. */
-  async avoided(asking: Asking): Promise<AvoidedNodes> {
-    const { service, nodes, runtime } = this.#dependencies
-    const answer = await this.#askHolder('GET', '/avoided', asking)
+  async avoided(call: ApiRequest): Promise<AvoidedNodes> {
+    const { agent, nodes, runtime } = this.#dependencies
+    const answer = await this.#askLeader('GET', '/avoided', call)
     const there = answer === undefined ? [] : avoidedSchema.parse(answer).nodes
-    const here = [...service.avoided].map(([id, { jobs, untilMs }]) => ({
+    const here = [...agent.avoided].map(([id, { jobs, untilMs }]) => ({
       id,
       name: nodes.get(id)?.name ?? '',
       jobs: [...jobs],
       leftMs: untilMs - runtime.nowMs,
     }))
-    return { nodes: [...here, ...there.filter(({ id }) => !service.avoided.has(id))] }
+    return { nodes: [...here, ...there.filter(({ id }) => !agent.avoided.has(id))] }
   }
 
   /** Here, and where the jobs of this node are controlled. Of other nodes only those have a say whose jobs are placed from here. */
-  async forgive(node: PeerId, asking: Asking): Promise<boolean> {
-    const { service } = this.#dependencies
-    const { caller } = asking
-    if (caller.via === 'peer' && !service.tenures.some(({ home }) => home === caller.peer))
+  async forgive(node: PeerId, call: ApiRequest): Promise<boolean> {
+    const { agent } = this.#dependencies
+    const { caller } = call
+    if (caller.via === 'peer' && !agent.leaderships.some(({ origin }) => origin === caller.peer))
       throw new RoostError('DENIED', 'a node decides by itself whom it avoids')
-    const wasAvoided = service.forgive(node)
-    const answer = await this.#askHolder('DELETE', `/avoided/${encodeURIComponent(node)}`, asking)
+    const wasAvoided = agent.forgive(node)
+    const answer = await this.#askLeader('DELETE', `/avoided/${encodeURIComponent(node)}`, call)
     return wasAvoided || (answer !== undefined && forgivenSchema.parse(answer).wasAvoided)
   }
 
   /** The answer of who has taken over the jobs of this node; undefined where nobody has, or another node asks. */
-  async #askHolder(method: string, path: string, { caller, signal }: Asking): Promise<unknown> {
-    const { self, boards, controllers } = this.#dependencies
+  async #askLeader(method: string, path: string, { caller, signal }: ApiRequest): Promise<unknown> {
+    const { self, logGroups, controllers } = this.#dependencies
     // To ask for the holder of a board that is not there would make one.
-    if (caller.via === 'peer' || boards.holdersOf(self).length <= 1) return undefined
-    const holder = await boards.ownHolder()
-    if (holder === self) return undefined
+    if (caller.via === 'peer' || logGroups.replicasOf(self).length <= 1) return undefined
+    const leader = await logGroups.ownLeader()
+    if (leader === self) return undefined
     const inTime = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)])
-    return boundedJson(await controllers.ask(holder, path, { method, signal: inTime }), WHY_BYTES_MAX)
+    return boundedJson(await controllers.ask(leader, path, { method, signal: inTime }), WHY_BYTES_MAX)
   }
 
   /** Of this node. */
-  room(): NodeRoom {
-    return structuredClone(this.#dependencies.service.room()) as NodeRoom
+  capacityReport(): NodeCapacity {
+    return structuredClone(this.#dependencies.agent.capacityReport()) as NodeCapacity
   }
 
   async #explain(
     description: JobDescription,
-    { signal }: Asking,
-    { jobId, lack }: { readonly jobId?: JobId; readonly lack?: Lack } = {},
+    { signal }: ApiRequest,
+    { jobId, shortfall }: { readonly jobId?: JobId; readonly shortfall?: Shortfall } = {},
   ): Promise<Explained> {
     if (this.#underWayCount >= AT_ONCE_MAX)
       throw new RoostError('BUSY', 'others ask why, too, at this moment', { hint: 'try again in a few seconds' })
     this.#underWayCount++
     try {
       const { runtime } = this.#dependencies
-      const { facts, isWhole } = await this.#look(description, { jobId, signal })
-      const coverage = { nodesCount: facts.length, isWhole }
-      const first = explain(description, facts, { coverage, runtime, lack })
+      const { facts, isWhole: isComplete } = await this.#look(description, { jobId, signal })
+      const coverage = { nodesCount: facts.length, isWhole: isComplete }
+      const first = explain(description, facts, { coverage, runtime, shortfall })
       const asked = ['busy', 'free'].flatMap((wanted) =>
-        first.nodes.filter(({ kind }) => kind === wanted).slice(0, ROOMS_ASKED_MAX),
+        first.nodes.filter(({ kind }) => kind === wanted).slice(0, CAPACITY_QUERIES_MAX),
       )
       if (asked.length === 0) return first
-      const rooms = await this.#rooms(asked.map(({ id }) => id))
-      const informed = facts.map((node) => (rooms.has(node.id) ? { ...node, room: rooms.get(node.id)! } : node))
-      return explain(description, informed, { coverage, runtime, lack })
+      const reports = await this.#fetchCapacities(asked.map(({ id }) => id))
+      const informed = facts.map((node) => (reports.has(node.id) ? { ...node, report: reports.get(node.id)! } : node))
+      return explain(description, informed, { coverage, runtime, shortfall })
     } finally {
       this.#underWayCount--
     }
@@ -188,16 +188,16 @@ export class WhyNot {
     description: JobDescription,
     { jobId, signal }: { readonly jobId: JobId | undefined; readonly signal: AbortSignal },
   ): Promise<{ facts: readonly NodeFacts[]; isWhole: boolean }> {
-    const { self, nodes, service, runtime } = this.#dependencies
+    const { self, nodes, agent, runtime } = this.#dependencies
     const limits = { timeoutMs: ASK_MS, signal }
     const everyone = await nodes.find({ where: 'true', count: WHY_NODES_MAX }, limits)
-    const isWhole = everyone.explanation.complete
-    const fitting = isWhole
+    const isComplete = everyone.explanation.complete
+    const fitting = isComplete
       ? []
       : [await nodes.find({ where: requirementOf(description), count: MATCHING_COUNT }, limits)]
-    const refusals = jobId === undefined ? new Map<never, never>() : service.refusals(jobId)
-    const places = jobId === undefined ? new Map<never, never>() : await service.places(jobId)
-    const { avoided } = service
+    const refusals = jobId === undefined ? new Map<never, never>() : agent.refusals(jobId)
+    const places = jobId === undefined ? new Map<never, never>() : await agent.places(jobId)
+    const { avoided } = agent
     const facts = new Map<PeerId, NodeFacts>()
     for (const { id, name, attributes } of [...fitting, everyone].flatMap(({ candidates }) => candidates)) {
       const refusal = refusals.get(id)
@@ -218,21 +218,21 @@ export class WhyNot {
     for (const node of nodes.list())
       if (!facts.has(node.id) && (silent.has(node.id) || isAway(node))) facts.set(node.id, silentOne(node))
     if (description.attached) {
-      const home = (jobId && service.view(jobId)?.controller) ?? self
-      return { facts: [...facts.values()].filter(({ id }) => id === home), isWhole: true }
+      const origin = (jobId && agent.view(jobId)?.controller) ?? self
+      return { facts: [...facts.values()].filter(({ id }) => id === origin), isWhole: true }
     }
-    return { facts: [...facts.values()].slice(0, WHY_NODES_MAX), isWhole: isWhole && facts.size <= WHY_NODES_MAX }
+    return { facts: [...facts.values()].slice(0, WHY_NODES_MAX), isWhole: isComplete && facts.size <= WHY_NODES_MAX }
   }
 
   /** What batch systems say of units that they have and that have not begun, as far as their nodes answer. */
-  async #waits({ units }: JobView, asking: Asking): Promise<UnitWait[]> {
+  async #waits({ units }: JobView, call: ApiRequest): Promise<UnitWait[]> {
     const { self, controllers, localUnits } = this.#dependencies
     const starting = units.filter(({ state }) => state === 'starting').slice(0, WAITS_ASKED_MAX)
-    const signal = AbortSignal.any([asking.signal, AbortSignal.timeout(ASK_MS)])
+    const signal = AbortSignal.any([call.signal, AbortSignal.timeout(ASK_MS)])
     const asked = await Promise.allSettled(
       starting.map(async ({ node, unitId }) => {
-        if (node === self) return localUnits.unitWait(unitId!, asking)
-        const response = await controllers.ask(node!, `/units/${unitId}/wait`, passedOn({ ...asking, signal }))
+        if (node === self) return localUnits.unitWait(unitId!, call)
+        const response = await controllers.ask(node!, `/units/${unitId}/wait`, forwardedInit({ ...call, signal }))
         return waitSchema.parse(await boundedJson(response, WAIT_BYTES_MAX)).wait
       }),
     )
@@ -240,13 +240,16 @@ export class WhyNot {
   }
 
   /** What these nodes have promised, as far as they say so. */
-  async #rooms(ids: readonly PeerId[]): Promise<ReadonlyMap<PeerId, CapacityReport>> {
-    const { self, service, controllers } = this.#dependencies
+  async #fetchCapacities(ids: readonly PeerId[]): Promise<ReadonlyMap<PeerId, CapacityReport>> {
+    const { self, agent, controllers } = this.#dependencies
     const signal = AbortSignal.timeout(ASK_MS)
     const asked = await Promise.allSettled(
       ids.map(async (id): Promise<[PeerId, CapacityReport]> => {
-        if (id === self) return [id, service.room()]
-        return [id, parseRoom(await boundedJson(await controllers.ask(id, '/room', { signal }), ROOM_BYTES_MAX))]
+        if (id === self) return [id, agent.capacityReport()]
+        return [
+          id,
+          parseCapacityReport(await boundedJson(await controllers.ask(id, '/room', { signal }), CAPACITY_BYTES_MAX)),
+        ]
       }),
     )
     return new Map(asked.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])))

@@ -1,7 +1,7 @@
 import type { JobEvent, JobId } from '../../protocol/index.ts'
 
 /** Wakes whoever follows a job on this node when its log has grown. The events themselves are read from the log. */
-export class Growth {
+export class LogNotifier {
   readonly #waiting = new Map<JobId, Set<() => void>>()
 
   /** How many follow now. */
@@ -43,7 +43,7 @@ const LOOK_MS = 10_000
 export async function* eventStream(
   jobId: JobId,
   read: (fromNumber: number) => Promise<readonly JobEvent[]>,
-  growth: Growth,
+  growth: LogNotifier,
   { from, follow, signal }: EventStreamOptions,
 ): AsyncGenerator<JobEvent, void, void> {
   let next = from

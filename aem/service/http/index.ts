@@ -1,11 +1,12 @@
 export { bodyOf, boundedJson, boundedLines, boundedText } from './bounded-body.ts'
-export { eventStream, Growth, jsonLines } from './event-stream.ts'
+export { eventStream, jsonLines, LogNotifier } from './event-stream.ts'
 export { filterJobs, hasEndedOnes } from './job-filter.ts'
-export { comesBy, ownJob, passedOn, publicJob, Readers, type Reading } from './read-access.ts'
+export { arrivedVia, forwardedInit, ownJob, publicJob, ReadAccess, type Reading } from './read-access.ts'
 export {
   attachableSchema,
   attemptQuerySchema,
   avoidedSchema,
+  capacityReportSchema,
   checkpointParameter,
   errorSchema,
   eventsQuerySchema,
@@ -23,7 +24,6 @@ export {
   partHeadersSchema,
   processParamsSchema,
   readingHeadersSchema,
-  roomSchema,
   savedSandboxSchema,
   sentEventSchema,
   sentQuerySchema,
@@ -46,7 +46,7 @@ export {
   type JobList,
   type JobListQuery,
   type JobSummary,
-  type NodeRoom,
+  type NodeCapacity,
   type OutputFiles,
   type OutputQuery,
   type SavedSandbox,
@@ -62,5 +62,5 @@ export {
 } from './schemas.ts'
 export { nextNumber, pushed } from './server-sent.ts'
 export { STATEMENT_HEADER } from './statement-header.ts'
-export { checkWith, decodeStatement, encodeStatement, homeOf } from './statement.ts'
+export { checkWith, decodeStatement, encodeStatement, originOf } from './statement.ts'
 export { formOf, keptForm, readForm, type SubmittedForm } from './submitted-form.ts'

@@ -31,7 +31,7 @@ export interface Reading {
  * Whether a statement comes by the node that it was signed for. Nodes that are asked about a job see what its owner
  * has signed, and could show it to others.
  */
-export function comesBy(via: PeerId, caller: Caller, self: PeerId): boolean {
+export function arrivedVia(via: PeerId, caller: Caller, self: PeerId): boolean {
   return via === (caller.peer ?? self)
 }
 
@@ -39,7 +39,7 @@ export function comesBy(via: PeerId, caller: Caller, self: PeerId): boolean {
  * Who may read what of a job. Everybody sees that it exists, whose it is, how it stands and why, where its units are, and what happened to
  * it; its owner alone sees its description, its input files' names and its output. Finer policies are asked here.
  */
-export class Readers {
+export class ReadAccess {
   readonly #check: CheckStatement
   readonly #runtime: Pick<Runtime, 'wallMs' | 'self'>
 
@@ -57,7 +57,7 @@ export class Readers {
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
       throw new RoostError('STATEMENT_STALE', 'this signed request is not taken: it is not of now')
     const { jobId, via } = readReading(body)
-    if (!isPassedOn && !comesBy(via, caller, this.#runtime.self)) return false
+    if (!isPassedOn && !arrivedVia(via, caller, this.#runtime.self)) return false
     return jobId === submittedIdOf(job.id) && owner === job.owner
   }
 
@@ -70,16 +70,23 @@ export class Readers {
 }
 
 /** A request about a job, as it is passed on to the node that answers. */
-export function passedOn({ statement, signal }: Reading & { readonly signal: AbortSignal }): RequestInit {
+export function forwardedInit({ statement, signal }: Reading & { readonly signal: AbortSignal }): RequestInit {
   return { signal, ...(statement !== undefined && { headers: { [STATEMENT_HEADER]: statement } }) }
 }
 
 /** The view as its owner sees it: the same fields, none of them shared with whoever changes them. */
 export function ownJob(view: JobView): Job {
-  const { array, resizes: _resizes, lineupNumber: _lineupNumber, size: _size, modification: _signed, ...told } = view
+  const {
+    array,
+    resizes: _resizes,
+    peerListNumber: _peerListNumber,
+    size: _size,
+    modification: _signed,
+    ...visible
+  } = view
   const { name, labels } = view.description
   return {
-    ...(structuredClone(told) as Omit<Job, 'name' | 'labels' | 'array'>),
+    ...(structuredClone(visible) as Omit<Job, 'name' | 'labels' | 'array'>),
     name,
     labels: { ...labels },
     ...(array && { array: { count: array.indexes.length, groups: [...groupsOf(array)] } }),
@@ -88,6 +95,6 @@ export function ownJob(view: JobView): Job {
 
 /** The view as everybody sees it. */
 export function publicJob(view: JobView): Job {
-  const { description: _description, inputs: _inputs, ...told } = ownJob(view)
-  return told
+  const { description: _description, inputs: _inputs, ...visible } = ownJob(view)
+  return visible
 }

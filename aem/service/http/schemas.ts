@@ -8,7 +8,7 @@ import {
   NODE_LOSS_CHOICES,
   NODES_MAX,
   RETRY_CAUSES,
-  ROOM_PROMISES_MAX,
+  REPORTED_ALLOCATIONS_MAX,
   VERDICT_KINDS,
 } from '../../protocol/index.ts'
 import { FORMAT_NAMES, GROUPINGS } from '../../accounting/index.ts'
@@ -434,11 +434,11 @@ export const attachableSchema = z
 
 const capacitySchema = z.object({ cores: count, memoryBytes: count })
 
-export const roomSchema = z
+export const capacityReportSchema = z
   .object({
     capacity: capacitySchema,
     free: capacitySchema,
-    promises: z.array(capacitySchema.extend({ untilMs: z.number().optional() })).max(ROOM_PROMISES_MAX),
+    promises: z.array(capacitySchema.extend({ untilMs: z.number().optional() })).max(REPORTED_ALLOCATIONS_MAX),
     reserved: z
       .array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number(), owner: peer }))
       .optional()
@@ -649,7 +649,7 @@ export type JobListQuery = z.infer<typeof jobListQuerySchema>
 export type OutputFiles = z.infer<typeof filesSchema>
 export type AvoidedNodes = z.infer<typeof avoidedSchema>
 export type Attachable = z.infer<typeof attachableSchema>
-export type NodeRoom = z.infer<typeof roomSchema>
+export type NodeCapacity = z.infer<typeof capacityReportSchema>
 export type Why = z.infer<typeof whySchema>
 export type AttemptQuery = z.infer<typeof attemptQuerySchema>
 export type OutputQuery = z.infer<typeof outputQuerySchema>

@@ -38,7 +38,7 @@ export function encodeStatement(statement: Plain & {}): Uint8Array<ArrayBuffer> 
 }
 
 /** The home that a submission names, whatever it is and whoever has signed it. */
-export function homeOf(value: Plain & {}): unknown {
+export function originOf(value: Plain & {}): unknown {
   return (value as { statement?: { body?: { controller?: unknown } } }).statement?.body?.controller
 }
 

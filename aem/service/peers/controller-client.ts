@@ -7,7 +7,7 @@ import {
   type JobEvent,
   type JobId,
   type JobLogStatus,
-  type JobService,
+  type JobAgent,
 } from '../../protocol/index.ts'
 import { jobCoverage, nodeCoverage, unreachedNode, type Coverage, type UnreachedNode } from './coverage.ts'
 import { boundedJson, boundedText, jobListSchema, type JobList, type JobListQuery } from '../http/index.ts'
@@ -28,13 +28,13 @@ const LOG_TIMEOUT_MS = 15_000
 type Reach = Pick<Host, 'self' | 'nodes' | 'directory' | 'peerFetch' | 'trust'>
 
 /** Where jobs are controlled, and how to ask there. */
-export class Controllers {
+export class ControllerClient {
   readonly #host: Reach
-  readonly #find: JobService['findController']
+  readonly #find: JobAgent['findController']
   /** Controllers that said so themselves. A job stays with its controller, and a look-up takes a dozen requests. */
   readonly #found = new Map<JobId, PeerId>()
 
-  constructor(host: Reach, find: JobService['findController']) {
+  constructor(host: Reach, find: JobAgent['findController']) {
     this.#host = host
     this.#find = find
   }
@@ -63,11 +63,11 @@ export class Controllers {
     if (isJobId(prefix)) return { id: prefix, controller: await this.#controllerOf(prefix) }
     const { answers, unreached } = await this.list({ prefix, all: true }, await this.#likeliestFirst())
     // A node of an older version knows no prefix, and lists its newest jobs.
-    const isMeant = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
+    const isSelected = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
     const controlled = new Map(
-      answers.flatMap(({ node, list }) => list.jobs.flatMap(({ id }) => (isMeant(id) ? [[id, node] as const] : []))),
+      answers.flatMap(({ node, list }) => list.jobs.flatMap(({ id }) => (isSelected(id) ? [[id, node] as const] : []))),
     )
-    const kept = new Set([...keptHere, ...answers.flatMap(({ list }) => list.kept ?? []).filter(isMeant)])
+    const kept = new Set([...keptHere, ...answers.flatMap(({ list }) => list.kept ?? []).filter(isSelected)])
     const ids = [...(controlled.size > 0 ? controlled : kept).keys()]
     const [id] = ids
     if (id === undefined) throw notFound(prefix, unreached.length + answers.filter(({ list }) => !list.isWhole).length)
@@ -145,7 +145,10 @@ export class Controllers {
   }
 
   /** Returns what is missing from the result of `list`, given the job logs that this node replicates. */
-  jobCoverage({ answers, unreached }: Awaited<ReturnType<Controllers['list']>>, ownLogs: JobLogStatus[]): Coverage {
+  jobCoverage(
+    { answers, unreached }: Awaited<ReturnType<ControllerClient['list']>>,
+    ownLogs: JobLogStatus[],
+  ): Coverage {
     const reports = new Map(answers.map(({ node, list }) => [node, list.logs])).set(this.#host.self, ownLogs)
     return jobCoverage(reports, unreached, this.#host)
   }

@@ -50,18 +50,18 @@ export function jobCoverage(
   const coverage = nodeCoverage(failed, grid)
   const unreached = new Map(coverage.unreached.map((entry) => [entry.node, entry]))
   const logs = [...reports.values()].flatMap((statuses) => statuses ?? [])
-  const controlled = new Set(logs.filter(({ isControlled }) => isControlled).map(({ home }) => home))
+  const controlled = new Set(logs.filter(({ isControlled }) => isControlled).map(({ home: origin }) => origin))
   // The controller may be an older daemon, which does not report its logs, or a live node that was not asked.
   const mayControlUnseen = (node: PeerId): boolean =>
     reports.has(node)
       ? reports.get(node) === undefined
       : grid.nodes.get(node)?.state === 'alive' && unreached.get(node)?.code === undefined
   const unavailable = logs.filter(
-    ({ home, replicas, hasLeader }) =>
-      !controlled.has(home) &&
+    ({ home: origin, replicas, hasLeader }) =>
+      !controlled.has(origin) &&
       !(hasLeader && replicas.some((node) => mayControlUnseen(node) || grid.nodes.get(node) === undefined)),
   )
-  for (const home of controlled) unreached.delete(home)
+  for (const origin of controlled) unreached.delete(origin)
   for (const log of unavailable) {
     const entry = { node: log.home, code: 'GROUP_UNREACHABLE', reason: describeUnavailableLog(log, grid) }
     unreached.set(log.home, withName(entry, grid.nodes))

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { isFinal, type JobId, type JobService, type JobView } from '../../protocol/index.ts'
+import { isFinal, type JobId, type JobAgent, type JobView } from '../../protocol/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
-import type { Controllers } from './controller-client.ts'
+import type { ControllerClient } from './controller-client.ts'
 
 /** A record lives two days in the directory; well before that it is put again. */
 const REPUBLISH_MS = 6 * 3_600_000
@@ -19,10 +19,10 @@ const ENDED_KEPT_MS = 2 * 24 * 3_600_000
  * Keeps the directory's pointers to the jobs of this node fresh. In a grid that is asked as a whole a pointer only tells of a job whose
  * keepers are all away: there jobs get one that last, and the others when the grid has grown.
  */
-export class JobRecords {
+export class DirectoryPublisher {
   readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'>
-  readonly #service: Pick<JobService, 'views' | 'tenures'>
-  readonly #grid: Pick<Controllers, 'isSmallGrid'>
+  readonly #agent: Pick<JobAgent, 'views' | 'leaderships'>
+  readonly #grid: Pick<ControllerClient, 'isSmallGrid'>
   /** When the record of a job is to be put again; at once where there is none. */
   readonly #dueMs = new Map<JobId, number>()
   readonly #timer: NodeJS.Timeout
@@ -31,12 +31,12 @@ export class JobRecords {
 
   constructor(
     host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'>,
-    service: Pick<JobService, 'views' | 'tenures'>,
-    grid: Pick<Controllers, 'isSmallGrid'>,
+    agent: Pick<JobAgent, 'views' | 'leaderships'>,
+    grid: Pick<ControllerClient, 'isSmallGrid'>,
   ) {
     this.#grid = grid
     this.#host = host
-    this.#service = service
+    this.#agent = agent
     this.#timer = setInterval(() => void this.refresh(), TICK_MS).unref()
   }
 
@@ -50,7 +50,7 @@ export class JobRecords {
     if (this.#isPutting) return
     this.#isPutting = true
     const { signal } = this.#ending
-    for (const owner of new Set(this.#service.views().map((view) => view.owner))) this.#announce(owner)
+    for (const owner of new Set(this.#agent.views().map((view) => view.owner))) this.#announce(owner)
     for (let view = this.#nextDue(); view && !signal.aborted; view = this.#nextDue()) {
       await this.#put(view)
       await pause(PUT_GAP_MS, undefined, { signal, ref: false }).catch(() => {})
@@ -66,7 +66,7 @@ export class JobRecords {
   /** What goes on comes before what has ended. */
   #nextDue(): JobView | undefined {
     const { nowMs, wallMs } = this.#host.runtime
-    const views = this.#service
+    const views = this.#agent
       .views()
       .filter((view) => !isFinal(view.state) || wallMs - (view.endedAtMs ?? wallMs) < ENDED_KEPT_MS)
     if (this.#dueMs.size > views.length) {
@@ -74,9 +74,9 @@ export class JobRecords {
       for (const id of this.#dueMs.keys()) if (!wanted.has(id)) this.#dueMs.delete(id)
     }
     const due = views.filter((view) => nowMs >= (this.#dueMs.get(view.id) ?? -Infinity))
-    const goingOn = due.filter((view) => !isFinal(view.state))
-    if (this.#grid.isSmallGrid) return goingOn.find((view) => wallMs - view.submittedAtMs >= TICK_MS)
-    return goingOn[0] ?? due[0]
+    const active = due.filter((view) => !isFinal(view.state))
+    if (this.#grid.isSmallGrid) return active.find((view) => wallMs - view.submittedAtMs >= TICK_MS)
+    return active[0] ?? due[0]
   }
 
   /** The directory says it once, and tries again by itself. */
@@ -88,9 +88,9 @@ export class JobRecords {
   async #put(view: JobView): Promise<void> {
     const { directory, log, self, runtime } = this.#host
     try {
-      const tenure = this.#service.tenures.find(({ home }) => home === view.controller)
-      const others = (tenure?.mandate?.holders ?? []).filter((holder) => holder !== self)
-      const epoch = tenure?.epoch ?? 1
+      const leadership = this.#agent.leaderships.find(({ origin }) => origin === view.controller)
+      const others = (leadership?.delegation?.holders ?? []).filter((replica) => replica !== self)
+      const epoch = leadership?.epoch ?? 1
       await directory.publishJob({ jobId: view.id, controllers: [self, ...others], epoch, owner: view.owner })
       this.#dueMs.set(view.id, runtime.nowMs + REPUBLISH_MS)
     } catch (error) {

@@ -1,5 +1,5 @@
-export { Controllers } from './controller-client.ts'
+export { ControllerClient } from './controller-client.ts'
 export { unreachedNode, type Coverage } from './coverage.ts'
-export { JobRecords } from './directory-publisher.ts'
+export { DirectoryPublisher } from './directory-publisher.ts'
 export { fileAnswer, peerFile, type WantedPart } from './peer-file.ts'
-export { JobsElsewhere } from './remote-jobs.ts'
+export { RemoteJobs } from './remote-jobs.ts'

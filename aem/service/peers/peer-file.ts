@@ -8,7 +8,7 @@ import type { FileSource } from '../../execution/index.ts'
 const SILENCE_MS = 60_000
 
 /** Errors that another attempt may change. */
-const PASSING_CODES: ReadonlySet<string> = new Set([
+const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'PEER_UNREACHABLE',
   'CONNECTION_LOST',
   'CALL_TIMEOUT',
@@ -43,7 +43,7 @@ export function peerFile(
       }
     } catch (thrown) {
       const { code, message } = asRoostError(thrown)
-      if (PASSING_CODES.has(code)) throw silence.orElse(new Error(message))
+      if (TRANSIENT_CODES.has(code)) throw silence.orElse(new Error(message))
       throw new RoostError('UNIT_FAILED', `${what.label} could not be fetched: ${message}`, { cause: thrown })
     } finally {
       silence.end()

@@ -23,7 +23,7 @@ export async function* remoteEvents(
   const waiting: JobEvent[] = []
   let log: readonly JobEvent[] = []
   let isDrained = Promise.withResolvers<void>()
-  let hasNews = Promise.withResolvers<void>()
+  let hasEvents = Promise.withResolvers<void>()
   let isOver = false
   let failure: unknown
   const deliver = (event: JobEvent): void => {
@@ -32,7 +32,7 @@ export async function* remoteEvents(
       failure = new RoostError('BUSY', 'the job has more to tell than is read', { hint: 'read on from the next event' })
       feed.stop()
     }
-    hasNews.resolve()
+    hasEvents.resolve()
   }
   const source = {
     get controller() {
@@ -52,7 +52,7 @@ export async function* remoteEvents(
   const stop = (): void => {
     feed.stop()
     isDrained.resolve()
-    hasNews.resolve()
+    hasEvents.resolve()
   }
   signal.addEventListener('abort', stop, { once: true })
   feed
@@ -60,7 +60,7 @@ export async function* remoteEvents(
     .catch((thrown: unknown) => (failure ??= thrown))
     .finally(() => {
       isOver = true
-      hasNews.resolve()
+      hasEvents.resolve()
     })
   try {
     while (!signal.aborted) {
@@ -70,8 +70,8 @@ export async function* remoteEvents(
       else {
         isDrained.resolve()
         isDrained = Promise.withResolvers()
-        await hasNews.promise
-        hasNews = Promise.withResolvers()
+        await hasEvents.promise
+        hasEvents = Promise.withResolvers()
       }
     }
     if (failure !== undefined && !signal.aborted) throw failure

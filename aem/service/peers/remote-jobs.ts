@@ -6,11 +6,11 @@ import {
   type FinalState,
   type JobEvent,
   type JobId,
-  type JobService,
+  type JobAgent,
   type ReservationView,
 } from '../../protocol/index.ts'
 import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job } from '../http/index.ts'
-import type { Controllers } from './controller-client.ts'
+import type { ControllerClient } from './controller-client.ts'
 import { remoteEvents, type RemoteEventsDependencies } from './remote-events.ts'
 
 /** Errors of a controller that is none any more, or gone. What is asked of another one then is safe to ask twice. */
@@ -24,18 +24,18 @@ const MOVED_CODES: ReadonlySet<string> = new Set([
 
 const ASK_TIMEOUT_MS = 5_000
 
-export interface ElsewhereDependencies {
-  readonly service: JobService
-  readonly controllers: Controllers
+export interface RemoteJobsDependencies {
+  readonly agent: JobAgent
+  readonly controllers: ControllerClient
   readonly env: RemoteEventsDependencies['env']
   readonly hints: Host['events']
 }
 
 /** Jobs that another node controls, whichever it is at the moment: a takeover is a delay. */
-export class JobsElsewhere {
-  readonly #dependencies: ElsewhereDependencies
+export class RemoteJobs {
+  readonly #dependencies: RemoteJobsDependencies
 
-  constructor(dependencies: ElsewhereDependencies) {
+  constructor(dependencies: RemoteJobsDependencies) {
     this.#dependencies = dependencies
   }
 
@@ -45,8 +45,8 @@ export class JobsElsewhere {
 
   /** Events from a job's log; this node may have come to control it meanwhile. */
   async events(id: JobId, from: number, signal: AbortSignal): Promise<readonly JobEvent[]> {
-    const { service, controllers } = this.#dependencies
-    if (await service.answersFor(id)) return (await service.events(id, from)).map(publicEvent)
+    const { agent, controllers } = this.#dependencies
+    if (await agent.answersFor(id)) return (await agent.events(id, from)).map(publicEvent)
     return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal }))
   }
 
@@ -70,8 +70,8 @@ export class JobsElsewhere {
 
   /** A job as everybody sees it, whoever controls it. */
   async look(id: JobId): Promise<Job> {
-    const { service } = this.#dependencies
-    if (await service.answersFor(submittedIdOf(id))) return publicJob(await service.find(id))
+    const { agent } = this.#dependencies
+    if (await agent.answersFor(submittedIdOf(id))) return publicJob(await agent.find(id))
     const response = await this.ask(id, `/jobs/${id}`, { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) })
     return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
   }

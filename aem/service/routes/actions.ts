@@ -1,17 +1,17 @@
 import { createRoute } from '@hono/zod-openapi'
 import { JOB_ACTIONS, signedNameOf, type JobAction } from '../../protocol/index.ts'
 import { jobParamsSchema, jobSchema } from '../http/index.ts'
-import { asking, jobPrefix, type Answering } from './handlers.ts'
+import { requestOf, jobPrefix, type RouteHandlers } from './handlers.ts'
 import { createRouter, json } from './openapi.ts'
 
 /** Returns one route for each entry of `JOB_ACTIONS`. */
-export function actionRoutes({ jobs }: Answering) {
+export function actionRoutes({ jobs }: RouteHandlers) {
   const router = createRouter()
   const addRoute = (action: JobAction) =>
     router.openapi(routeOf(action), async (context) => {
       const id = jobPrefix(context.req.valid('param').id)
       const statement = new Uint8Array(await context.req.arrayBuffer())
-      return context.json(await jobs.wish(action, id, statement, asking(context)), 200)
+      return context.json(await jobs.perform(action, id, statement, requestOf(context)), 200)
     })
   for (const action of Object.keys(JOB_ACTIONS) as JobAction[]) addRoute(action)
   // The path type of `addRoute` is a union over all actions, so the typed client sees every route.

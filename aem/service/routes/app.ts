@@ -2,14 +2,14 @@ import type { Routes } from '../../../overlay/contract/index.ts'
 import { actionRoutes } from './actions.ts'
 import { checkpointRoutes } from './checkpoints.ts'
 import { diagnosticRoutes } from './diagnostics.ts'
-import type { Answering } from './handlers.ts'
+import type { RouteHandlers } from './handlers.ts'
 import { inJobRoutes } from './in-job.ts'
 import { submitAndInspectRoutes } from './jobs.ts'
 import { createRouter } from './openapi.ts'
 import { unitRoutes } from './units.ts'
 
 /** Returns all routes of the job plugin, relative to `/aem`. Handlers throw errors, and the daemon turns them into responses. */
-export function jobRoutes(handlers: Answering) {
+export function jobRoutes(handlers: RouteHandlers) {
   return createRouter()
     .route('/', submitAndInspectRoutes(handlers))
     .route('/', actionRoutes(handlers))

@@ -6,7 +6,7 @@ import {
   savedSandboxSchema,
   unitParamsSchema,
 } from '../http/index.ts'
-import { wholeUnitId, type Answering } from './handlers.ts'
+import { requireUnitId, type RouteHandlers } from './handlers.ts'
 import { bytes, createRouter, json, nameParameter, unitIdParameter } from './openapi.ts'
 
 const routes = {
@@ -53,7 +53,7 @@ const routes = {
 }
 
 /** Returns the routes that move checkpoints and sandbox files between nodes. */
-export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles }: Answering) {
+export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles }: RouteHandlers) {
   return createRouter()
     .openapi(routes.keepCheckpoint, async (context) => {
       await checkpoints.take(context.req.valid('param').id, context.req.valid('json'), context.env.caller.peer)
@@ -73,11 +73,11 @@ export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles }: A
     .openapi(routes.unitCheckpoint, async (context) => {
       const { unitId, checkpoint } = context.req.valid('param')
       const part = context.req.valid('header')
-      return (await sandboxCopies.answer(wholeUnitId(unitId), checkpoint, part, context.env.caller.peer)) as never
+      return (await sandboxCopies.answer(requireUnitId(unitId), checkpoint, part, context.env.caller.peer)) as never
     })
     .openapi(routes.sandboxFile, async (context) => {
       const { unitId, name } = context.req.valid('param')
       const statement = new Uint8Array(await context.req.arrayBuffer())
-      return (await sandboxFiles.give(wholeUnitId(unitId), name, statement, context.req.valid('header'))) as never
+      return (await sandboxFiles.give(requireUnitId(unitId), name, statement, context.req.valid('header'))) as never
     })
 }

@@ -5,7 +5,7 @@ import {
   jobParamsSchema,
   jsonLines,
   readingHeadersSchema,
-  roomSchema,
+  capacityReportSchema,
   topSchema,
   topStreamQuerySchema,
   usageRecordsQuerySchema,
@@ -14,7 +14,7 @@ import {
   whyBodySchema,
   whySchema,
 } from '../http/index.ts'
-import { asking, jobPrefix, push, stream, type Answering } from './handlers.ts'
+import { requestOf, jobPrefix, push, stream, type RouteHandlers } from './handlers.ts'
 import { bytes, createRouter, json, PUSHED } from './openapi.ts'
 
 const UNREACHED_HEADER = 'roost-unreached'
@@ -27,7 +27,7 @@ const routes = {
     request: { headers: readingHeadersSchema, params: jobParamsSchema },
     responses: json(whySchema, 'In one sentence, by reason, and by node'),
   }),
-  whyNot: createRoute({
+  explainer: createRoute({
     method: 'post',
     path: '/why',
     summary: 'The same of a job that was not submitted',
@@ -51,7 +51,7 @@ const routes = {
     method: 'get',
     path: '/room',
     summary: 'What this node has promised to units, and until when',
-    responses: json(roomSchema, 'Its room'),
+    responses: json(capacityReportSchema, 'Its room'),
   }),
   top: createRoute({
     method: 'get',
@@ -86,34 +86,34 @@ const routes = {
 }
 
 /** Returns the routes that explain scheduling and report load and usage. */
-export function diagnosticRoutes({ whyNot, accounts, watch }: Answering) {
+export function diagnosticRoutes({ explainer, accounts, watch }: RouteHandlers) {
   return createRouter()
     .openapi(routes.why, async (context) =>
-      context.json(await whyNot.ofJob(jobPrefix(context.req.valid('param').id), asking(context)), 200),
+      context.json(await explainer.ofJob(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
     )
-    .openapi(routes.whyNot, async (context) =>
-      context.json(await whyNot.ofDescription(context.req.valid('json').description, asking(context)), 200),
+    .openapi(routes.explainer, async (context) =>
+      context.json(await explainer.ofDescription(context.req.valid('json').description, requestOf(context)), 200),
     )
-    .openapi(routes.avoided, async (context) => context.json(await whyNot.avoided(asking(context)), 200))
+    .openapi(routes.avoided, async (context) => context.json(await explainer.avoided(requestOf(context)), 200))
     .openapi(routes.forgive, async (context) =>
-      context.json({ wasAvoided: await whyNot.forgive(context.req.valid('param').node, asking(context)) }, 200),
+      context.json({ wasAvoided: await explainer.forgive(context.req.valid('param').node, requestOf(context)) }, 200),
     )
-    .openapi(routes.room, (context) => context.json(whyNot.room(), 200))
-    .openapi(routes.top, async (context) => context.json(await watch.look(asking(context)), 200))
+    .openapi(routes.room, (context) => context.json(explainer.capacityReport(), 200))
+    .openapi(routes.top, async (context) => context.json(await watch.look(requestOf(context)), 200))
     .openapi(routes.topStream, (context) => {
       const { everyMs } = context.req.valid('query')
-      const { signal, ...asked } = asking(context)
+      const { signal, ...asked } = requestOf(context)
       return push(
         context,
         jsonLines((within) => watch.follow(everyMs, { signal, ...asked }, within), signal),
       )
     })
     .openapi(routes.usage, async (context) =>
-      context.json(await accounts.sums(context.req.valid('query'), asking(context)), 200),
+      context.json(await accounts.sums(context.req.valid('query'), requestOf(context)), 200),
     )
     .openapi(routes.usageRecords, async (context) => {
       const { format, ...query } = context.req.valid('query')
-      const { type, body, unreached, isDegraded } = await accounts.records(query, format, asking(context))
+      const { type, body, unreached, isDegraded } = await accounts.records(query, format, requestOf(context))
       if (isDegraded) context.header('roost-degraded', 'true')
       context.header(UNREACHED_HEADER, unreached.map(({ node }) => node).join(','))
       return stream(context, type, body)

@@ -3,7 +3,7 @@ import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { isJobId, parseUnitId, splitElement } from '../../protocol/index.ts'
 import type {
-  Asking,
+  ApiRequest,
   EventApi,
   InJobApi,
   JobApi,
@@ -11,23 +11,23 @@ import type {
   SubmitApi,
   UnitApi,
   UsageAccounts,
-  Watch,
-  WhyNot,
+  TopSampler,
+  JobExplainer,
 } from '../api/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles } from '../staging/index.ts'
 
 /** What answers. */
-export interface Answering {
+export interface RouteHandlers {
   readonly submissions: SubmitApi
   readonly jobs: JobApi
   readonly events: EventApi
   readonly inJob: InJobApi
   readonly units: UnitApi
   readonly localUnits: LocalUnitApi
-  readonly whyNot: WhyNot
+  readonly explainer: JobExplainer
   readonly accounts: UsageAccounts
-  readonly watch: Watch
+  readonly watch: TopSampler
   readonly checkpoints: Checkpoints
   readonly sandboxCopies: SandboxCopies
   readonly sandboxFiles: SandboxFiles
@@ -35,7 +35,7 @@ export interface Answering {
 
 type RouteContext = Context<RouteBindings>
 
-export const asking = (context: RouteContext): Asking => ({
+export const requestOf = (context: RouteContext): ApiRequest => ({
   caller: context.env.caller,
   signal: context.req.raw.signal,
   statement: context.req.header(STATEMENT_HEADER),
@@ -61,7 +61,7 @@ export function jobPrefix(text: string): string {
   return prefix
 }
 
-export function wholeUnitId(text: string): string {
+export function requireUnitId(text: string): string {
   if (!parseUnitId(text)) throw new RoostError('UNIT_NOT_FOUND', `${JSON.stringify(text)} is no unit's id`)
   return text
 }

@@ -1,6 +1,6 @@
 import { createRoute, z } from '@hono/zod-openapi'
 import { metricsSchema, sentEventSchema, sentQuerySchema, sizeSchema } from '../http/index.ts'
-import { asking, stream, type Answering } from './handlers.ts'
+import { requestOf, stream, type RouteHandlers } from './handlers.ts'
 import { bytes, createRouter, json } from './openapi.ts'
 
 const routes = {
@@ -35,21 +35,21 @@ const routes = {
 }
 
 /** Returns the routes that a program calls about its own job. */
-export function inJobRoutes({ events, inJob }: Answering) {
+export function inJobRoutes({ events, inJob }: RouteHandlers) {
   return createRouter()
     .openapi(routes.send, async (context) => {
-      await inJob.send(context.req.valid('json'), asking(context))
+      await inJob.send(context.req.valid('json'), requestOf(context))
       return context.json({}, 200)
     })
     .openapi(routes.sent, async (context) =>
-      stream(context, 'application/x-ndjson', await events.sent(context.req.valid('query'), asking(context))),
+      stream(context, 'application/x-ndjson', await events.sent(context.req.valid('query'), requestOf(context))),
     )
     .openapi(routes.measure, (context) => {
-      inJob.measure(context.req.valid('json'), asking(context))
+      inJob.measure(context.req.valid('json'), requestOf(context))
       return context.json({}, 200)
     })
     .openapi(routes.resizeOwn, async (context) => {
-      await inJob.resize(context.req.valid('json'), asking(context))
+      await inJob.resize(context.req.valid('json'), requestOf(context))
       return context.json({}, 200)
     })
 }

@@ -11,7 +11,7 @@ import {
   readingHeadersSchema,
   submittedSchema,
 } from '../http/index.ts'
-import { asking, jobPrefix, OCTETS, push, stream, type Answering } from './handlers.ts'
+import { requestOf, jobPrefix, OCTETS, push, stream, type RouteHandlers } from './handlers.ts'
 import { bytes, createRouter, json, nameParameter, PUSHED } from './openapi.ts'
 
 const routes = {
@@ -77,35 +77,35 @@ const routes = {
 }
 
 /** Returns the routes that submit, list and inspect jobs. */
-export function submitAndInspectRoutes({ submissions, jobs, events, localUnits }: Answering) {
+export function submitAndInspectRoutes({ submissions, jobs, events, localUnits }: RouteHandlers) {
   return createRouter()
     .openapi(routes.submit, async (context) =>
-      context.json(await submissions.submit(context.req.raw, asking(context)), 200),
+      context.json(await submissions.submit(context.req.raw, requestOf(context)), 200),
     )
     .openapi(routes.copy, async (context) => {
-      await submissions.copy(context.req.raw, asking(context))
+      await submissions.copy(context.req.raw, requestOf(context))
       return context.json({}, 200)
     })
     .openapi(routes.list, async (context) =>
-      context.json(await jobs.list(context.req.valid('query'), asking(context)), 200),
+      context.json(await jobs.list(context.req.valid('query'), requestOf(context)), 200),
     )
     .openapi(routes.show, async (context) =>
-      context.json(await jobs.show(jobPrefix(context.req.valid('param').id), asking(context)), 200),
+      context.json(await jobs.show(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
     )
     .openapi(routes.written, async (context) =>
-      context.json(await jobs.written(jobPrefix(context.req.valid('param').id), asking(context)), 200),
+      context.json(await jobs.written(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
     )
     .openapi(routes.events, async (context) => {
       const id = jobPrefix(context.req.valid('param').id)
       const query = context.req.valid('query')
       const from = nextNumber(context.req.header('last-event-id')) ?? query.from
-      return push(context, await events.events(id, { ...query, from }, asking(context)))
+      return push(context, await events.events(id, { ...query, from }, requestOf(context)))
     })
     .openapi(routes.input, async (context) => {
       const { id, name } = context.req.valid('param')
-      return stream(context, OCTETS, await jobs.input(id, name, asking(context)))
+      return stream(context, OCTETS, await jobs.input(id, name, requestOf(context)))
     })
     .openapi(routes.attachable, (context) =>
-      context.json(localUnits.attachable(context.req.valid('param').pid, asking(context)), 200),
+      context.json(localUnits.attachable(context.req.valid('param').pid, requestOf(context)), 200),
     )
 }

@@ -8,7 +8,7 @@ import {
   unitParamsSchema,
   waitSchema,
 } from '../http/index.ts'
-import { asking, jobPrefix, NDJSON, OCTETS, stream, wholeUnitId, type Answering } from './handlers.ts'
+import { requestOf, jobPrefix, NDJSON, OCTETS, stream, requireUnitId, type RouteHandlers } from './handlers.ts'
 import { bytes, createRouter, json, nameParameter, unitIdParameter } from './openapi.ts'
 
 const sessionParameter = {
@@ -53,7 +53,7 @@ const routes = {
       'A line with its `session`, then one for each piece of `stdout` and `stderr` (base64), then its `exitCode`',
     ),
   }),
-  tellExec: createRoute({
+  writeExec: createRoute({
     method: 'post',
     path: '/jobs/{id}/units/{index}/sessions/{session}',
     summary: 'Says something to such a program',
@@ -70,7 +70,7 @@ const routes = {
     request: { params: z.object(unitIdParameter) },
     responses: bytes('application/x-ndjson', 'The same lines'),
   }),
-  unitTellExec: createRoute({
+  unitWriteExec: createRoute({
     method: 'post',
     path: '/units/{unitId}/sessions/{session}',
     summary: 'The same in a unit that runs here',
@@ -111,55 +111,62 @@ const routes = {
 }
 
 /** Returns the routes that serve units' output, files and exec sessions. */
-export function unitRoutes({ units, localUnits }: Answering) {
+export function unitRoutes({ units, localUnits }: RouteHandlers) {
   return createRouter()
     .openapi(routes.output, async (context) => {
       const { id, index } = context.req.valid('param')
       const query = context.req.valid('query')
-      return stream(context, OCTETS, await units.output(jobPrefix(id), index, query, asking(context)))
+      return stream(context, OCTETS, await units.output(jobPrefix(id), index, query, requestOf(context)))
     })
     .openapi(routes.files, async (context) => {
       const { id, index } = context.req.valid('param')
       const query = context.req.valid('query')
-      return context.json(await units.files(jobPrefix(id), index, query, asking(context)), 200)
+      return context.json(await units.files(jobPrefix(id), index, query, requestOf(context)), 200)
     })
     .openapi(routes.file, async (context) => {
       const { id, index, name } = context.req.valid('param')
       const at = { index, ...context.req.valid('query') }
-      return stream(context, OCTETS, await units.file(jobPrefix(id), at, name, asking(context)))
+      return stream(context, OCTETS, await units.file(jobPrefix(id), at, name, requestOf(context)))
     })
     .openapi(routes.exec, async (context) => {
       const { id, index } = context.req.valid('param')
       const statement = new Uint8Array(await context.req.arrayBuffer())
-      return stream(context, NDJSON, await units.exec(jobPrefix(id), index, statement, asking(context)))
+      return stream(context, NDJSON, await units.exec(jobPrefix(id), index, statement, requestOf(context)))
     })
-    .openapi(routes.tellExec, async (context) => {
+    .openapi(routes.writeExec, async (context) => {
       const { id, index, session } = context.req.valid('param')
-      await units.tellExec(jobPrefix(id), index, session, context.req.valid('json'), asking(context))
+      await units.writeExec(jobPrefix(id), index, session, context.req.valid('json'), requestOf(context))
       return context.json({}, 200)
     })
     .openapi(routes.unitExec, async (context) => {
-      const unitId = wholeUnitId(context.req.valid('param').unitId)
+      const unitId = requireUnitId(context.req.valid('param').unitId)
       const statement = new Uint8Array(await context.req.arrayBuffer())
-      return stream(context, NDJSON, localUnits.unitExec(unitId, statement, asking(context)))
+      return stream(context, NDJSON, localUnits.unitExec(unitId, statement, requestOf(context)))
     })
-    .openapi(routes.unitTellExec, async (context) => {
-      await localUnits.unitTellExec(context.req.valid('param').session, context.req.valid('json'))
+    .openapi(routes.unitWriteExec, async (context) => {
+      await localUnits.unitWriteExec(context.req.valid('param').session, context.req.valid('json'))
       return context.json({}, 200)
     })
     .openapi(routes.unitWait, async (context) => {
-      const wait = await localUnits.unitWait(wholeUnitId(context.req.valid('param').unitId), asking(context))
+      const wait = await localUnits.unitWait(requireUnitId(context.req.valid('param').unitId), requestOf(context))
       return context.json(wait ? { wait } : {}, 200)
     })
     .openapi(routes.unitOutput, async (context) => {
-      const unitId = wholeUnitId(context.req.valid('param').unitId)
-      return stream(context, OCTETS, await localUnits.unitOutput(unitId, context.req.valid('query'), asking(context)))
+      const unitId = requireUnitId(context.req.valid('param').unitId)
+      return stream(
+        context,
+        OCTETS,
+        await localUnits.unitOutput(unitId, context.req.valid('query'), requestOf(context)),
+      )
     })
     .openapi(routes.unitFiles, async (context) =>
-      context.json(await localUnits.unitFiles(wholeUnitId(context.req.valid('param').unitId), asking(context)), 200),
+      context.json(
+        await localUnits.unitFiles(requireUnitId(context.req.valid('param').unitId), requestOf(context)),
+        200,
+      ),
     )
     .openapi(routes.unitFile, async (context) => {
       const { unitId, name } = context.req.valid('param')
-      return stream(context, OCTETS, await localUnits.unitFile(wholeUnitId(unitId), name, asking(context)))
+      return stream(context, OCTETS, await localUnits.unitFile(requireUnitId(unitId), name, requestOf(context)))
     })
 }

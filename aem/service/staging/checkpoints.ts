@@ -13,7 +13,7 @@ import {
 } from '../../protocol/index.ts'
 import type { CheckpointFiles, SavedUnit } from '../../store/index.ts'
 import { decodeStatement, encodeStatement, type SavedSandbox } from '../http/index.ts'
-import { fileAnswer, peerFile, type Controllers, type JobsElsewhere, type WantedPart } from '../peers/index.ts'
+import { fileAnswer, peerFile, type ControllerClient, type RemoteJobs, type WantedPart } from '../peers/index.ts'
 
 /** How long a unit looks for the sandbox that it begins with: those who keep it may be restarting. */
 const FETCH_MS_MAX = 10 * 60_000
@@ -21,18 +21,18 @@ const FETCH_AGAIN_MS = 2_000
 /** How long one can go on with a job that has ended, and not well. */
 const PAST_MS = 7 * 86_400_000
 /** How often it is looked whose checkpoints nobody needs any more. */
-const TEND_MS = 60_000
+const MAINTENANCE_MS = 60_000
 
 /** Reasons for which another job's checkpoint will never come. */
-const LASTING_CODES: ReadonlySet<string> = new Set(['DENIED', 'JOB_NOT_FOUND', 'RECORD_NOT_FOUND'])
+const PERMANENT_CODES: ReadonlySet<string> = new Set(['DENIED', 'JOB_NOT_FOUND', 'RECORD_NOT_FOUND'])
 
 export interface CheckpointsDependencies {
   readonly self: PeerId
   readonly files: CheckpointFiles
-  readonly controllers: Controllers
+  readonly controllers: ControllerClient
   /** A job as this node knows it that controls it, or keeps its log for others. */
   readonly view: (jobId: JobId) => JobView | undefined
-  readonly elsewhere: Pick<JobsElsewhere, 'look'>
+  readonly remoteJobs: Pick<RemoteJobs, 'look'>
   readonly check: CheckStatement
   readonly log: Log
   /** Unix time. */
@@ -90,7 +90,7 @@ export class Checkpoints {
     for (;;) {
       const reason = await this.#tryFetch(order, path, signal).catch((thrown: unknown) => {
         const { code, message } = asRoostError(thrown)
-        if (LASTING_CODES.has(code)) throw thrown
+        if (PERMANENT_CODES.has(code)) throw thrown
         return message
       })
       if (reason === undefined) return
@@ -103,10 +103,12 @@ export class Checkpoints {
   /** Asks each keeper once; or says why there is nothing yet. */
   async #tryFetch(order: UnitOrder, path: string, signal: AbortSignal): Promise<string | undefined> {
     const reasons: string[] = []
-    const { keepers, ...unit } = order.saved ? { jobId: order.jobId, ...order.saved } : await this.#past(order)
-    for (const keeper of keepers)
+    const { keepers: replicas, ...unit } = order.saved
+      ? { jobId: order.jobId, ...order.saved }
+      : await this.#checkpointOfOtherJob(order)
+    for (const replica of replicas)
       try {
-        await this.#fetchFrom(keeper, { ...unit, place: order.index }, order, path, signal)
+        await this.#fetchFrom(replica, { ...unit, place: order.index }, order, path, signal)
         return undefined
       } catch (thrown) {
         // That a node runs its own job is known everywhere a moment later.
@@ -118,16 +120,16 @@ export class Checkpoints {
   }
 
   /** That of another job, whose controller knows who keeps it. */
-  async #past({ checkpoint }: UnitOrder): Promise<SavedState & { readonly jobId: JobId }> {
+  async #checkpointOfOtherJob({ checkpoint }: UnitOrder): Promise<SavedState & { readonly jobId: JobId }> {
     const { job, checkpoint: number } = checkpoint!.from!
-    const { checkpoints } = await this.#dependencies.elsewhere.look(job)
+    const { checkpoints } = await this.#dependencies.remoteJobs.look(job)
     const kept = checkpoints?.kept.find((one) => one.number === number)
     if (!kept) throw new RoostError('RECORD_NOT_FOUND', `job ${job} has no checkpoint ${number} any more`)
     return { jobId: job, checkpoint: number, keepers: kept.keepers }
   }
 
   async #fetchFrom(
-    keeper: PeerId,
+    replica: PeerId,
     unit: SavedUnit,
     { saved, statement }: UnitOrder,
     path: string,
@@ -139,17 +141,17 @@ export class Checkpoints {
     const route = `/jobs/${jobId}/checkpoints/${checkpoint}/${place}`
     const body = saved ? undefined : encodeStatement(statement!)
     const source = peerFile({ label, name: label, isTaggedByHash: true }, (init) => {
-      if (keeper !== self) return controllers.ask(keeper, route, { ...init, ...(body && { method: 'POST', body }) })
+      if (replica !== self) return controllers.ask(replica, route, { ...init, ...(body && { method: 'POST', body }) })
       return body ? this.past(unit, body, init.headers) : this.#answer(unit, init.headers)
     })
     await downloadFrom(source, path, signal)
   }
 
   /** Removes now and then what is kept of jobs that are done, and of others that have ended long ago. */
-  async tend({ sleep }: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
+  async collectGarbage({ sleep }: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
     const { files, view, log, wallMs } = this.#dependencies
     for (;;) {
-      await sleep(TEND_MS)
+      await sleep(MAINTENANCE_MS)
       try {
         for (const jobId of await files.jobs()) {
           const { state, endedAtMs = Infinity } = view(jobId) ?? {}

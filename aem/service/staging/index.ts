@@ -1,6 +1,6 @@
 export { Checkpoints } from './checkpoints.ts'
 export { jobInputs } from './job-inputs.ts'
 export { PublishedOutputs } from './published-outputs.ts'
-export { spreadInputs } from './replicate-inputs.ts'
+export { replicateInputs } from './replicate-inputs.ts'
 export { SandboxCopies } from './sandbox-copies.ts'
 export { SandboxFiles } from './sandbox-files.ts'

@@ -45,8 +45,8 @@ async function* filesIn(
   patterns: readonly string[],
   stderr: string,
 ): AsyncGenerator<PublishedFile, void, void> {
-  const { files, isWhole, skipped = [] } = await listOutputs(sandbox, patterns)
-  if (!isWhole)
+  const { files, isWhole: isComplete, skipped = [] } = await listOutputs(sandbox, patterns)
+  if (!isComplete)
     throw new RoostError('UNIT_FAILED', `\`stage.out\` names more than ${OUTPUT_FILES_MAX} files; pack them into one`)
   for (const { name, reason, isError } of skipped) {
     const message = `output ${JSON.stringify(name)} cannot be copied to the volume: ${reason}`

@@ -4,12 +4,12 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { NOT_SAVED_NAME, packSandbox, type BackEnd } from '../../execution/index.ts'
 import type { JobId, Saver, Saving, UnitId } from '../../protocol/index.ts'
 import type { SavedSandbox } from '../http/index.ts'
-import { fileAnswer, type Controllers, type WantedPart } from '../peers/index.ts'
+import { fileAnswer, type ControllerClient, type WantedPart } from '../peers/index.ts'
 
 export interface SandboxCopiesDependencies {
   readonly self: PeerId
   readonly launcher: BackEnd
-  readonly controllers: Pick<Controllers, 'ask'>
+  readonly controllers: Pick<ControllerClient, 'ask'>
   /** Keeps one on this very node, where `write` puts it. */
   keep(jobId: JobId, saved: SavedSandbox, write: (path: string) => Promise<void>): Promise<void>
 }
@@ -63,12 +63,12 @@ export class SandboxCopies implements Saver {
     }
   }
 
-  async give(unitId: UnitId, { checkpoint, place, keepers }: Saving): Promise<void> {
+  async give(unitId: UnitId, { checkpoint, place, keepers: replicas }: Saving): Promise<void> {
     const key = keyOf(unitId, checkpoint)
     const offer = this.#offers.get(key)!
-    offer.keepers = keepers
+    offer.keepers = replicas
     const { path, bytes, sha256 } = offer
-    const giving = keepers.map((keeper) => this.#giveTo(keeper, path, { unitId, checkpoint, place, bytes, sha256 }))
+    const giving = replicas.map((replica) => this.#giveTo(replica, path, { unitId, checkpoint, place, bytes, sha256 }))
     void Promise.allSettled(giving).then(async () => {
       this.#offers.delete(key)
       await rm(path, { force: true })
@@ -76,13 +76,13 @@ export class SandboxCopies implements Saver {
     await mostOf(giving)
   }
 
-  async #giveTo(keeper: PeerId, path: string, saved: SavedSandbox): Promise<void> {
+  async #giveTo(replica: PeerId, path: string, saved: SavedSandbox): Promise<void> {
     const { launcher, self, controllers, keep } = this.#dependencies
     const { jobId } = launcher.orderOf(saved.unitId)!
-    if (keeper === self) return keep(jobId, saved, (file) => copyFile(path, file, constants.COPYFILE_FICLONE))
+    if (replica === self) return keep(jobId, saved, (file) => copyFile(path, file, constants.COPYFILE_FICLONE))
     const headers = { 'content-type': 'application/json' }
     const init = { method: 'POST', headers, body: JSON.stringify(saved) }
-    await (await controllers.ask(keeper, `/jobs/${jobId}/checkpoints`, init)).body?.cancel()
+    await (await controllers.ask(replica, `/jobs/${jobId}/checkpoints`, init)).body?.cancel()
   }
 
   /** For those who were asked to keep it. */

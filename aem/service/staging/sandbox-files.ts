@@ -8,13 +8,13 @@ import {
   type UnitId,
 } from '../../protocol/index.ts'
 import { decodeStatement, encodeStatement } from '../http/index.ts'
-import { fileAnswer, peerFile, type Controllers, type JobsElsewhere, type WantedPart } from '../peers/index.ts'
+import { fileAnswer, peerFile, type ControllerClient, type RemoteJobs, type WantedPart } from '../peers/index.ts'
 
 export interface SandboxFilesDependencies {
   readonly self: PeerId
   readonly launcher: BackEnd
-  readonly controllers: Controllers
-  readonly elsewhere: Pick<JobsElsewhere, 'look'>
+  readonly controllers: ControllerClient
+  readonly remoteJobs: Pick<RemoteJobs, 'look'>
   readonly check: CheckStatement
 }
 
@@ -63,7 +63,7 @@ export class SandboxFiles {
 
   /** Where the unit was in its last attempt. */
   async #find({ job: id, unit: index }: SandboxFile): Promise<{ readonly node: PeerId; readonly unitId: UnitId }> {
-    const { units } = await this.#dependencies.elsewhere.look(id)
+    const { units } = await this.#dependencies.remoteJobs.look(id)
     const { node, unitId } = units[index] ?? {}
     if (node === undefined || unitId === undefined)
       throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no unit ${index} that has begun`)

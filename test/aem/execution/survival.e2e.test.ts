@@ -237,7 +237,7 @@ test.each([false, true])('what a shelved unit has left is read from the disk (re
   const started = isRestarted ? startLauncher({ root: first.root }) : first
   const { launcher } = started
   if (isRestarted) expect(await launcher.recover(() => true)).toEqual([])
-  else launcher.shelve(unitId)
+  else launcher.unload(unitId)
   expect(launcher.usageOf(unitId)).toBeUndefined()
   await launcher.start(order)
   expect(readdirSync(first.root)).toHaveLength(1)

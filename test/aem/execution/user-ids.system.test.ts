@@ -106,7 +106,7 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
       for (const order of orders) await run(first, order)
       const { launcher } = isRestarted ? startLauncher({ means: scarce, root: first.root }) : first
       if (isRestarted) await launcher.recover(() => true)
-      else for (const { unitId } of orders) launcher.shelve(unitId)
+      else for (const { unitId } of orders) launcher.unload(unitId)
       expect(launcher.objectionTo(orderFor('true', { owner: 'ada' }))).toBeUndefined()
       for (const { unitId } of orders) {
         expect(launcher.objectionTo(orderFor('true', { owner: 'bell' }))).toMatch(/^all user ids/)

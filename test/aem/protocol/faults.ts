@@ -8,7 +8,7 @@ const LEASE_MS = 4_000
 export const CALM_MS = 180_000
 
 /** Five machines on a network that loses and doubles, whose promises are looked at all the time. */
-export function stormyGrid(seed: number, options: Partial<GridOptions>): JobGrid {
+export function faultyGrid(seed: number, options: Partial<GridOptions>): JobGrid {
   const grid = new JobGrid({
     seed,
     machineCount: 5,
@@ -23,7 +23,7 @@ export function stormyGrid(seed: number, options: Partial<GridOptions>): JobGrid
 }
 
 /** A minute of faults, then calm; rejects with the promise that was broken. */
-export async function weather(grid: JobGrid, seed: number, kinds = FAULT_KINDS): Promise<void> {
+export async function runFaults(grid: JobGrid, seed: number, kinds = FAULT_KINDS): Promise<void> {
   const { rng } = grid.sim
   for (let fault = 0; fault < 20; fault++)
     grid.sim.act(rng.below(45_000), () => oneFault(grid, kinds[rng.below(kinds.length)]!))
@@ -32,10 +32,10 @@ export async function weather(grid: JobGrid, seed: number, kinds = FAULT_KINDS):
   grid.sim.network.lossShare = 0
   for (const id of grid.ids) grid.restart(id)
   await grid.sim.run(CALM_MS)
-  refuseBroken(grid, seed)
+  assertInvariants(grid, seed)
 }
 
-export function refuseBroken(grid: JobGrid, seed: number): void {
+export function assertInvariants(grid: JobGrid, seed: number): void {
   const broken = Object.entries({ ...ALWAYS, ...FINALLY }).flatMap(([name, check]) => {
     const reason = check(grid)
     return reason === undefined ? [] : [`${name}: ${reason}`]

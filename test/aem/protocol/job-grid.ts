@@ -12,7 +12,7 @@ import { LEASE_MS } from '../../../aem/protocol/base/timing.ts'
 import {
   JobFeed,
   jobIdOf,
-  JobService,
+  JobAgent,
   jobWire,
   publicEvent,
   SUBMIT_ACTION,
@@ -33,11 +33,11 @@ import {
   type UnitId,
 } from '../../../aem/protocol/index.ts'
 import { Simulation, uniformLatency, type NodeHost } from '../../../sim/engine/index.ts'
-import { GridBoards, type BoardBugs } from './grid-boards.ts'
+import { GridLogGroups, type LogBugs } from './grid-boards.ts'
 import { Machine, type MachineBugs } from '../../../sim/jobs/index.ts'
 
 /** Planted mistakes, each of which one invariant must notice. */
-export interface Bugs extends MachineBugs, BoardBugs {
+export interface Bugs extends MachineBugs, LogBugs {
   /** Nodes promise this many times what they have. */
   readonly boast?: number
   /** A controller takes every answer to `confirm` for a yes. */
@@ -76,7 +76,7 @@ export interface GridOptions {
   readonly duplicateShare?: number
   readonly bugs?: Bugs
   /** Jobs are kept by replica groups of three, not by one node's disk. */
-  readonly boards?: boolean
+  readonly isReplicated?: boolean
   readonly leaseMs?: number
   readonly keepMs?: number
   /** So many machines, the last ones, stop units for those of a higher priority. */
@@ -108,26 +108,26 @@ const LOAN = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: ne
 export class JobGrid {
   readonly sim: Simulation
   readonly machines = new Map<PeerId, Machine>()
-  readonly services = new Map<PeerId, JobService>()
+  readonly services = new Map<PeerId, JobAgent>()
   /** Submissions that were acknowledged, with the node that did. */
   readonly acknowledged = new Map<JobId, PeerId>()
   /** Under which key each was submitted. */
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, JobEvent[]>()
-  readonly troubles: string[] = []
+  readonly errors: string[] = []
   readonly #bugs: Bugs
   readonly #options: GridOptions
-  readonly #boards: GridBoards | undefined
+  readonly #logs: GridLogGroups | undefined
   readonly #watchers = new Map<PeerId, Set<(node: { id: PeerId; state: string }) => void>>()
   /** What processes of a machine that stands still would tell its daemon. */
   readonly #paused = new Map<PeerId, (() => void)[]>()
   /** When those nodes crashed that are down. */
   readonly #downSinceMs = new Map<PeerId, number>()
   /** By home who controls its jobs, and since when he could write anything down. */
-  readonly #inCharge = new Map<PeerId, { readonly service: JobService; readonly sinceMs: number }>()
+  readonly #inCharge = new Map<PeerId, { readonly service: JobAgent; readonly sinceMs: number }>()
   readonly #feedsOpen = new Map<JobId, JobFeed>()
   /** Where each job was submitted, whether it was taken or not. */
-  readonly #homes = new Map<JobId, PeerId>()
+  readonly #origins = new Map<JobId, PeerId>()
   #watcherEnv!: CallEnv<unknown, unknown>
   #sides: readonly (readonly PeerId[])[] = []
   #statementCount = 0
@@ -143,10 +143,10 @@ export class JobGrid {
       duplicateShare: options.duplicateShare ?? 0,
       replay: `ROOST_SEED=${options.seed} vitest run test/aem/protocol/simulation.test.ts`,
     })
-    this.#boards = options.boards ? new GridBoards(this.sim, this.#bugs) : undefined
+    this.#logs = options.isReplicated ? new GridLogGroups(this.sim, this.#bugs) : undefined
     this.sim.addNode({ mount: (node) => (this.#watcherEnv = node.serve(quietWire, { answer: () => null })) })
     for (let index = 0; index < options.machineCount; index++) this.#addMachine()
-    this.#boards?.place(this.ids)
+    this.#logs?.place(this.ids)
   }
 
   get wallMs(): number {
@@ -159,20 +159,20 @@ export class JobGrid {
 
   crash(id: PeerId): void {
     if (!this.sim.isUp(id)) return
-    this.#boards?.crash(id)
+    this.#logs?.crash(id)
     this.sim.crash(id)
     this.#downSinceMs.set(id, this.sim.nowMs)
     this.#paused.delete(id)
     this.services.delete(id)
     this.#watchers.delete(id)
-    this.#tellOthers(id, 'dead', 2_000)
+    this.#notifyOthers(id, 'dead', 2_000)
   }
 
   restart(id: PeerId): void {
     if (this.sim.isUp(id)) return
     this.sim.restart(id)
     this.#downSinceMs.delete(id)
-    this.#tellOthers(id, 'alive', 300)
+    this.#notifyOthers(id, 'alive', 300)
   }
 
   /** The daemon stands still for a while, and goes on as if nothing had been. */
@@ -200,7 +200,7 @@ export class JobGrid {
     const machine = this.machines.get(id)!
     const fromMs = Math.ceil(this.#watcherEnv.wallMs + inMs)
     machine.maintenance = [...machine.maintenance, { fromMs, untilMs: fromMs + forMs, reason: 'new disks', movesOut }]
-    for (const changeMs of [inMs, inMs + forMs]) if (changeMs < Infinity) this.#tellOthers(id, 'alive', changeMs)
+    for (const changeMs of [inMs, inMs + forMs]) if (changeMs < Infinity) this.#notifyOthers(id, 'alive', changeMs)
   }
 
   undrain(id: PeerId): void {
@@ -210,7 +210,7 @@ export class JobGrid {
       ...window,
       untilMs: Math.min(nowMs, window.untilMs ?? Infinity),
     }))
-    this.#tellOthers(id, 'alive', 0)
+    this.#notifyOthers(id, 'alive', 0)
   }
 
   partition(sides: readonly (readonly PeerId[])[]): void {
@@ -233,10 +233,10 @@ export class JobGrid {
     const body = { controller: at, description, inputs: [], key: how.key, ...(loans && { loans }) }
     const statement = this.statement(SUBMIT_ACTION, body, how.user)
     const jobId = jobIdOf(statement, this.#watcherEnv.crypto)
-    this.#homes.set(jobId, at)
+    this.#origins.set(jobId, at)
     if (how.key !== undefined) this.keys.set(jobId, how.key)
     this.sim.act(0, () => {
-      const service = this.#holderOf(at)
+      const service = this.#findController(at)
       service?.submit(service.verify(statement)).then(
         ({ id }) => {
           this.acknowledged.set(id, at)
@@ -263,23 +263,23 @@ export class JobGrid {
   }
 
   /** The user's signed word about a job that was submitted at a node. */
-  sign(wish: JobAction, jobId: JobId, at: PeerId, more: Readonly<Record<string, Plain>> = {}): void {
-    const statement = this.statement(`job.${wish}`, { jobId, ...more })
+  sign(action: JobAction, jobId: JobId, at: PeerId, more: Readonly<Record<string, Plain>> = {}): void {
+    const statement = this.statement(`job.${action}`, { jobId, ...more })
     this.sim.act(0, () => {
-      this.#holderOf(at)
-        ?.perform(wish, jobId, statement)
+      this.#findController(at)
+        ?.perform(action, jobId, statement)
         .catch(() => undefined)
     })
   }
 
   view(jobId: JobId): JobView | undefined {
-    return this.#holderOf(this.acknowledged.get(jobId)!)?.view(jobId)
+    return this.#findController(this.acknowledged.get(jobId)!)?.view(jobId)
   }
 
   /** What the disks have of a job. */
   logOf(jobId: JobId): readonly JobEvent[] | undefined {
-    const home = this.#homes.get(jobId)!
-    return this.#boards ? this.#boards.logOf(home, jobId) : this.machines.get(home)!.jobLogs.get(jobId)
+    const origin = this.#origins.get(jobId)!
+    return this.#logs ? this.#logs.logOf(origin, jobId) : this.machines.get(origin)!.jobLogs.get(jobId)
   }
 
   /** How long a node has been down. */
@@ -289,41 +289,42 @@ export class JobGrid {
 
   /** For how long somebody has controlled a job who could write down what happens, as far as was looked. */
   inChargeMs(jobId: JobId): number {
-    const home = this.#homes.get(jobId)!
-    const service = this.#holderOf(home)
-    const holders = this.holdersOf(home)[0]!
-    const upCount = holders.filter((id) => this.sim.isUp(id) && !this.#paused.has(id)).length
-    const isAble = service !== undefined && this.#sides.length === 0 && 2 * upCount > holders.length
-    const known = this.#inCharge.get(home)
+    const origin = this.#origins.get(jobId)!
+    const service = this.#findController(origin)
+    const replicas = this.replicasOf(origin)[0]!
+    const upCount = replicas.filter((id) => this.sim.isUp(id) && !this.#paused.has(id)).length
+    const isAble = service !== undefined && this.#sides.length === 0 && 2 * upCount > replicas.length
+    const known = this.#inCharge.get(origin)
     if (!isAble || known?.service !== service) {
-      if (isAble) this.#inCharge.set(home, { service, sinceMs: this.sim.nowMs })
-      else this.#inCharge.delete(home)
+      if (isAble) this.#inCharge.set(origin, { service, sinceMs: this.sim.nowMs })
+      else this.#inCharge.delete(origin)
       return 0
     }
     return this.sim.nowMs - known.sinceMs
   }
 
-  controls(node: PeerId, home: PeerId): boolean {
-    return this.services.get(node)?.tenures.some((tenure) => tenure.home === home) === true
+  controls(node: PeerId, origin: PeerId): boolean {
+    return this.services.get(node)?.leaderships.some((leadership) => leadership.origin === origin) === true
   }
 
   /** Whether all members keep the jobs of a home, which this node controls itself. */
-  hasWholeBoard(home: PeerId): boolean {
-    return this.controls(home, home) && this.#boards!.isWhole(home)
+  isFullyReplicated(origin: PeerId): boolean {
+    return this.controls(origin, origin) && this.#logs!.isWhole(origin)
   }
 
   /** Who may control the jobs of a home: always the same. */
-  holdersOf(home: PeerId): readonly (readonly PeerId[])[] {
-    return [this.#boards?.membersOf(home) ?? [home]]
+  replicasOf(origin: PeerId): readonly (readonly PeerId[])[] {
+    return [this.#logs?.membersOf(origin) ?? [origin]]
   }
 
   /** Who controls the jobs of a home at the moment. */
-  #holderOf(home: PeerId): JobService | undefined {
-    if (!this.#boards) return this.services.get(home)
-    let newest: { epoch: number; service: JobService } | undefined
+  #findController(origin: PeerId): JobAgent | undefined {
+    if (!this.#logs) return this.services.get(origin)
+    let newest: { epoch: number; service: JobAgent } | undefined
     for (const service of this.services.values())
-      for (const tenure of service.tenures)
-        if (tenure.home === home && tenure.epoch > (newest?.epoch ?? 0)) newest = { epoch: tenure.epoch, service }
+      for (const leadership of service.leaderships)
+        if (leadership.origin === origin && leadership.epoch > (newest?.epoch ?? 0))
+          newest = { epoch: leadership.epoch, service }
     return newest?.service
   }
 
@@ -341,7 +342,7 @@ export class JobGrid {
 
   #mount(node: NodeHost, machine: Machine): void {
     const { self } = node
-    const late: { service?: JobService } = {}
+    const late: { service?: JobAgent } = {}
     const env = node.serve(jobWire, { answer: (from, request) => late.service!.answer(from, request) })
     const onExit = (unitId: UnitId, exit: UnitExit): void => {
       const tell = (): void => late.service!.unitExited(unitId, exit)
@@ -364,7 +365,7 @@ export class JobGrid {
     const ports: JobPorts = {
       ...others,
       units: { ...units, list: listed },
-      ...(!this.#boards && { jobs }),
+      ...(!this.#logs && { jobs }),
       nodes: this.#nodesFor(self, env),
       check: this.#check,
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
@@ -375,25 +376,25 @@ export class JobGrid {
       ...(this.#options.keepMs !== undefined && { keepMs: this.#options.keepMs }),
       ...(!this.#bugs.deafNodes && { maintenance: () => machine.maintenance }),
       onJobEvent: (event, view) => this.#publish(self, view.id, event),
-      onTrouble: ({ about, error }) => this.troubles.push(`${about}: ${String(error)}`),
+      onError: ({ about, error }) => this.errors.push(`${about}: ${String(error)}`),
     }
-    const service = (late.service = new JobService(ports, { leaseMs: this.#options.leaseMs ?? LEASE_MS }))
+    const service = (late.service = new JobAgent(ports, { leaseMs: this.#options.leaseMs ?? LEASE_MS }))
     this.services.set(self, service)
     service
       .start(this.#buggy(env))
-      .then(() => this.#boards?.keep(node, service, (about) => this.troubles.push(about)))
-      .catch((thrown: unknown) => this.troubles.push(String(thrown)))
-    this.#boards?.mount(node)
+      .then(() => this.#logs?.keep(node, service, (about) => this.errors.push(about)))
+      .catch((thrown: unknown) => this.errors.push(String(thrown)))
+    this.#logs?.mount(node)
   }
 
   /** Asks whoever controls the jobs of a home; that may fail at any time. */
   async #readLog(
     jobId: JobId,
-    home: PeerId,
+    origin: PeerId,
     { from, env }: { from: number; env: Pick<CallEnv<never, never>, 'sleep' | 'rng'> },
   ): Promise<readonly JobEvent[]> {
     await env.sleep(1 + env.rng.below(50))
-    const service = this.#holderOf(home)
+    const service = this.#findController(origin)
     if (!service || env.rng.below(5) === 0) throw new RoostError('PEER_UNREACHABLE', 'not now')
     // The node may die over the answer; a connection then breaks sooner or later.
     const broken = env.sleep(2_000).then((): never => {
@@ -405,7 +406,7 @@ export class JobGrid {
   /** As a node hears of the end of a job that others control: by hints where they come, else by their log. */
   async #endOf(jobId: JobId, env: CallEnv<JobRequest, JobReply>): Promise<FinalState> {
     if (this.#bugs.impatience) return 'done'
-    const controller = this.#homes.get(jobId)!
+    const controller = this.#origins.get(jobId)!
     let state: FinalState | undefined
     const read = (from: number): Promise<readonly JobEvent[]> => {
       if (!this.#areTogether(env.self, controller)) throw new RoostError('PEER_UNREACHABLE', 'cut off')
@@ -419,8 +420,8 @@ export class JobGrid {
   /** As a node asks whoever controls a reservation; that may fail at any time. */
   async #reservationOf(jobId: JobId, env: CallEnv<JobRequest, JobReply>): Promise<JobView> {
     await env.sleep(1 + env.rng.below(50))
-    const home = this.#homes.get(jobId)!
-    const view = this.#areTogether(env.self, home) ? this.#holderOf(home)?.view(jobId) : undefined
+    const origin = this.#origins.get(jobId)!
+    const view = this.#areTogether(env.self, origin) ? this.#findController(origin)?.view(jobId) : undefined
     if (!view) throw new RoostError('PEER_UNREACHABLE', 'not now')
     return view
   }
@@ -477,7 +478,7 @@ export class JobGrid {
     return sideOf(one) === sideOf(other)
   }
 
-  #tellOthers(id: PeerId, state: string, afterMs: number): void {
+  #notifyOthers(id: PeerId, state: string, afterMs: number): void {
     this.sim.act(afterMs, () => {
       if (this.sim.isUp(id) !== (state === 'alive')) return
       for (const [listening, listeners] of this.#watchers)
@@ -513,7 +514,7 @@ export class JobGrid {
         feed.stop()
         if (got.at(-1)?.type !== 'ended') this.#watch(jobId, controller, { cutMs }, got)
       })
-    feed.run().catch((thrown: unknown) => this.troubles.push(`feed: ${String(thrown)}`))
+    feed.run().catch((thrown: unknown) => this.errors.push(`feed: ${String(thrown)}`))
   }
 
   #buggy(env: CallEnv<JobRequest, JobReply>): CallEnv<JobRequest, JobReply> {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { EXIT_CODES } from '../../../aem/protocol/model/outcome.ts'
-import { CALM_MS, refuseBroken, stormyGrid, weather } from './faults.ts'
+import { CALM_MS, assertInvariants, faultyGrid, runFaults } from './faults.ts'
 import { JobGrid, type Bugs } from './job-grid.ts'
 import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
 import { SEED } from '../../support/seed.ts'
@@ -10,26 +10,26 @@ const FIXED_SEEDS = Array.from({ length: 24 }, (_, index) => 1_000 + index)
 const SEEDS = Array.from({ length: Number(process.env['ROOST_SEEDS'] ?? 1) }, (_, index) => SEED + index)
 
 describe.each([
-  ['on the disk of one node', { boards: false }],
-  ['on boards of three nodes', { boards: true }],
+  ['on the disk of one node', { isReplicated: false }],
+  ['on boards of three nodes', { isReplicated: true }],
 ])('jobs %s under loss, doubling, crashes, power cuts, partitions, pauses and clocks that jump', (_where, options) => {
   test.each(FIXED_SEEDS)('seed %i keeps every promise', async (seed) => {
-    const grid = await turmoil(seed, options)
+    const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 
   test.each(SEEDS)('a fresh seed keeps every promise (ROOST_SEED=%i replays it)', async (seed) => {
-    await turmoil(seed, options)
+    await faultRun(seed, options)
   })
 
   test('the same seed is the same run', async () => {
-    const hashes = [(await turmoil(7, options)).sim.traceHash, (await turmoil(7, options)).sim.traceHash]
+    const hashes = [(await faultRun(7, options)).sim.traceHash, (await faultRun(7, options)).sim.traceHash]
     expect(hashes[0]).toBe(hashes[1])
   })
 })
 
 test('no unit fails as unstartable because its placing could not be written at once', async () => {
-  const grid = await turmoil(500_919, { boards: false })
+  const grid = await faultRun(500_919, { isReplicated: false })
   const ends = [...grid.acknowledged.keys()].map((id) => grid.view(id)!.exitCode)
   expect(ends).not.toContain(EXIT_CODES.unstartable)
 })
@@ -55,7 +55,7 @@ describe('a gang of two whose nodes are killed once, at every moment of its life
       await grid.sim.run(500)
       for (const victim of victims) grid.restart(grid.ids[victim]!)
       await grid.sim.run(CALM_MS)
-      refuseBroken(grid, 5)
+      assertInvariants(grid, 5)
       // Killed before it was written down, it was never acknowledged.
       const view = grid.services.get(at!)!.view(jobId)
       if (view)
@@ -75,30 +75,30 @@ describe('a gang of two on a board of three, whose controller is killed once, at
   ])('%s: no acknowledged job is lost, none runs twice, each ends', async (_how, backAfterMs) => {
     let [moment, takenOverCount] = [0, 0]
     for (let isOver = false; !isOver; moment += STEP) {
-      const grid = new JobGrid({ seed: 5, machineCount: 5, cores: 2, boards: true })
+      const grid = new JobGrid({ seed: 5, machineCount: 5, cores: 2, isReplicated: true })
       for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 10 })
-      const home = grid.ids[0]!
-      await grid.sim.until(() => grid.hasWholeBoard(home), 10_000)
-      const jobId = grid.submit(home, { run: 'exit 7 after 60', nodes: 2, cores: 2 }, { watched: true })
+      const origin = grid.ids[0]!
+      await grid.sim.until(() => grid.isFullyReplicated(origin), 10_000)
+      const jobId = grid.submit(origin, { run: 'exit 7 after 60', nodes: 2, cores: 2 }, { watched: true })
       const before = grid.sim.counts.events
       await grid.sim.until(() => grid.sim.counts.events >= before + moment, 5_000)
       isOver = grid.view(jobId)?.state === 'failed'
       const isPromised = grid.acknowledged.has(jobId)
-      grid.crash(home)
-      if (backAfterMs !== undefined) grid.sim.act(backAfterMs, () => grid.restart(home))
+      grid.crash(origin)
+      if (backAfterMs !== undefined) grid.sim.act(backAfterMs, () => grid.restart(origin))
       await grid.sim.run(CALM_MS)
       const view = grid.view(jobId)
       if (isPromised) expect({ moment, isThere: view !== undefined }).toEqual({ moment, isThere: true })
       if (view === undefined) continue
       if (view.state !== 'failed' || view.exitCode !== 7)
         // Its processes run on, but nobody is there who could tell.
-        expect({ moment, state: view.state, atHome: view.units.some(({ node }) => node === home) }).toEqual({
+        expect({ moment, state: view.state, atOrigin: view.units.some(({ node }) => node === origin) }).toEqual({
           moment,
           state: 'lost',
-          atHome: true,
+          atOrigin: true,
         })
-      if (!isOver && !grid.controls(home, home)) takenOverCount++
-      if (backAfterMs !== undefined) refuseBroken(grid, 5)
+      if (!isOver && !grid.controls(origin, origin)) takenOverCount++
+      if (backAfterMs !== undefined) assertInvariants(grid, 5)
       else expect(ALWAYS['no unit runs twice']!(grid)).toBe(undefined)
     }
     expect(takenOverCount).toBeGreaterThan(5)
@@ -113,7 +113,7 @@ describe('each promise notices the mistake that breaks it', () => {
     ['a gang starts only when all have confirmed', { blindFaith: true }],
     ['a placed gang starts whole', { halfStarts: true }],
     ['an acknowledged job is never lost and ends', { lyingDisk: true }],
-    ['an acknowledged job is never lost and ends', { hastyBoards: true }],
+    ['an acknowledged job is never lost and ends', { acksBeforeCommit: true }],
     ['every exit is told as it was', { garbledExits: true }],
     ['whatever ran is accounted for once', { lyingLedger: true }],
     ['nothing is left behind', { neverLetGo: true }],
@@ -122,7 +122,7 @@ describe('each promise notices the mistake that breaks it', () => {
   test.each(PLANTED)('%s: %o', async (promise, bugs) => {
     const broken = new Set<string>()
     for (let seed = 1; seed <= 40 && !broken.has(promise); seed++)
-      await turmoil(seed, { bugs, boards: bugs.hastyBoards === true }).catch((thrown: Error) => {
+      await faultRun(seed, { bugs, isReplicated: bugs.acksBeforeCommit === true }).catch((thrown: Error) => {
         const names = [...Object.keys(ALWAYS), ...Object.keys(FINALLY)].filter((name) => thrown.message.includes(name))
         if (names.length === 0) throw thrown
         for (const name of names) broken.add(name)
@@ -132,8 +132,8 @@ describe('each promise notices the mistake that breaks it', () => {
 })
 
 /** A minute of faults over five machines and a dozen jobs, then calm; rejects with the promise that was broken. */
-async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
-  const grid = stormyGrid(seed, options)
+async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
+  const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
   for (let job = 0; job < 12; job++) {
     const at = grid.ids[rng.below(grid.ids.length)]!
@@ -147,6 +147,6 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } 
       if (rng.below(4) === 0) grid.sim.act(rng.below(15_000), () => grid.cancel(jobId, at))
     })
   }
-  await weather(grid, seed)
+  await runFaults(grid, seed)
   return grid
 }

@@ -43,10 +43,10 @@ async function hasWritten(terminal: Terminal, id: string, story: string): Promis
 
 test('a job is saved while it runs, moves with its sandbox, and goes back to an earlier one', async () => {
   const grid = new Grid()
-  const [home, other] = [await grid.add(0), await grid.add(1)]
+  const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(other)
   const gate = join(temporaryDirectory(), 'gate')
-  const id = await submitted(terminalAt(home), {
+  const id = await submitted(terminalAt(origin), {
     run: `echo "began with \${ROOST_CHECKPOINT:-nothing}" >>story; until [ -e ${gate} ]; do sleep 0.05; done`,
     checkpoint: true,
     stage: { out: ['story'] },
@@ -61,7 +61,7 @@ test('a job is saved while it runs, moves with its sandbox, and goes back to an 
   await runsAt(terminal, id, { node: 1, attempt: 2 })
   await hasWritten(terminal, id, 'began with nothing\nbegan with 2\n')
   const kept = `http://roost/aem/jobs/${id}/checkpoints/1/0`
-  const ask = (peer: string): Promise<Response> => home.surface(new Request(kept), { via: 'peer', peer })
+  const ask = (peer: string): Promise<Response> => origin.surface(new Request(kept), { via: 'peer', peer })
   expect([(await ask(other.id)).status, (await ask(STRANGER)).status]).toEqual([200, 403])
 
   await restart(terminal.context, id, { from: 1 })
@@ -76,8 +76,8 @@ test('a job is saved while it runs, moves with its sandbox, and goes back to an 
 
 test('the node of a unit gives a sandbox for its own place alone, and no more bytes than it has said', async () => {
   const grid = new Grid()
-  const [home, other] = [await grid.add(0), await grid.add(1)]
-  const terminal = terminalAt(home)
+  const [origin, other] = [await grid.add(0), await grid.add(1)]
+  const terminal = terminalAt(origin)
   const id = await submitted(terminal, { run: 'sleep 600', nodes: 2, checkpoint: true })
   const running = [{ state: 'running' }, { state: 'running' }]
   await expect.poll(() => shown(terminal, id), { timeout: 20_000 }).toMatchObject({ units: running })
@@ -90,7 +90,7 @@ test('the node of a unit gives a sandbox for its own place alone, and no more by
     const body = JSON.stringify({ unitId, checkpoint: 1, place, bytes, sha256: hash('sha256', sandbox) })
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
     const request = new Request(`http://roost/aem/jobs/${id}/checkpoints`, init)
-    const response = await home.surface(request, { via: 'peer', peer: other.id })
+    const response = await origin.surface(request, { via: 'peer', peer: other.id })
     return response.ok ? 'kept' : response.text()
   }
   expect(await given(1 - index, 100)).toContain('DENIED')
@@ -111,10 +111,10 @@ test('a program that ends with 85 is started again in its sandbox, and a job wit
 
 test('a job that has failed goes on as another one, with what was saved of it, for its owner', async () => {
   const grid = new Grid()
-  const [home, other] = [await grid.add(0), await grid.add(1)]
+  const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(other)
   const gate = join(temporaryDirectory(), 'gate')
-  const id = await submitted(terminalAt(home), {
+  const id = await submitted(terminalAt(origin), {
     run: `echo >>story; until [ -e ${gate} ]; do sleep 0.05; done; [ $ROOST_CHECKPOINT ]`,
     checkpoint: true,
     stage: { out: ['story'] },
@@ -130,7 +130,7 @@ test('a job that has failed goes on as another one, with what was saved of it, f
   const [next] = terminal.lines
   expect(await statusOf(wait(terminal.context, [next!]))).toBe(0)
   expect(await fetched(terminal, next!, 'story')).toBe('\n\n')
-  const stolen = await submitted(terminalAt(home, STRANGER), { run: 'true', checkpoint: { from: `${id}/1` } })
+  const stolen = await submitted(terminalAt(origin, STRANGER), { run: 'true', checkpoint: { from: `${id}/1` } })
   expect(await statusOf(wait(terminal.context, [stolen]))).toBe(126)
   expect((await shown(terminal, stolen)).reason).toContain("for its owner's jobs")
 })

@@ -3,7 +3,7 @@ import { readDescription, type JobView } from '../../../aem/protocol/index.ts'
 import { JobResolver } from '../../../aem/service/api/job-resolver.ts'
 import { JobApi } from '../../../aem/service/api/jobs.ts'
 import { jobListQuerySchema } from '../../../aem/service/http/schemas.ts'
-import { Controllers } from '../../../aem/service/peers/controller-client.ts'
+import { ControllerClient } from '../../../aem/service/peers/controller-client.ts'
 import { peerIds } from '../../overlay/descriptor/hand-env.ts'
 import { USER } from './grid.ts'
 
@@ -14,7 +14,7 @@ const idOf = (prefix: string): string => prefix.padEnd(26, '0')
 /** More than a list holds. */
 const CROWD = Array.from({ length: 1_000 }, (_, index) => `z${index}z`)
 
-const HEIR = 'who takes over'
+const SUCCESSOR = 'who takes over'
 
 interface Other {
   /** How the ids of its jobs begin, the oldest first; without them it does not answer. */
@@ -25,25 +25,25 @@ interface Other {
   readonly isOld?: boolean
 }
 
-function among(...others: readonly Other[]): Controllers {
+function among(...others: readonly Other[]): ControllerClient {
   const ids = IDS.slice(0, others.length)
   const peerFetch = (controller: string) => async (url: string) => {
     const { jobs, kept = [], isOld } = others[ids.indexOf(controller)]!
     const job = { owner: USER, controller, description, state: 'done', reason: '', units: [] }
     const views = jobs!.map((id, submittedAtMs) => ({ ...job, id: idOf(id), submittedAtMs }) as unknown as JobView)
     const query = jobListQuerySchema.parse(Object.fromEntries(new URL(url).searchParams))
-    const boards = { ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)) }
+    const logGroups = { ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)) }
     const archive = { ids: async () => [] }
-    const dependencies = { service: { views: () => views }, boards, archive, controllers } as never
+    const dependencies = { agent: { views: () => views }, logGroups, archive, controllers } as never
     const there = new JobApi(dependencies, new JobResolver(dependencies))
     const asking = { caller: { via: 'peer' } } as never
     return Response.json(await there.list(isOld ? { all: query.all } : query, asking))
   }
   const nodes = { list: () => ids.map((id) => ({ id, state: 'alive' })) }
   const directory = { findControllers: async () => ids.slice(-1) }
-  const controllers = new Controllers(
+  const controllers = new ControllerClient(
     { self: 'self', nodes, peerFetch, directory, trust: { user: USER } } as never,
-    async () => HEIR,
+    async () => SUCCESSOR,
   )
   return controllers
 }
@@ -60,7 +60,7 @@ test('among more nodes than are asked, a prefix finds a job at the controller th
 
 test('a prefix finds a job that is being taken over', async () => {
   const keeper = { jobs: [], kept: ['ab', 'b'] }
-  expect(await among({}, keeper, keeper).resolve('a')).toEqual({ id: idOf('ab'), controller: HEIR })
+  expect(await among({}, keeper, keeper).resolve('a')).toEqual({ id: idOf('ab'), controller: SUCCESSOR })
 })
 
 test('a prefix means a job that is controlled before one that is only kept', async () => {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { JobEvent } from '../../../aem/protocol/index.ts'
-import { eventStream, Growth } from '../../../aem/service/http/event-stream.ts'
+import { eventStream, LogNotifier } from '../../../aem/service/http/event-stream.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
 beforeEach(() => void vi.useFakeTimers())
@@ -14,7 +14,7 @@ test('who follows a job hears that another node has taken it over, though nobody
     return from === 1 ? [first] : []
   }
   const options = { from: 1, follow: true, signal: new AbortController().signal }
-  const events = eventStream('job', read, new Growth(), options)
+  const events = eventStream('job', read, new LogNotifier(), options)
   expect((await events.next()).value).toEqual(first)
   const next = events.next()
   const told = expect(next).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { forgive } from '../../../aem/commands/forgive.ts'
 import { run } from '../../../aem/commands/run.ts'
-import { BadNodes, FAILED_JOBS_MAX } from '../../../aem/protocol/placement/node-blocklist.ts'
-import type { Asking } from '../../../aem/service/api/context.ts'
-import { WhyNot } from '../../../aem/service/api/why.ts'
+import { NodeBlocklist, FAILED_JOBS_MAX } from '../../../aem/protocol/placement/node-blocklist.ts'
+import type { ApiRequest } from '../../../aem/service/api/context.ts'
+import { JobExplainer } from '../../../aem/service/api/why.ts'
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { Grid, peerIdOf, statusOf, terminalAt } from './grid.ts'
 
@@ -22,36 +22,36 @@ test('a node on which jobs fail is shown as avoided, until it is forgiven', asyn
 })
 
 test('after a takeover the home sees and clears whom the holder avoids, and no other node may', async () => {
-  const [home, holder, bad] = [peerIdOf(0), peerIdOf(1), peerIdOf(2)]
-  const by = (caller: Caller): Asking => ({ caller, signal: new AbortController().signal }) as Asking
-  const [user, peer] = [by({ via: 'socket' }), by({ via: 'peer', peer: home })]
-  const ask = async (_holder: string, path: string, { method }: RequestInit): Promise<Response> =>
+  const [origin, holder, bad] = [peerIdOf(0), peerIdOf(1), peerIdOf(2)]
+  const by = (caller: Caller): ApiRequest => ({ caller, signal: new AbortController().signal }) as ApiRequest
+  const [user, peer] = [by({ via: 'socket' }), by({ via: 'peer', peer: origin })]
+  const ask = async (_leader: string, path: string, { method }: RequestInit): Promise<Response> =>
     Response.json(
       method === 'GET'
-        ? await atHolder.avoided(peer)
-        : { wasAvoided: await atHolder.forgive(path.split('/')[2]!, peer) },
+        ? await atLeader.avoided(peer)
+        : { wasAvoided: await atLeader.forgive(path.split('/')[2]!, peer) },
     )
-  const at = (self: string, badNodes: BadNodes): WhyNot =>
-    new WhyNot({
+  const at = (self: string, blocklist: NodeBlocklist): JobExplainer =>
+    new JobExplainer({
       self,
       nodes: new Map(),
       runtime: { nowMs: 0 },
-      boards: { holdersOf: () => [home, holder, bad], ownHolder: async () => holder },
+      logGroups: { replicasOf: () => [origin, holder, bad], ownLeader: async () => holder },
       controllers: { ask },
-      service: {
-        tenures: self === holder ? [{ home }] : [],
-        forgive: (node: string) => badNodes.clear(node),
+      agent: {
+        leaderships: self === holder ? [{ origin }] : [],
+        forgive: (node: string) => blocklist.clear(node),
         get avoided() {
-          return badNodes.avoided
+          return blocklist.avoided
         },
       },
     } as never)
-  const judged = new BadNodes(() => 0)
+  const judged = new NodeBlocklist(() => 0)
   for (let job = 0; job < FAILED_JOBS_MAX; job++)
     judged.note(bad, `${job}`.repeat(26), { exit: { kind: 'exited', code: 1 }, ranMs: 0 })
-  const [atHome, atHolder] = [at(home, new BadNodes(() => 0)), at(holder, judged)]
-  await expect(atHolder.forgive(bad, by({ via: 'peer', peer: bad }))).rejects.toMatchObject({ code: 'DENIED' })
-  expect(await atHome.avoided(user)).toMatchObject({ nodes: [{ id: bad }] })
-  expect(await atHome.forgive(bad, user)).toBe(true)
+  const [atOrigin, atLeader] = [at(origin, new NodeBlocklist(() => 0)), at(holder, judged)]
+  await expect(atLeader.forgive(bad, by({ via: 'peer', peer: bad }))).rejects.toMatchObject({ code: 'DENIED' })
+  expect(await atOrigin.avoided(user)).toMatchObject({ nodes: [{ id: bad }] })
+  expect(await atOrigin.forgive(bad, user)).toBe(true)
   expect(judged.avoided.size).toBe(0)
 })

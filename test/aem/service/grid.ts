@@ -124,8 +124,8 @@ export class Grid {
       mount: () => {
         throw new Error('nothing is mounted')
       },
-      serve: <Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>) => {
-        node.service = service as Service<unknown, unknown>
+      serve: <Request, Reply>(wire: CallWire<Request, Reply>, agent: Service<Request, Reply>) => {
+        node.agent = agent as Service<unknown, unknown>
         return this.#callEnv(node, runtime, wire)
       },
       peerFetch: (peer) => async (input, init) =>
@@ -143,7 +143,7 @@ export class Grid {
     return Object.assign(Object.create(runtime) as Runtime, {
       call: async (to: PeerId, request: Request): Promise<Reply> =>
         wire.parseReply(
-          structuredClone(await this.#member(to).service!.answer(node.id, wire.parseRequest(structuredClone(request)))),
+          structuredClone(await this.#member(to).agent!.answer(node.id, wire.parseRequest(structuredClone(request)))),
         ),
       sleep: (delayMs: number): Promise<void> =>
         new Promise((resolve, reject) => {
@@ -177,7 +177,7 @@ export class MemberNode {
   isAlive = true
   /** What it says of itself. */
   attributes: NodeInfo['attributes'] = {}
-  service: Service<unknown, unknown> | undefined
+  agent: Service<unknown, unknown> | undefined
   #running: RunningPlugin | undefined
   readonly #stop = new AbortController()
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { JobRecords } from '../../../aem/service/peers/directory-publisher.ts'
+import { DirectoryPublisher } from '../../../aem/service/peers/directory-publisher.ts'
 
 test('jobs that come at once are announced one after another, those first that have not ended', async () => {
   const published: string[] = []
@@ -14,7 +14,9 @@ test('jobs that come at once are announced one after another, those first that h
   const views = [{ id: 'first', state: 'running' }]
   const runtime = { nowMs: 0, wallMs: 0 }
   const host = { self: 'self', directory, runtime, log: { debug: () => {} } }
-  const records = new JobRecords(host as never, { views: () => views, tenures: [] } as never, { isSmallGrid: false })
+  const records = new DirectoryPublisher(host as never, { views: () => views, leaderships: [] } as never, {
+    isSmallGrid: false,
+  })
   onTestFinished(() => records.stop())
   void records.refresh()
   for (const [id, state] of [
@@ -40,9 +42,9 @@ test('a record that nobody took is not put again and again', async () => {
   }
   const runtime = { nowMs: 0, wallMs: 0 }
   const host = { self: 'self', directory, runtime, log: { debug: () => {} } }
-  const records = new JobRecords(
+  const records = new DirectoryPublisher(
     host as never,
-    { views: () => [{ id: 'a', state: 'running' }], tenures: [] } as never,
+    { views: () => [{ id: 'a', state: 'running' }], leaderships: [] } as never,
     { isSmallGrid: false },
   )
   onTestFinished(() => records.stop())
@@ -67,7 +69,7 @@ test('in a small grid only jobs that last get a record, and the others when it h
   ]
   const host = { self: 'self', directory, runtime: { nowMs: 0, wallMs: 60_000 } }
   const grid = { isSmallGrid: true }
-  const records = new JobRecords(host as never, { views: () => views, tenures: [] } as never, grid)
+  const records = new DirectoryPublisher(host as never, { views: () => views, leaderships: [] } as never, grid)
   onTestFinished(() => records.stop())
   await records.refresh()
   expect(published).toEqual(['lasting'])

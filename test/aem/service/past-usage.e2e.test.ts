@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { recordToJson } from '../../../aem/accounting/json.ts'
 import type { UsageRecord } from '../../../aem/protocol/index.ts'
-import { PastUsage, type Kept } from '../../../aem/service/usage-sync.ts'
+import { UsageSync, type Kept } from '../../../aem/service/usage-sync.ts'
 import { openDatabase, UsageLedger } from '../../../aem/store/index.ts'
 import { ADA, JOB, NODE, usageRecordOf } from '../accounting/records.ts'
 import { quiet, temporaryDirectory } from '../execution/fixture.ts'
@@ -37,7 +37,7 @@ test('who comes to keep the jobs of a node fetches what was used before, from al
   }
   const runtime = { nowMs: 0, wallMs: 30 * 86_400_000 }
   const kept: Kept[] = [{ home: NODE, holders: ['home', 'other', 'self'] }]
-  const past = new PastUsage({
+  const past = new UsageSync({
     self: 'self',
     ledger,
     controllers: { ask },
@@ -69,7 +69,7 @@ test('it does so at once, before new records have come that it would fetch too; 
   onTestFinished(() => void vi.useRealTimers())
   const runtime = { nowMs: 0, wallMs: 0 }
   const kept: Kept[] = []
-  const past = new PastUsage({
+  const past = new UsageSync({
     self: 'self',
     ledger: await UsageLedger.open(database),
     controllers: { ask: () => Promise.reject(new Error('nobody is there')) },

@@ -20,13 +20,13 @@ for (const tool of tools) if (!found.includes(tool)) console.warn(`skipped: no $
 /** A job on a grid of two that counts in its memory, until it gets USR1. */
 async function counting(tool: string, before = '') {
   const grid = new Grid()
-  const [home, other] = [terminalAt(await grid.add(0)), terminalAt(await grid.add(1))]
+  const [origin, other] = [terminalAt(await grid.add(0)), terminalAt(await grid.add(1))]
   const directory = temporaryDirectory()
   const file = join(directory, 'job.json')
   const run = `${before} trap 'exit 3' USR1; n=0; while [ $n -lt 2000 ]; do n=$((n + 1)); echo $n >>steps; echo $n; sleep 0.05; done`
   writeFileSync(file, JSON.stringify({ run, checkpoint: { with: tool }, stage: { out: ['steps'] } }))
-  await submit(home.context, file)
-  const id = home.lines[0]!
+  await submit(origin.context, file)
+  const id = origin.lines[0]!
   const steps = async (): Promise<number[]> => {
     await get(other.context, id, ['steps'], { to: directory, force: true })
     return readFileSync(join(directory, 'steps'), 'utf8').trim().split('\n').map(Number)

@@ -4,11 +4,11 @@ import { formOf } from '../../../aem/service/http/submitted-form.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { peerIds } from '../../overlay/descriptor/hand-env.ts'
 
-const [home, other] = peerIds(2) as [PeerId, PeerId]
+const [origin, other] = peerIds(2) as [PeerId, PeerId]
 
 function submission(): Request {
   const statement = { action: 'job.submit', body: {}, atMs: 1, nonce: new Uint8Array(16) }
-  const signed = { statement, signer: home, certificate: new Uint8Array(), signature: new Uint8Array(64) }
+  const signed = { statement, signer: origin, certificate: new Uint8Array(), signature: new Uint8Array(64) }
   return new Request('http://roost/aem/jobs', { method: 'POST', body: formOf({ statement: signed, files: new Map() }) })
 }
 
@@ -18,7 +18,7 @@ test('a job outlasts that the board of its node changes hands while it is submit
     new RoostError('CONNECTION_LOST', 'no answer', { certain: false }),
     Response.json({ id: 'job' }),
   ]
-  const boards = { ownHolder: async () => other, copiesOf: () => 3, copiesWanted: 3 }
+  const logGroups = { ownLeader: async () => other, copiesOf: () => 3, copiesWanted: 3 }
   const controllers = {
     ask: async () => {
       const answer = answers.shift()!
@@ -26,7 +26,7 @@ test('a job outlasts that the board of its node changes hands while it is submit
       return answer
     },
   }
-  const jobs = new SubmitApi({ self: home, boards, controllers } as never)
+  const jobs = new SubmitApi({ self: origin, logGroups, controllers } as never)
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
   expect(await jobs.submit(submission(), asking as never)).toMatchObject({ id: 'job', copies: 3 })
   answers.push(new RoostError('DENIED', 'not you'))
@@ -34,8 +34,8 @@ test('a job outlasts that the board of its node changes hands while it is submit
 })
 
 test('who does not hold a board any more sends its home to somebody else', async () => {
-  const boards = { holdersOf: () => [home, other] }
-  const jobs = new SubmitApi({ self: other, boards, service: { tenures: [] } } as never)
-  const asking = { caller: { via: 'peer', peer: home }, signal: new AbortController().signal }
+  const logGroups = { replicasOf: () => [origin, other] }
+  const jobs = new SubmitApi({ self: other, logGroups, agent: { leaderships: [] } } as never)
+  const asking = { caller: { via: 'peer', peer: origin }, signal: new AbortController().signal }
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })

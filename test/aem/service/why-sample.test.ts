@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import type { Asking } from '../../../aem/service/api/context.ts'
-import { WHY_NODES_MAX, WhyNot, type WhyDependencies } from '../../../aem/service/api/why.ts'
+import type { ApiRequest } from '../../../aem/service/api/context.ts'
+import { WHY_NODES_MAX, JobExplainer, type WhyDependencies } from '../../../aem/service/api/why.ts'
 import type { Candidate, NodeInfo, NodeState, Query } from '../../../overlay/contract/index.ts'
 import { seededRng } from '../../../overlay/index.ts'
 
-const HERE: Asking = { caller: { via: 'socket' }, signal: AbortSignal.timeout(60_000) }
+const HERE: ApiRequest = { caller: { via: 'socket' }, signal: AbortSignal.timeout(60_000) }
 const candidate = (id: string, cores: number): Candidate => ({ id, name: id, attributes: { Cores: cores }, rank: 0 })
 const known = (id: string, state: NodeState): NodeInfo => ({
   id,
@@ -20,7 +20,7 @@ const known = (id: string, state: NodeState): NodeInfo => ({
 function whyAt(
   find: (query: Query) => Promise<{ candidates: Candidate[]; silent?: string[]; complete: boolean }>,
   list: NodeInfo[] = [],
-): WhyNot {
+): JobExplainer {
   const nodes = {
     list: () => list,
     get: () => undefined,
@@ -31,8 +31,8 @@ function whyAt(
     },
   }
   const runtime = { nowMs: 0, wallMs: 0, rng: seededRng(1) }
-  const service = { avoided: new Map() }
-  return new WhyNot({ self: 'self', nodes, service, runtime } as unknown as WhyDependencies)
+  const agent = { avoided: new Map() }
+  return new JobExplainer({ self: 'self', nodes, agent, runtime } as unknown as WhyDependencies)
 }
 
 describe('in a grid with more nodes than are asked', () => {

@@ -163,9 +163,9 @@ describe('of a file', () => {
     for (const node of nodes) node.attributes = { ...node.attributes, FreeCores: 0 }
     const { headline, nodes: told } = await asked(owner, jobFile('run: date\ncores: 2'))
     expect(headline).toMatch(/3 are busy and there is room in \d+ min at the latest$/)
-    for (const { reason, roomAtMs } of told) {
+    for (const { reason, roomAtMs: availableAtMs } of told) {
       expect(reason).toMatch(/^2 cores wanted, 0 free; room in \d+ min at the latest$/)
-      expect(roomAtMs).toBeGreaterThan(Date.now())
+      expect(availableAtMs).toBeGreaterThan(Date.now())
     }
   })
 

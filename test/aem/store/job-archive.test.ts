@@ -18,7 +18,7 @@ async function open({ path = join(temporaryDirectory(), 'database'), bytesMax = 
     ageMaxMs: 1_000,
     bytesMax,
     wallMs: () => wallMs,
-    onTrouble: (error: unknown) => troubles.push(error),
+    onError: (error: unknown) => troubles.push(error),
   }
   const archive = new DiskArchive(database, options)
   const close = async (): Promise<void> => archive.close().then(() => database.close())

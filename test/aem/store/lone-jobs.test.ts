@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { LoneJobs, type JobEvent } from '../../../aem/protocol/index.ts'
-import { openBoardMark, openDatabase, openJobLogs } from '../../../aem/store/index.ts'
+import { LocalJobStore, type JobEvent } from '../../../aem/protocol/index.ts'
+import { openReplicationMarker, openDatabase, openJobLogs } from '../../../aem/store/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
 const event = (number: number): JobEvent => ({ type: 'queued', reason: 'no room', number, atMs: 1 })
@@ -9,7 +9,7 @@ const event = (number: number): JobEvent => ({ type: 'queued', reason: 'no room'
 test('what a board has taken over is written no more, in this life and the next; what was being written is there', async () => {
   const path = join(temporaryDirectory(), 'database')
   const database = await openDatabase(path)
-  const jobs = new LoneJobs(openJobLogs(database), await openBoardMark(database))
+  const jobs = new LocalJobStore(openJobLogs(database), await openReplicationMarker(database))
   expect(jobs.isClosed).toBe(false)
   let isWritten = false
   const writing = jobs.append('job', [event(1)]).then(() => (isWritten = true))
@@ -21,7 +21,7 @@ test('what a board has taken over is written no more, in this life and the next;
   await database.close()
 
   const again = await openDatabase(path)
-  const later = new LoneJobs(openJobLogs(again), await openBoardMark(again))
+  const later = new LocalJobStore(openJobLogs(again), await openReplicationMarker(again))
   expect(later.isClosed).toBe(true)
   expect(await later.read('job', 1)).toEqual([event(1)])
   await again.close()

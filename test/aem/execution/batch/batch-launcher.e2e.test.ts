@@ -56,7 +56,7 @@ test.each([false, true])('a shelved unit has its output until it is forgotten (r
   await runInBatch(first, order)
   const { launcher } = isRestarted ? await startBatchLauncher('pbs', { root: first.root }) : first
   if (isRestarted) expect(await launcher.recover(() => true)).toEqual([])
-  else launcher.shelve(order.unitId)
+  else launcher.unload(order.unitId)
   const stdout = launcher.directoryOf(order.unitId).stream('stdout')
   expect(readFileSync(stdout, 'utf8')).toBe('kept\n')
   expect(launcher.orderOf(order.unitId)).toMatchObject({ owner: order.owner })

@@ -5,19 +5,21 @@ import { JobGrid } from '../job-grid.ts'
 test('a usage record counts where its node has signed it, and whoever else tells it is not believed', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 3, cores: 4 })
   await grid.sim.run(100)
-  const [home, node, liar] = grid.ids as [string, string, string]
-  const id = grid.submit(home, { run: 'exit 0 after 60', nodes: 3 })
+  const [origin, node, liar] = grid.ids as [string, string, string]
+  const id = grid.submit(origin, { run: 'exit 0 after 60', nodes: 3 })
   await grid.sim.run(60_000)
-  const ledger = grid.machines.get(home)!.ledger
+  const ledger = grid.machines.get(origin)!.ledger
   expect([...ledger.keys()].toSorted()).toEqual([`${id}.1.0`, `${id}.1.1`, `${id}.1.2`])
   const record = [...ledger.values()].find((one) => one.node === node)!
   const told = { ...record, unitId: `${id}.2.0`, usage: { userMs: 3_600_000 } }
   const tell = (from: string, of: UsageRecord) =>
-    grid.services.get(home)!.answer(from, { type: 'unit-report', unitId: of.unitId, home, events: [], record: of })
+    grid.services
+      .get(origin)!
+      .answer(from, { type: 'unit-report', unitId: of.unitId, home: origin, events: [], record: of })
   // In another's name, with another's signature, and in its own for a job of another user than it says.
   await tell(liar, record)
   await tell(node, told)
   await tell(liar, { ...told, node: liar, owner: liar })
   expect(ledger.size).toBe(3)
-  expect(grid.troubles.filter((trouble) => trouble.includes('not true'))).toHaveLength(3)
+  expect(grid.errors.filter((onError) => onError.includes('not true'))).toHaveLength(3)
 })

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { JobView, Size } from '../../../../aem/protocol/index.ts'
 import { ownUnits } from '../../../../aem/protocol/model/size.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
-import { stormyGrid, weather } from '../faults.ts'
+import { faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
 
 interface RunningJob {
@@ -23,14 +23,14 @@ async function runningJob(options: {
   const { run = 'exit 0 in 60000', ...rest } = options
   const grid = new JobGrid({ cores: 1, ...rest })
   await grid.sim.run(100)
-  const home = grid.ids[0]!
-  const id = grid.submit(home, { run, nodes: 2 }, { watched: true })
+  const origin = grid.ids[0]!
+  const id = grid.submit(origin, { run, nodes: 2 }, { watched: true })
   await reached(grid, () => states(grid, id) === 'running running')
   const resize = (size: Record<string, unknown>): Promise<JobView> => {
     const statement = grid.statement('job.resize', { jobId: id, ...size } as never)
-    return grid.sim.converse(() => grid.services.get(home)!.perform('resize', id, statement), 20_000)
+    return grid.sim.converse(() => grid.services.get(origin)!.perform('resize', id, statement), 20_000)
   }
-  return { grid, home, id, resize }
+  return { grid, home: origin, id, resize }
 }
 
 async function reached(grid: JobGrid, isSo: () => boolean, withinMs = 60_000): Promise<void> {
@@ -57,28 +57,28 @@ test('more units join a job that runs, get the next indexes, and all hear of eac
   expect(new Set(units.map(({ node }) => node)).size).toBe(4)
   const processes = units.map(({ node, unitId }) => grid.machines.get(node!)!.processes.get(unitId!)!)
   expect(processes.map(({ order }) => order.index)).toEqual([0, 1, 2, 3])
-  for (const { lineup } of processes) expect(lineup?.peers).toEqual(units.map(({ node }) => node))
+  for (const { lineup: peerList } of processes) expect(peerList?.peers).toEqual(units.map(({ node }) => node))
   await reached(grid, () => grid.view(id)?.state === 'done', 120_000)
 })
 
 test('units that are given back end, their room is free, and the job is judged by the others', async () => {
-  const { grid, home, id, resize } = await runningJob({ seed: 2, machineCount: 3 })
+  const { grid, home: origin, id, resize } = await runningJob({ seed: 2, machineCount: 3 })
   const [, { node }] = grid.view(id)!.units as [unknown, { node: string }]
   await resize({ change: -1 })
   await reached(grid, () => grid.view(id)!.units[1]!.state === 'exited', 10_000)
   await grid.sim.run(100)
   expect(grid.services.get(node)!.attributes()['FreeCores']).toBe(1)
   expect(states(grid, id)).toBe('running')
-  const other = grid.submit(home, { run: 'exit 0 in 1000', nodes: 2 })
+  const other = grid.submit(origin, { run: 'exit 0 in 1000', nodes: 2 })
   await reached(grid, () => grid.view(other)?.state === 'done', 20_000)
   await reached(grid, () => grid.view(id)?.state === 'done', 120_000)
   expect(grid.view(id)).toMatchObject({ exitCode: 0, retried: { nodeLoss: 0, exit: 0 } })
 })
 
 test('a unit that is given back is not waited for where the machine that speaks for its cluster is gone', async () => {
-  const { grid, home, id, resize } = await runningJob({ seed: 2, machineCount: 3, clusters: true })
+  const { grid, home: origin, id, resize } = await runningJob({ seed: 2, machineCount: 3, clusters: true })
   const { node } = grid.view(id)!.units[1]!
-  expect(node).not.toBe(home)
+  expect(node).not.toBe(origin)
   grid.crash(node!)
   await grid.sim.run(1_000)
   await resize({ units: [1] })
@@ -86,8 +86,8 @@ test('a unit that is given back is not waited for where the machine that speaks 
 })
 
 test('what is not to be had is waited for, and says why; a smaller size takes it back', async () => {
-  const { grid, home, id, resize } = await runningJob({ seed: 3, machineCount: 3 })
-  const other = grid.submit(home, { run: 'exit 0 in 20000' })
+  const { grid, home: origin, id, resize } = await runningJob({ seed: 3, machineCount: 3 })
+  const other = grid.submit(origin, { run: 'exit 0 in 20000' })
   await reached(grid, () => grid.view(other)?.state === 'running')
   await resize({ count: 3 })
   await grid.sim.run(5_000)
@@ -104,12 +104,12 @@ test('what is not to be had is waited for, and says why; a smaller size takes it
 })
 
 test('a job that begins anew has as many units as it had', async () => {
-  const { grid, home, id, resize } = await runningJob({ seed: 4, machineCount: 5 })
+  const { grid, home: origin, id, resize } = await runningJob({ seed: 4, machineCount: 5 })
   await resize({ change: 2 })
   await reached(grid, () => states(grid, id) === 'running running running running')
   await resize({ units: [1] })
   await reached(grid, () => grid.view(id)!.units[1]!.state === 'exited', 10_000)
-  const victim = grid.view(id)!.units.find(({ node, isGivenBack }) => node !== home && !isGivenBack)!.node!
+  const victim = grid.view(id)!.units.find(({ node, isGivenBack }) => node !== origin && !isGivenBack)!.node!
   grid.powerLoss(victim)
   await reached(
     grid,
@@ -120,8 +120,8 @@ test('a job that begins anew has as many units as it had', async () => {
 })
 
 test('the same wish is heard once, and a size that makes no sense is refused', async () => {
-  const { grid, home, id, resize } = await runningJob({ seed: 5, machineCount: 4 })
-  const service = grid.services.get(home)!
+  const { grid, home: origin, id, resize } = await runningJob({ seed: 5, machineCount: 4 })
+  const service = grid.services.get(origin)!
   const ask = (jobId: string, body: object, signer?: string): Promise<JobView> =>
     grid.sim.converse(
       () => service.perform('resize', jobId, grid.statement('job.resize', { jobId, ...body }, signer)),
@@ -136,8 +136,8 @@ test('the same wish is heard once, and a size that makes no sense is refused', a
     await expect(resize(size), JSON.stringify(size)).rejects.toMatchObject({ code: 'CONFLICT' })
   await expect(resize({ change: 1, count: 2 })).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
   await expect(ask(id, { count: 1 }, 'somebody')).rejects.toMatchObject({ code: 'DENIED' })
-  const waiting = grid.submit(home, { run: 'exit 0 in 1000', nodes: 4 })
-  const array = grid.submit(home, { run: 'exit 0 in 1000', array: '1-2' })
+  const waiting = grid.submit(origin, { run: 'exit 0 in 1000', nodes: 4 })
+  const array = grid.submit(origin, { run: 'exit 0 in 1000', array: '1-2' })
   await grid.sim.run(5_000)
   await expect(ask(waiting, { count: 3 })).rejects.toThrow('does not run: it is queued')
   await expect(ask(array, { count: 3 })).rejects.toThrow('elements of an array')
@@ -162,17 +162,17 @@ test('a program gives back its own unit, and asks for another', async () => {
 test('a controller is killed once, at every moment of a resize: what is asked again counts once, and is done', async () => {
   let moment = 0
   for (let isOver = false; !isOver; moment++) {
-    const { grid, home, id } = await runningJob({ seed: 7, machineCount: 4 })
+    const { grid, home: origin, id } = await runningJob({ seed: 7, machineCount: 4 })
     for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 10 })
     const statement = grid.statement('job.resize', { jobId: id, change: 1 })
-    const ask = async (): Promise<unknown> => grid.services.get(home)?.perform('resize', id, statement)
+    const ask = async (): Promise<unknown> => grid.services.get(origin)?.perform('resize', id, statement)
     grid.sim.act(0, () => void ask().catch(() => undefined))
     const before = grid.sim.counts.events
     await grid.sim.until(() => grid.sim.counts.events === before + moment, 5_000)
     isOver = states(grid, id) === 'running running running'
-    grid.crash(home)
+    grid.crash(origin)
     await grid.sim.run(500)
-    grid.restart(home)
+    grid.restart(origin)
     await reached(grid, () => grid.view(id) !== undefined)
     await grid.sim.converse(ask, 20_000)
     await reached(grid, () => states(grid, id) === 'running running running', 30_000)
@@ -185,14 +185,14 @@ test('a controller is killed once, at every moment of a resize: what is asked ag
 })
 
 const KINDS = [
-  ['on the disk of one node', { boards: false }],
-  ['on boards of three nodes', { boards: true }],
+  ['on the disk of one node', { isReplicated: false }],
+  ['on boards of three nodes', { isReplicated: true }],
 ] as const
 
 describe.each(KINDS)('jobs %s that change their size, by owner and programs, in all weather', (_where, options) => {
   const happened = new Set<string>()
   test.each(Array.from({ length: 24 }, (_, index) => 2_000 + index))('seed %i keeps every promise', async (seed) => {
-    const grid = await turmoil(seed, options)
+    const grid = await faultRun(seed, options)
     for (const id of grid.acknowledged.keys()) for (const { type } of grid.logOf(id)!) happened.add(type)
   })
 
@@ -208,13 +208,13 @@ test.each([
 ])('%s: that is noticed with %o', async (promise, bugs) => {
   let broken = ''
   for (let seed = 1; seed <= 20 && !broken.includes(promise); seed++)
-    await turmoil(seed, { bugs }).catch((thrown: Error) => (broken = thrown.message))
+    await faultRun(seed, { bugs }).catch((thrown: Error) => (broken = thrown.message))
   expect(broken).toContain(promise)
 })
 
 /** A minute of faults over five machines and jobs that are resized again and again, then calm; rejects with the promise that was broken. */
-async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean }): Promise<JobGrid> {
-  const grid = stormyGrid(seed, options)
+async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean }): Promise<JobGrid> {
+  const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
   for (let job = 0; job < 8; job++) {
     const at = grid.ids[rng.below(grid.ids.length)]!
@@ -231,7 +231,7 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean })
         })
     })
   }
-  await weather(grid, seed)
+  await runFaults(grid, seed)
   return grid
 }
 

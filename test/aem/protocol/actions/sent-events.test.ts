@@ -4,11 +4,11 @@ import { JobGrid, USER } from '../job-grid.ts'
 test('what owner and programs send stands in the log once, in order, though messages come twice', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 3, cores: 4, duplicateShare: 0.5 })
   await grid.sim.run(100)
-  const [home] = grid.ids as [string]
-  const id = grid.submit(home, { run: 'exit 0 after 60000', nodes: 3 }, { watched: true })
+  const [origin] = grid.ids as [string]
+  const id = grid.submit(origin, { run: 'exit 0 after 60000', nodes: 3 }, { watched: true })
   await grid.sim.until(() => grid.view(id)?.state === 'running', 10_000)
   await grid.sim.run(1_000)
-  grid.sign('event', id, home, { name: 'go', data: 'north' })
+  grid.sign('event', id, origin, { name: 'go', data: 'north' })
   await grid.sim.run(1_000)
   for (const { index, node, unitId } of grid.view(id)!.units) {
     void grid.services.get(node!)!.sendFrom(unitId!, { name: 'ready', data: String(index) })
@@ -28,10 +28,10 @@ test('what owner and programs send stands in the log once, in order, though mess
 test('a program of an attempt that was given up, or of a job that has ended, is refused', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 1, cores: 1 })
   await grid.sim.run(100)
-  const [home] = grid.ids as [string]
-  const id = grid.submit(home, { run: 'exit 0 after 1000' })
+  const [origin] = grid.ids as [string]
+  const id = grid.submit(origin, { run: 'exit 0 after 1000' })
   await grid.sim.until(() => grid.view(id)?.state === 'done', 10_000)
-  const service = grid.services.get(home)!
+  const service = grid.services.get(origin)!
   const event = { name: 'late', data: '' }
   await expect(service.sendFrom(`${id}.1.0`, event)).rejects.toMatchObject({ code: 'CONFLICT' })
   await expect(service.sendFrom(`${id}.9.0`, event)).rejects.toMatchObject({ code: 'UNIT_NOT_FOUND' })

@@ -6,22 +6,22 @@ import { JobGrid } from '../job-grid.ts'
 async function runningGang(seed: number): Promise<{ grid: JobGrid; home: string; id: string; nodes: string[] }> {
   const grid = new JobGrid({ seed, machineCount: 3, cores: 4 })
   await grid.sim.run(100)
-  const home = grid.ids[0]!
-  const id = grid.submit(home, { run: 'exit 0 after 60000', nodes: 2 })
+  const origin = grid.ids[0]!
+  const id = grid.submit(origin, { run: 'exit 0 after 60000', nodes: 2 })
   expect(
     await grid.sim.until(() => grid.view(id)?.units.every(({ state }) => state === 'running') === true, 20_000),
   ).toBe(true)
-  return { grid, home, id, nodes: grid.view(id)!.units.map(({ node }) => node!) }
+  return { grid, home: origin, id, nodes: grid.view(id)!.units.map(({ node }) => node!) }
 }
 
 test('a suspended job stands still at all its nodes, whoever restarts, and ends after it goes on', async () => {
-  const { grid, home, id, nodes } = await runningGang(1)
+  const { grid, home: origin, id, nodes } = await runningGang(1)
   const standing = (): boolean[] =>
     nodes.map((node, index) => grid.machines.get(node)!.suspended.has(unitIdOf(id, grid.view(id)!.attempt, index)))
   // A node that is away is told when it is back.
-  const away = nodes.find((node) => node !== home)!
+  const away = nodes.find((node) => node !== origin)!
   grid.crash(away)
-  grid.sign('suspend', id, home, { reason: 'the night is for others' })
+  grid.sign('suspend', id, origin, { reason: 'the night is for others' })
   await grid.sim.run(2_000)
   grid.restart(away)
   expect(await grid.sim.until(() => standing().every(Boolean), 60_000)).toBe(true)
@@ -29,64 +29,64 @@ test('a suspended job stands still at all its nodes, whoever restarts, and ends 
   await grid.sim.run(200_000)
   expect(grid.view(id)?.state).toBe('suspended')
   // It is written down before anybody is told, and told again by the next life.
-  grid.sign('resume', id, home)
+  grid.sign('resume', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.suspension?.isOn === false, 20_000)).toBe(true)
-  grid.crash(home)
-  grid.restart(home)
+  grid.crash(origin)
+  grid.restart(origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 60_000)).toBe(true)
   expect(standing()).toEqual([false, false])
 })
 
 test('a suspended job can be cancelled', async () => {
-  const { grid, home, id } = await runningGang(2)
-  grid.sign('suspend', id, home)
+  const { grid, home: origin, id } = await runningGang(2)
+  grid.sign('suspend', id, origin)
   await grid.sim.run(5_000)
-  grid.sign('cancel', id, home)
+  grid.sign('cancel', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'cancelled', 20_000)).toBe(true)
   expect([...grid.machines.values()].flatMap(({ running }) => running)).toEqual([])
 })
 
 test('a suspended job whose node is lost begins anew, and runs', async () => {
-  const { grid, home, id, nodes } = await runningGang(5)
-  grid.sign('suspend', id, home)
+  const { grid, home: origin, id, nodes } = await runningGang(5)
+  grid.sign('suspend', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'suspended', 5_000)).toBe(true)
-  grid.crash(nodes.find((node) => node !== home)!)
+  grid.crash(nodes.find((node) => node !== origin)!)
   expect(await grid.sim.until(() => grid.view(id)?.attempt === 2, 300_000)).toBe(true)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 300_000)).toBe(true)
 })
 
 test('a signal reaches the units that are meant, each once, however often it is asked for', async () => {
-  const { grid, home, id, nodes } = await runningGang(3)
+  const { grid, home: origin, id, nodes } = await runningGang(3)
   const heard = (): number[] => nodes.map((node) => grid.machines.get(node)!.signals.length)
   const statement = grid.statement('job.signal', { jobId: id, signal: 'USR1' })
   for (let times = 0; times < 3; times++)
-    await grid.sim.converse(() => grid.services.get(home)!.perform('signal', id, statement), 20_000)
+    await grid.sim.converse(() => grid.services.get(origin)!.perform('signal', id, statement), 20_000)
   expect(heard()).toEqual([1, 1])
-  grid.sign('signal', id, home, { signal: 'USR2', units: [1] })
+  grid.sign('signal', id, origin, { signal: 'USR2', units: [1] })
   await grid.sim.run(5_000)
   expect(heard()).toEqual([1, 2])
   const unknown = grid.statement('job.signal', { jobId: id, signal: 'NONE' })
-  const sent = grid.sim.converse(() => grid.services.get(home)!.perform('signal', id, unknown), 20_000)
+  const sent = grid.sim.converse(() => grid.services.get(origin)!.perform('signal', id, unknown), 20_000)
   await expect(sent).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
   const toNobody = grid.statement('job.signal', { jobId: id, signal: 'USR1', units: [99] })
-  const unheard = grid.sim.converse(() => grid.services.get(home)!.perform('signal', id, toNobody), 20_000)
+  const unheard = grid.sim.converse(() => grid.services.get(origin)!.perform('signal', id, toNobody), 20_000)
   await expect(unheard).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
 test('of an array the elements that run stand still, and it says so', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 3, cores: 4 })
   await grid.sim.run(100)
-  const home = grid.ids[0]!
-  const id = grid.submit(home, { run: 'exit 0 after 30000', array: '1-5' })
+  const origin = grid.ids[0]!
+  const id = grid.submit(origin, { run: 'exit 0 after 30000', array: '1-5' })
   const states = (): Record<string, string> =>
     Object.fromEntries(groupsOf(grid.view(id)!.array!).map(({ state, indexes }) => [state, indexes]))
   expect(await grid.sim.until(() => grid.view(id) !== undefined && states()['running'] === '1-5', 20_000)).toBe(true)
-  grid.sign('suspend', `${id}_2`, home)
+  grid.sign('suspend', `${id}_2`, origin)
   await grid.sim.run(5_000)
   expect(states()).toEqual({ running: '1,3-5', suspended: '2' })
-  grid.sign('suspend', id, home)
+  grid.sign('suspend', id, origin)
   await grid.sim.run(90_000)
   expect(states()).toEqual({ suspended: '1-5' })
-  grid.sign('resume', id, home)
+  grid.sign('resume', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 60_000)).toBe(true)
 })

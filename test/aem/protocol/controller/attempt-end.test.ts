@@ -1,25 +1,25 @@
 import { expect, test } from 'vitest'
-import { viewOf, type JobEvent, type JobHappening } from '../../../../aem/protocol/index.ts'
+import { viewOf, type JobEvent, type JobEventPayload } from '../../../../aem/protocol/index.ts'
 import { afterUnits } from '../../../../aem/protocol/controller/attempt-end.ts'
 
 const NODE = '12D3KooWJ2sZ9LSRm3Hnknode11111111111111111111111111'
 const of = (unit: number, attempt = 1) => ({ unit, node: NODE, attempt })
-const lost: JobHappening = { type: 'unit-lost', ...of(0), reason: 'away' }
-const exited = (unit: number, code: number, attempt = 1): JobHappening => ({
+const lost: JobEventPayload = { type: 'unit-lost', ...of(0), reason: 'away' }
+const exited = (unit: number, code: number, attempt = 1): JobEventPayload => ({
   type: 'unit-exited',
   ...of(unit, attempt),
   exit: { kind: 'exited', code },
 })
 
 /** What follows in the log of a job of two units, both of which are placed. */
-function next(retry: object, happenings: readonly JobHappening[], leaseMs: number | undefined = 45_000) {
+function next(retry: object, payloads: readonly JobEventPayload[], leaseMs: number | undefined = 45_000) {
   const body = { controller: NODE, description: { run: 'true', nodes: 2, retry }, inputs: [] } as never
-  const placed: readonly JobHappening[] = [
+  const placed: readonly JobEventPayload[] = [
     { type: 'submitted', jobId: '0123456789abcdefghjkmnpqrs', owner: NODE, controller: NODE, body, statement: 1 },
     { type: 'matched', attempt: 1, nodes: [NODE, NODE] },
     { type: 'placed', attempt: 1, ...(leaseMs && { leaseMs }) },
   ]
-  const events = [...placed, ...happenings].map((event, index): JobEvent => ({ ...event, number: index + 1, atMs: 1 }))
+  const events = [...placed, ...payloads].map((event, index): JobEvent => ({ ...event, number: index + 1, atMs: 1 }))
   return afterUnits(viewOf(events)!)
 }
 
@@ -40,7 +40,7 @@ test('what nobody is sure of is not started again', () => {
 test('a failure is retried where the job says so, as often as it says', () => {
   expect(next({}, [exited(1, 3)])).toBe(undefined)
   expect(next({ exit: 1 }, [exited(1, 3)])).toEqual(EXIT)
-  const again: readonly JobHappening[] = [
+  const again: readonly JobEventPayload[] = [
     exited(1, 3),
     EXIT,
     exited(0, 0),

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { JobId } from '../../../../aem/protocol/index.ts'
 import type { Process } from '../../../../sim/jobs/index.ts'
-import { stormyGrid, weather } from '../faults.ts'
+import { faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
 
 /** Every start of a job's units, in order, and how much of its work each began with. */
@@ -18,10 +18,10 @@ async function running(
   // Its owner says everything once.
   for (const machine of grid.machines.values()) machine.diskFaultShare = 0
   await grid.sim.run(100)
-  const home = grid.ids[0]!
-  const id = grid.submit(home, { checkpoint: true, cores: 2, ...description })
+  const origin = grid.ids[0]!
+  const id = grid.submit(origin, { checkpoint: true, cores: 2, ...description })
   await until(grid, () => grid.view(id)?.units.every(({ state }) => state === 'running') === true)
-  return { grid, home, id }
+  return { grid, home: origin, id }
 }
 
 async function until(grid: JobGrid, isSo: () => boolean, withinMs = 300_000): Promise<void> {
@@ -39,11 +39,11 @@ test('a program that ends with 85 is started again where it was, until it ends o
 test('elements of an array are saved each by itself, and all that run where their array is', async () => {
   const grid = new JobGrid({ seed: 10, machineCount: 4, cores: 2 })
   await grid.sim.run(100)
-  const home = grid.ids[0]!
-  const id = grid.submit(home, { run: 'exit 0 in 20000 by 9000', array: '1-3', checkpoint: true })
+  const origin = grid.ids[0]!
+  const id = grid.submit(origin, { run: 'exit 0 in 20000 by 9000', array: '1-3', checkpoint: true })
   await until(grid, () => grid.view(id)?.state === 'running')
   await grid.sim.run(4_000)
-  grid.sign('checkpoint', id, home)
+  grid.sign('checkpoint', id, origin)
   await until(grid, () => grid.view(id)?.state === 'done')
   const begun = [1, 2, 3].map((element) => startsOf(grid, `${id}_${element}`).map(({ doneMs }) => doneMs))
   expect(begun).toEqual([1, 2, 3].map(() => [0, 9_000, 18_000]))
@@ -52,11 +52,11 @@ test('elements of an array are saved each by itself, and all that run where thei
 })
 
 test('of a gang in which only some end with 85 these have failed', async () => {
-  const { grid, home, id } = await running(2, { run: 'exit 0 in 20000 by 4000', nodes: 2 })
+  const { grid, home: origin, id } = await running(2, { run: 'exit 0 in 20000 by 4000', nodes: 2 })
   const { node } = grid.view(id)!.units[1]!
   // It ends as nobody told it to.
   const [process] = grid.machines.get(node!)!.started
-  grid.sign('signal', id, home, { signal: 'TERM', units: [1] })
+  grid.sign('signal', id, origin, { signal: 'TERM', units: [1] })
   await until(grid, () => process!.exit !== undefined)
   await until(grid, () => grid.view(id)?.state === 'failed')
   expect(grid.view(id)).toMatchObject({ exitCode: 85, attempt: 1 })
@@ -64,15 +64,15 @@ test('of a gang in which only some end with 85 these have failed', async () => {
 })
 
 test('a checkpoint leaves the job running, and a job whose node is lost begins with the last one', async () => {
-  const { grid, home, id } = await running(3, { run: 'exit 0 in 100000' })
+  const { grid, home: origin, id } = await running(3, { run: 'exit 0 in 100000' })
   await grid.sim.run(20_000)
-  grid.sign('checkpoint', id, home)
+  grid.sign('checkpoint', id, origin)
   await until(grid, () => grid.view(id)?.checkpoints?.kept.length === 1)
   expect(grid.view(id)).toMatchObject({ state: 'running', attempt: 1 })
   const { node } = grid.view(id)!.units[0]!
   await grid.sim.run(20_000)
-  if (node !== home) grid.powerLoss(node!)
-  else grid.sign('restart', id, home)
+  if (node !== origin) grid.powerLoss(node!)
+  else grid.sign('restart', id, origin)
   await until(grid, () => grid.view(id)?.state === 'done')
   const [, again] = startsOf(grid, id)
   expect(again!.doneMs).toBeGreaterThan(20_000)
@@ -87,11 +87,15 @@ test('it is saved by itself as often as it says', async () => {
 })
 
 test('its program is told before, and has its time or until it ends', async () => {
-  const { grid, home, id } = await running(5, {
+  const {
+    grid,
+    home: origin,
+    id,
+  } = await running(5, {
     run: 'exit 0 in 100000',
     checkpoint: { signal: 'USR1', within: '30s' },
   })
-  grid.sign('checkpoint', id, home)
+  grid.sign('checkpoint', id, origin)
   await grid.sim.run(29_000)
   const { node } = grid.view(id)!.units[0]!
   expect(grid.machines.get(node!)!.signals).toMatchObject([{ signal: 'USR1' }])
@@ -100,23 +104,23 @@ test('its program is told before, and has its time or until it ends', async () =
 })
 
 test('where one unit of a gang cannot be saved none is, and all run on', async () => {
-  const { grid, home, id } = await running(6, { run: 'exit 0 in 100000', nodes: 3 })
-  const away = grid.view(id)!.units.find(({ node }) => node !== home)!.node!
+  const { grid, home: origin, id } = await running(6, { run: 'exit 0 in 100000', nodes: 3 })
+  const away = grid.view(id)!.units.find(({ node }) => node !== origin)!.node!
   grid.pause(away, 90_000)
   grid.machines.get(away)!.work.kept.clear()
-  grid.sign('checkpoint', id, home)
+  grid.sign('checkpoint', id, origin)
   await grid.sim.run(5_000)
   expect(grid.view(id)!.checkpoints).toMatchObject({ kept: [], making: { reason: 'its owner wants one' } })
   expect(grid.view(id)!.state).toBe('running')
 })
 
 test('a job moves where it is to, else to where it was not, and a node that is to be empty has it leave', async () => {
-  const { grid, home, id } = await running(7, { run: 'exit 0 in 200000' })
+  const { grid, home: origin, id } = await running(7, { run: 'exit 0 in 200000' })
   const at = (): string => grid.view(id)!.units[0]!.node!
   const been = [at()]
-  for (const wish of ['migrate', 'drain']) {
+  for (const action of ['migrate', 'drain']) {
     const before = at()
-    if (wish === 'migrate') grid.sign('migrate', id, home)
+    if (action === 'migrate') grid.sign('migrate', id, origin)
     else grid.drain(before, { movesOut: true })
     await until(grid, () => grid.view(id)!.state === 'running' && at() !== before)
     been.push(at())
@@ -129,11 +133,11 @@ test('a job moves where it is to, else to where it was not, and a node that is t
 })
 
 test('an owner has it begin anew with an earlier one', async () => {
-  const { grid, home, id } = await running(8, { run: 'exit 0 in 200000', checkpoint: { every: '10s' } })
+  const { grid, home: origin, id } = await running(8, { run: 'exit 0 in 200000', checkpoint: { every: '10s' } })
   await until(grid, () => grid.view(id)?.checkpoints?.kept.length === 3)
   const restart = (checkpoint: number): Promise<unknown> =>
     grid.sim.converse(
-      () => grid.services.get(home)!.perform('restart', id, grid.statement('job.restart', { jobId: id, checkpoint })),
+      () => grid.services.get(origin)!.perform('restart', id, grid.statement('job.restart', { jobId: id, checkpoint })),
       20_000,
     )
   await expect(restart(7)).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('1, 2, 3') })
@@ -144,24 +148,24 @@ test('an owner has it begin anew with an earlier one', async () => {
 })
 
 test('a job that did not say that it can go on from a checkpoint has none', async () => {
-  const { grid, home, id } = await running(9, { run: 'exit 85 in 60000', checkpoint: false })
-  const wish = grid.sim.converse(
-    () => grid.services.get(home)!.perform('checkpoint', id, grid.statement('job.checkpoint', { jobId: id })),
+  const { grid, home: origin, id } = await running(9, { run: 'exit 85 in 60000', checkpoint: false })
+  const action = grid.sim.converse(
+    () => grid.services.get(origin)!.perform('checkpoint', id, grid.statement('job.checkpoint', { jobId: id })),
     20_000,
   )
-  await expect(wish).rejects.toMatchObject({ code: 'CONFLICT' })
+  await expect(action).rejects.toMatchObject({ code: 'CONFLICT' })
   await until(grid, () => grid.view(id)?.state === 'failed')
   expect(grid.view(id)?.exitCode).toBe(85)
 })
 
 describe.each([
-  ['on the disk of one node', { boards: false }],
-  ['on boards of three nodes', { boards: true }],
+  ['on the disk of one node', { isReplicated: false }],
+  ['on boards of three nodes', { isReplicated: true }],
 ])('jobs %s whose nodes and controllers die at random moments', (_where, options) => {
   test.each(Array.from({ length: 6 }, (_, index) => 2_000 + index))(
     'seed %i does nothing twice at once, and nothing again that was saved',
     async (seed) => {
-      const grid = await turmoil(seed, options)
+      const grid = await faultRun(seed, options)
       const saved = [...grid.acknowledged.keys()].filter((id) => grid.view(id)?.checkpoints?.kept.length)
       expect(saved.length).toBeGreaterThan(0)
     },
@@ -169,13 +173,13 @@ describe.each([
 })
 
 test('that notices nodes that drop what they were to keep', async () => {
-  const broken = turmoil(2_000, { bugs: { forgetfulSavers: true } })
+  const broken = faultRun(2_000, { bugs: { forgetfulSavers: true } })
   await expect(broken).rejects.toThrow('what was saved of a job is not done again')
 })
 
 /** A minute of faults over jobs that save themselves, are saved, and are moved. */
-async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
-  const grid = stormyGrid(seed, options)
+async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
+  const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
   for (let job = 0; job < 8; job++) {
     const at = grid.ids[rng.below(grid.ids.length)]!
@@ -189,10 +193,10 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } 
         retry: { 'node-loss': 100 },
       }
       const jobId = grid.submit(at, description)
-      for (const wish of ['checkpoint', 'migrate', 'restart'] as const)
-        if (rng.below(2) === 0) grid.sim.act(rng.below(40_000), () => grid.sign(wish, jobId, at))
+      for (const action of ['checkpoint', 'migrate', 'restart'] as const)
+        if (rng.below(2) === 0) grid.sim.act(rng.below(40_000), () => grid.sign(action, jobId, at))
     })
   }
-  await weather(grid, seed)
+  await runFaults(grid, seed)
   return grid
 }

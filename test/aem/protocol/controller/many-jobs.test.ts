@@ -2,15 +2,15 @@ import { describe, expect, test } from 'vitest'
 import { elementIdOf, groupsOf, isFinal, type JobId } from '../../../../aem/protocol/index.ts'
 import { encode } from '../../../../node/codec/index.ts'
 import type { Plain } from '../../../../overlay/index.ts'
-import { stormyGrid, weather } from '../faults.ts'
+import { faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
 
 describe.each([
-  ['on the disk of one node', { boards: false, seeds: [1, 2, 3] }],
-  ['on boards of three nodes', { boards: true, seeds: [1, 2] }],
+  ['on the disk of one node', { isReplicated: false, seeds: [1, 2, 3] }],
+  ['on boards of three nodes', { isReplicated: true, seeds: [1, 2] }],
 ])('arrays and chains of jobs %s, under faults of every kind', (_where, { seeds, ...options }) => {
   test.each(seeds)('seed %i: each runs once at most, in its turn, and ends', async (seed) => {
-    const grid = await turmoil(seed, options)
+    const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 })
@@ -18,12 +18,12 @@ describe.each([
 test('no element is released alone: that would release them all', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 2, cores: 4 })
   await grid.sim.run(100)
-  const home = grid.ids[0]!
-  const array = grid.submit(home, { run: 'exit 0 in 3000', array: '1-9%1' })
+  const origin = grid.ids[0]!
+  const array = grid.submit(origin, { run: 'exit 0 in 3000', array: '1-9%1' })
   await grid.sim.run(1_000)
   const element = elementIdOf(array, 1)
   const statement = grid.statement('job.release', { jobId: element })
-  const released = grid.sim.converse(() => grid.services.get(home)!.perform('release', element, statement), 20_000)
+  const released = grid.sim.converse(() => grid.services.get(origin)!.perform('release', element, statement), 20_000)
   await expect(released).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
@@ -109,7 +109,7 @@ describe('each promise notices the mistake that breaks it', () => {
   ])('%s: %o', async (promise, bugs) => {
     let broken = ''
     for (let seed = 1; seed <= 20 && !broken.includes(promise); seed++)
-      broken = await turmoil(seed, { bugs }).then(
+      broken = await faultRun(seed, { bugs }).then(
         () => '',
         (thrown: Error) => thrown.message,
       )
@@ -118,8 +118,8 @@ describe('each promise notices the mistake that breaks it', () => {
 })
 
 /** A minute of faults over five machines that run chains of jobs and arrays, then calm; rejects with the promise that was broken. */
-async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
-  const grid = stormyGrid(seed, options)
+async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
+  const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
   const submitted: JobId[] = []
   for (let job = 0; job < 9; job++) {
@@ -152,6 +152,6 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } 
       if (rng.below(2) === 0) grid.sim.act(rng.below(15_000), () => grid.cancel(elementIdOf(jobId, 20), at))
     })
   }
-  await weather(grid, seed)
+  await runFaults(grid, seed)
   return grid
 }

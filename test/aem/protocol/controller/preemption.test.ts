@@ -3,7 +3,7 @@ import type { JobId, JobView } from '../../../../aem/protocol/index.ts'
 import { KILL_AFTER_MS, LEASE_MS, QUEUE_LOOK_MS } from '../../../../aem/protocol/base/timing.ts'
 import type { Plain } from '../../../../overlay/index.ts'
 import { ALWAYS, type Process } from '../../../../sim/jobs/index.ts'
-import { refuseBroken, stormyGrid, weather } from '../faults.ts'
+import { assertInvariants, faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type GridOptions } from '../job-grid.ts'
 
 const LONG = 'exit 0 in 200000'
@@ -31,7 +31,7 @@ async function submit(grid: JobGrid, descriptions: readonly Plain[], at = grid.i
 /** How the jobs have ended, with every promise kept. */
 async function ends(grid: JobGrid, ids: readonly JobId[]): Promise<JobView[]> {
   await grid.sim.run(900_000)
-  refuseBroken(grid, 1)
+  assertInvariants(grid, 1)
   return ids.map((id) => grid.view(id)!)
 }
 
@@ -180,13 +180,13 @@ describe('who makes room', () => {
   })
 })
 
-describe.each([false, true])('under all faults, with boards: %s', (boards) => {
+describe.each([false, true])('under all faults, with boards: %s', (isReplicated) => {
   const SEEDS_COUNT = Number(process.env['ROOST_SEEDS'] ?? 6)
 
   test('jobs are preempted, and every promise is kept', { timeout: SEEDS_COUNT * 20_000 }, async () => {
     let preemptedCount = 0
     for (let seed = 1; seed <= SEEDS_COUNT; seed++) {
-      const grid = stormyGrid(seed, { boards, preemptingCount: 4 })
+      const grid = faultyGrid(seed, { isReplicated, preemptingCount: 4 })
       const { rng } = grid.sim
       for (let job = 0; job < 14; job++)
         grid.sim.act(rng.below(25_000), () => {
@@ -199,7 +199,7 @@ describe.each([false, true])('under all faults, with boards: %s', (boards) => {
             ...(rng.below(4) === 0 && { checkpoint: true }),
           })
         })
-      await weather(grid, seed)
+      await runFaults(grid, seed)
       const logs = [...grid.acknowledged.keys()].flatMap((id) => grid.logOf(id) ?? [])
       preemptedCount += logs.filter((event) => event.type === 'retrying' && event.cause === 'preemption').length
     }

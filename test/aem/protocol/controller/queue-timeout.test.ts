@@ -6,16 +6,16 @@ const DESCRIPTION = { run: 'exit 0 after 1', cores: 9, 'queue-timeout': '60s' }
 test('a job that finds no nodes in time ends, and says what it lacked', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 4 })
   await grid.sim.run(100)
-  const [home] = grid.ids
-  const id = grid.submit(home!, DESCRIPTION)
+  const [origin] = grid.ids
+  const id = grid.submit(origin!, DESCRIPTION)
   await grid.sim.run(20_000)
   // Neither a clock that jumps nor a daemon that restarts changes how long it waits.
-  grid.sim.jumpWall(home!, 3_600_000)
+  grid.sim.jumpWall(origin!, 3_600_000)
   await grid.sim.run(10_000)
   expect(grid.view(id)?.state).toBe('queued')
-  grid.sim.jumpWall(home!, -3_600_000)
-  grid.crash(home!)
-  grid.restart(home!)
+  grid.sim.jumpWall(origin!, -3_600_000)
+  grid.crash(origin!)
+  grid.restart(origin!)
   await grid.sim.run(25_000)
   expect(grid.view(id)?.state).toBe('queued')
   await grid.sim.run(10_000)
@@ -28,16 +28,16 @@ test('a job that finds no nodes in time ends, and says what it lacked', async ()
 test('neither the jobs that it comes after nor its owner who holds it take of its time', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 4 })
   await grid.sim.run(100)
-  const home = grid.ids[0]!
-  const first = grid.submit(home, { run: 'exit 0 after 150000' })
-  const id = grid.submit(home, { ...DESCRIPTION, after: first })
+  const origin = grid.ids[0]!
+  const first = grid.submit(origin, { run: 'exit 0 after 150000' })
+  const id = grid.submit(origin, { ...DESCRIPTION, after: first })
   await grid.sim.until(() => grid.view(first)?.state === 'done', 200_000)
   expect(grid.sim.nowMs).toBeGreaterThan(60_000)
   await grid.sim.run(30_000)
   expect(grid.view(id)?.reason).toMatch(/^1 node wanted/)
   // A disk may refuse it once.
-  const sign = (wish: 'hold' | 'release'): void => {
-    for (const afterMs of [0, 100, 200]) grid.sim.act(afterMs, () => grid.sign(wish, id, home))
+  const sign = (action: 'hold' | 'release'): void => {
+    for (const afterMs of [0, 100, 200]) grid.sim.act(afterMs, () => grid.sign(action, id, origin))
   }
   sign('hold')
   await grid.sim.run(200_000)

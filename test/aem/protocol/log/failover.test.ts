@@ -1,14 +1,14 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Boards, jobIdOf, type JobBoard, type JobEvent } from '../../../../aem/protocol/index.ts'
-import { homeOf } from '../../../../aem/service/http/statement.ts'
+import { LogGroups, jobIdOf, type ReplicatedJobLog, type JobEvent } from '../../../../aem/protocol/index.ts'
+import { originOf } from '../../../../aem/service/http/statement.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../../../overlay/descriptor/hand-env.ts'
 
 test('who submits while the jobs of a node go onto its board waits until they are there', async () => {
   const [self] = peerIds(1)
-  const loneJobs = { isClosed: false }
-  const service = { tenures: [{ home: self }] as object[], views: () => [], yield: () => {} }
+  const localJobs = { isClosed: false }
+  const agent = { leaderships: [{ origin: self }] as object[], views: () => [], yield: () => {} }
   const host = {
     self,
     nodes: { list: () => [], get: () => undefined },
@@ -16,47 +16,50 @@ test('who submits while the jobs of a node go onto its board waits until they ar
     runtime: new HandEnv(self!),
     log: { warn: () => {}, debug: () => {} },
   }
-  const boards = new Boards({ host, service, loneJobs, copiesCount: 3 } as never)
+  const isReplicated = new LogGroups({ host, agent, localJobs, copiesCount: 3 } as never)
   let isOver = false
   const sleep = async (): Promise<void> => {
     await turn()
     if (isOver) throw new RoostError('CANCELLED', 'the test is over')
   }
-  await boards.start({ sleep })
-  expect(await boards.ownHolder()).toBe(self)
+  await isReplicated.start({ sleep })
+  expect(await isReplicated.ownLeader()).toBe(self)
 
-  loneJobs.isClosed = true
+  localJobs.isClosed = true
   let holder: string | undefined
-  const asked = boards.ownHolder().then((found) => (holder = found))
+  const asked = isReplicated.ownLeader().then((found) => (holder = found))
   for (let turns = 0; turns < 5; turns++) await turn()
   expect(holder).toBeUndefined()
-  service.tenures = [{ home: self, mandate: {} }]
+  agent.leaderships = [{ origin: self, delegation: {} }]
   expect(await asked).toBe(self)
   isOver = true
 })
 
 test('what leaves the board of one home takes nothing from a job of another', async () => {
-  const [self, home, stranger] = peerIds(3) as [string, string, string]
+  const [self, origin, stranger] = peerIds(3) as [string, string, string]
   const runtime = new HandEnv(self)
-  let makeBoard!: () => JobBoard
-  const groups = { list: () => [], register: async (_kind: string, make: () => JobBoard) => void (makeBoard = make) }
+  let makeLog!: () => ReplicatedJobLog
+  const groups = {
+    list: () => [],
+    register: async (_kind: string, make: () => ReplicatedJobLog) => void (makeLog = make),
+  }
   const touched: string[] = []
   const touch = async (jobId: string): Promise<void> => void touched.push(jobId)
   const host = { self, groups, runtime }
   const dependencies = {
     host,
-    service: { views: () => [] },
-    loneJobs: {},
+    agent: { views: () => [] },
+    localJobs: {},
     inputs: { remove: touch },
     archive: touch,
-    homeOf,
+    originOf,
   }
-  await new Boards(dependencies as never).start({ sleep: () => new Promise(() => {}) })
-  const statement = { statement: { body: { controller: home } } }
+  await new LogGroups(dependencies as never).start({ sleep: () => new Promise(() => {}) })
+  const statement = { statement: { body: { controller: origin } } }
   const jobId = jobIdOf(statement, runtime.crypto)
   const passOver = (peer: string, signed: object): void => {
-    const board = makeBoard()
-    const apply = (command: object) => board.apply(command as never, { peer, index: 1, atMs: 0 })
+    const jobLog = makeLog()
+    const apply = (command: object) => jobLog.apply(command as never, { peer, index: 1, atMs: 0 })
     const first = { type: 'submitted', jobId, controller: peer, statement: signed, number: 1 } as JobEvent
     apply({ type: 'found', mandate: { home: peer, holders: [peer] } })
     apply({ type: 'lead' })
@@ -66,6 +69,6 @@ test('what leaves the board of one home takes nothing from a job of another', as
   passOver(stranger, statement)
   passOver(stranger, { statement: { body: { controller: stranger } } })
   expect(touched).toEqual([])
-  passOver(home, statement)
+  passOver(origin, statement)
   expect(touched).toEqual([jobId, jobId])
 })

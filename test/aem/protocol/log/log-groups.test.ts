@@ -9,7 +9,7 @@ import { OracleGrid } from '../../../../sim/scenario/oracle-grid.ts'
 import { USER } from '../job-grid.ts'
 
 /** Within this a member that is gone is replaced. */
-const MEND_MS = 100_000
+const REPAIR_MS = 100_000
 const TAKEOVER_MS = 10_000
 
 /** Nine nodes, of which the first has a board and no cores, and the last alone has cores. */
@@ -37,7 +37,7 @@ class Grid {
     this.unknown.add(this.worker)
   }
 
-  static async withBoard(): Promise<Grid> {
+  static async withLogGroup(): Promise<Grid> {
     const grid = new Grid()
     await grid.sim.run(1_000)
     await grid.submit(10)
@@ -52,7 +52,9 @@ class Grid {
   }
 
   get controller(): PeerId | undefined {
-    return [...this.nodes.services].find(([, { tenures }]) => tenures.some(({ home }) => home === this.home))?.[0]
+    return [...this.nodes.services].find(([, { leaderships }]) =>
+      leaderships.some(({ origin }) => origin === this.home),
+    )?.[0]
   }
 
   /** Acknowledged within five seconds. */
@@ -90,7 +92,7 @@ class Grid {
     const former = this.others
     for (const member of former) {
       this.crash(member)
-      await this.sim.run(MEND_MS)
+      await this.sim.run(REPAIR_MS)
     }
     expect(new Set([...former, ...this.others]).size).toBe(4)
   }
@@ -103,7 +105,7 @@ class Grid {
 const takeoversIn = (log: readonly JobEvent[] = []) => log.filter(({ type }) => type === 'taken-over')
 
 test('a takeover stands in the logs of jobs that run or wait, and not of those that have ended', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   const [ended] = grid.nodes.acknowledged.keys()
   const unfinished = [await grid.submit(60_000), await grid.submit(60_000)]
   await grid.takeOver()
@@ -113,7 +115,7 @@ test('a takeover stands in the logs of jobs that run or wait, and not of those t
 })
 
 test('an array goes on after a takeover without waiting for the queue before it', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   const queued: JobId[] = []
   while (queued.length < 4 * PLACING_COUNT_MAX) queued.push(await grid.submit(60_000, { where: 'false' }))
   const array = await grid.submit(60_000, { array: '1-2' })
@@ -123,19 +125,19 @@ test('an array goes on after a takeover without waiting for the queue before it'
 })
 
 test('a controller that stood still while it was taken over does not end a unit that it has never heard of', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   const former = grid.nodes.services.get(grid.home)!
   const report = { type: 'unit-report', unitId: `${'z'.repeat(26)}.1.0`, home: grid.home, events: [] } as const
   const answer = () => grid.sim.converse(() => former.answer(grid.worker, report), 20_000)
   expect(await answer()).toMatchObject({ type: 'given-up' })
   grid.nodes.pause(grid.home, TAKEOVER_MS)
   await grid.sim.run(TAKEOVER_MS - 1)
-  expect(former.tenures).toHaveLength(1)
+  expect(former.leaderships).toHaveLength(1)
   await expect(answer()).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })
 
 test('when both other members have been replaced, new units know of the new ones, and those keep what was used', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   await grid.replaceBoth()
   await grid.submit(10)
   await grid.sim.run(5_000)
@@ -145,7 +147,7 @@ test('when both other members have been replaced, new units know of the new ones
 })
 
 test('a node that was away while the board got other members and another controller finds that one', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   const jobId = await grid.submit(5_000)
   await grid.sim.run(2_000)
   grid.crash(grid.worker)
@@ -163,24 +165,24 @@ test('a node that was away while the board got other members and another control
 })
 
 test('a member that died before its home restarted is replaced', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   const [gone] = grid.others
   grid.crash(gone!)
   await grid.sim.run(20_000)
   grid.crash(grid.home)
   grid.restart(grid.home)
-  await grid.sim.run(MEND_MS)
+  await grid.sim.run(REPAIR_MS)
   expect(grid.others).toHaveLength(2)
   expect(grid.others).not.toContain(gone)
 })
 
 test('a home takes jobs though their controller is in another cell by now, and gets a member that it can watch', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   await grid.takeOver()
   const far = grid.controller!
   grid.unknown.add(far)
   await grid.submit(10)
-  await grid.sim.run(MEND_MS)
+  await grid.sim.run(REPAIR_MS)
   expect(grid.others).not.toContain(far)
   await grid.submit(10)
   await grid.sim.run(5_000)
@@ -188,15 +190,15 @@ test('a home takes jobs though their controller is in another cell by now, and g
 })
 
 test('a member that is back while its home broke off letting it go is not left one that may not hold the board', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   const [first] = grid.others
   grid.crash(first!)
-  await grid.sim.until(() => !grid.others.includes(first!), MEND_MS)
+  await grid.sim.until(() => !grid.others.includes(first!), REPAIR_MS)
   grid.crash(grid.home)
   grid.restart(first!)
   await grid.sim.run(TAKEOVER_MS)
   grid.restart(grid.home)
-  await grid.sim.run(MEND_MS)
+  await grid.sim.run(REPAIR_MS)
   expect(grid.nodes.homes.get(grid.home)!.members.toSorted()).toEqual([grid.home, ...grid.others].toSorted())
   expect(grid.others).toHaveLength(2)
 })
@@ -205,14 +207,14 @@ test.each([62_000, 66_000, 70_000, 74_000, 78_000])(
   'of two members that are gone, one that is back after %i ms saves the board',
   async (awayMs) => {
     for (const place of [0, 1]) {
-      const grid = await Grid.withBoard()
+      const grid = await Grid.withLogGroup()
       const members = grid.others
       grid.crash(members[place]!)
       await grid.sim.run(2_000)
       grid.crash(members[1 - place]!)
       await grid.sim.run(awayMs)
       grid.restart(members[place]!)
-      await grid.sim.run(MEND_MS)
+      await grid.sim.run(REPAIR_MS)
       await grid.submit(10)
       expect(grid.others).not.toContain(members[1 - place])
     }
@@ -220,7 +222,7 @@ test.each([62_000, 66_000, 70_000, 74_000, 78_000])(
 )
 
 test('a board is made without waiting long for a node that died when it was chosen', async () => {
-  const grid = await Grid.withBoard()
+  const grid = await Grid.withLogGroup()
   const second = grid.sim.ids.find((id) => ![grid.home, grid.worker, ...grid.others].includes(id))!
   const dead = grid.sim.ids.filter((id) => ![second, grid.worker, ...grid.others].includes(id))
   for (const id of dead) grid.crash(id)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { likelyToStay, nextChange, OwnBoard } from '../../../../aem/protocol/log/own-group.ts'
-import { BOARDS_KIND } from '../../../../aem/protocol/log/group.ts'
+import { likelyToStay, nextChange, OwnLogGroup } from '../../../../aem/protocol/log/own-group.ts'
+import { LOG_GROUP_KIND } from '../../../../aem/protocol/log/group.ts'
 import { seededRng } from '../../../../overlay/index.ts'
 
 const awayFor = (minutes: number) => (peer: string) => (peer === 'a' ? minutes * 60_000 : 0)
@@ -53,14 +53,14 @@ test('members are any of the elder half of the nodes, and younger ones only wher
 })
 
 /** The board of `home` with `a`, and `b`, who is long dead. Whoever is added stays a learner until the test lets it in. */
-function boardWithSlowSpare(equip: (peer: string) => void = () => {}) {
+function groupWithSlowSpare(copyInputs: (peer: string) => void = () => {}) {
   const runtime = { nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
   const all = ['a', 'b', 'spare'].map((id) => ({ id, state: id === 'b' ? 'dead' : 'alive', sinceMs: 0 }))
   const configuration = { voters: ['home', 'a', 'b'].map((peer) => ({ peer })), learners: [] as string[] }
   const head = { mandate: { holders: ['home', 'a', 'b'] } }
   const changes: string[] = []
-  const asker = {
-    execute: async ({ mandate }: typeof head) => void (head.mandate = mandate),
+  const client = {
+    execute: async ({ mandate: delegation }: typeof head) => void (head.mandate = delegation),
     async change(action: string, peer: string) {
       changes.push(`${action} ${peer}`)
       configuration.voters = configuration.voters.filter((voter) => voter.peer !== peer)
@@ -72,49 +72,49 @@ function boardWithSlowSpare(equip: (peer: string) => void = () => {}) {
     self: 'home',
     runtime,
     nodes: { list: () => all, get: (id: string) => all.find((node) => node.id === id) },
-    groups: { list: () => [{ kind: BOARDS_KIND, name: 'board', role: 'leader', configuration }] },
+    groups: { list: () => [{ kind: LOG_GROUP_KIND, name: 'board', role: 'leader', configuration }] },
     log: { info: () => {} },
   }
-  const board = new OwnBoard({
+  const jobLog = new OwnLogGroup({
     host,
     name: 'board',
     copiesCount: 3,
-    asker: () => asker,
+    client: () => client,
     head: () => head,
-    equip: async (peers: string[]) => peers.forEach(equip),
+    copyInputs: async (peers: string[]) => peers.forEach(copyInputs),
   } as never)
   return {
     changes,
     letIn: () => configuration.voters.push(...configuration.learners.splice(0).map((peer) => ({ peer }))),
     /** Gives voters and learners. */
-    async mendAfter(passedMs: number): Promise<readonly string[]> {
+    async repairAfter(passedMs: number): Promise<readonly string[]> {
       runtime.nowMs += passedMs
-      await board.mend().catch(() => {})
+      await jobLog.repair().catch(() => {})
       return [configuration.voters.map(({ peer }) => peer).join(), configuration.learners.join()]
     },
   }
 }
 
 test('nobody leaves for one who has not come in, and one who never does is let go', async () => {
-  const { mendAfter, changes } = boardWithSlowSpare()
-  await mendAfter(0)
-  expect(await mendAfter(1_000)).toEqual(['home,a,b', 'spare'])
-  expect(await mendAfter(9 * 60_000)).toEqual(['home,a,b', 'spare'])
+  const { repairAfter, changes } = groupWithSlowSpare()
+  await repairAfter(0)
+  expect(await repairAfter(1_000)).toEqual(['home,a,b', 'spare'])
+  expect(await repairAfter(9 * 60_000)).toEqual(['home,a,b', 'spare'])
   // There is nobody else, so that it is tried anew.
-  await mendAfter(2 * 60_000)
+  await repairAfter(2 * 60_000)
   expect(changes).toEqual(['add spare', 'remove spare', 'add spare'])
 })
 
 test('a member that came in late is given the files of jobs, until it has them', async () => {
   const tried: string[] = []
-  const { mendAfter, letIn } = boardWithSlowSpare((peer) => {
+  const { repairAfter, letIn } = groupWithSlowSpare((peer) => {
     if (tried.push(peer) === 1) throw new Error('its disk is full')
   })
-  await mendAfter(0)
+  await repairAfter(0)
   letIn()
-  expect(await mendAfter(1_000)).toEqual(['home,a,spare', ''])
-  await mendAfter(1_000)
+  expect(await repairAfter(1_000)).toEqual(['home,a,spare', ''])
+  await repairAfter(1_000)
   expect(tried).toEqual(['spare'])
-  for (const passedMs of [60_000, 60_000]) await mendAfter(passedMs)
+  for (const passedMs of [60_000, 60_000]) await repairAfter(passedMs)
   expect(tried).toEqual(['spare', 'spare'])
 })

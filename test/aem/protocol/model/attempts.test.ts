@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { attemptsOf } from '../../../../aem/protocol/model/attempts.ts'
-import type { JobEvent, JobHappening } from '../../../../aem/protocol/index.ts'
+import type { JobEvent, JobEventPayload } from '../../../../aem/protocol/index.ts'
 
 /** A log of these, a second apart. */
-const log = (...happenings: JobHappening[]): JobEvent[] =>
-  happenings.map((happening, index) => ({ ...happening, number: index + 1, atMs: index * 1_000 }))
+const log = (...payloads: JobEventPayload[]): JobEvent[] =>
+  payloads.map((payload, index) => ({ ...payload, number: index + 1, atMs: index * 1_000 }))
 
 test('an attempt that was given up says why, and the next one what its units did', () => {
   const attempts = attemptsOf(

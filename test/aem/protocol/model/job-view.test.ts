@@ -5,7 +5,7 @@ import {
   publicEvent,
   viewOf,
   type JobEvent,
-  type JobHappening,
+  type JobEventPayload,
   type JobView,
   type UnitExit,
 } from '../../../../aem/protocol/index.ts'
@@ -14,24 +14,24 @@ const NODE = '12D3KooWJ2sZ9LSRm3Hnknode11111111111111111111111111'
 const OWNER = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
 const JOB_ID = '0123456789abcdefghjkmnpqrs'
 
-function submitted(description: Record<string, unknown> = {}): JobHappening {
+function submitted(description: Record<string, unknown> = {}): JobEventPayload {
   const body = { controller: NODE, description: { run: 'true', nodes: 2, ...description }, inputs: [] } as const
   const about = { jobId: JOB_ID, owner: OWNER, controller: NODE }
   return { type: 'submitted', ...about, body: body as never, statement: { body: body as never } }
 }
 
-function logOf(...happenings: JobHappening[]): JobEvent[] {
-  return happenings.map((happening, index) => ({ ...happening, number: index + 1, atMs: 1_000 + index }))
+function logOf(...payloads: JobEventPayload[]): JobEvent[] {
+  return payloads.map((payload, index) => ({ ...payload, number: index + 1, atMs: 1_000 + index }))
 }
 
-const MATCHED: JobHappening = { type: 'matched', attempt: 1, nodes: [NODE, NODE] }
-const PLACED: JobHappening = { type: 'placed', attempt: 1 }
+const MATCHED: JobEventPayload = { type: 'matched', attempt: 1, nodes: [NODE, NODE] }
+const PLACED: JobEventPayload = { type: 'placed', attempt: 1 }
 const of = (unit: number): { unit: number; node: string; attempt: number } => ({ unit, node: NODE, attempt: 1 })
-const exited = (unit: number, exit: UnitExit): JobHappening => ({ type: 'unit-exited', ...of(unit), exit })
-const code = (unit: number, value: number): JobHappening => exited(unit, { kind: 'exited', code: value })
+const exited = (unit: number, exit: UnitExit): JobEventPayload => ({ type: 'unit-exited', ...of(unit), exit })
+const code = (unit: number, value: number): JobEventPayload => exited(unit, { kind: 'exited', code: value })
 
-function view(...happenings: JobHappening[]): JobView {
-  return viewOf(logOf(submitted(), ...happenings))!
+function view(...payloads: JobEventPayload[]): JobView {
+  return viewOf(logOf(submitted(), ...payloads))!
 }
 
 describe('the view of a job', () => {
@@ -80,7 +80,7 @@ describe('the view of a job', () => {
       ...submitted(),
       body: { controller: NODE, description: { run: 'true', stage: { in: ['a'] } }, inputs: [file] },
     }
-    const staged = viewOf(logOf(first as JobHappening, { ...MATCHED, nodes: [NODE] } as JobHappening, PLACED))!
+    const staged = viewOf(logOf(first as JobEventPayload, { ...MATCHED, nodes: [NODE] } as JobEventPayload, PLACED))!
     expect(staged.state).toBe('staging-in')
   })
 
@@ -98,8 +98,8 @@ describe('the view of a job', () => {
 })
 
 describe('the outcome of a job', () => {
-  const over = (...units: JobHappening[]): ReturnType<typeof outcomeOf> => outcomeOf(view(MATCHED, PLACED, ...units))
-  const lost = (unit: number): JobHappening => ({ type: 'unit-lost', ...of(unit), reason: 'its node is gone' })
+  const over = (...units: JobEventPayload[]): ReturnType<typeof outcomeOf> => outcomeOf(view(MATCHED, PLACED, ...units))
+  const lost = (unit: number): JobEventPayload => ({ type: 'unit-lost', ...of(unit), reason: 'its node is gone' })
 
   test.each([
     ['all exit 0', [code(0, 0), code(1, 0)], 'done', 0],
@@ -118,7 +118,7 @@ describe('the outcome of a job', () => {
   })
 
   test('a cancelled job is cancelled, whatever its units made of it', () => {
-    const cancelling: JobHappening = { type: 'cancelling', by: OWNER, reason: 'not needed' }
+    const cancelling: JobEventPayload = { type: 'cancelling', by: OWNER, reason: 'not needed' }
     expect(over(cancelling, code(0, 0), code(1, 0))).toEqual({
       state: 'cancelled',
       exitCode: 130,

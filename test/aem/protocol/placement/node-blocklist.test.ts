@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BadNodes } from '../../../../aem/protocol/placement/node-blocklist.ts'
+import { NodeBlocklist } from '../../../../aem/protocol/placement/node-blocklist.ts'
 import { BAD_NODE_MS } from '../../../../aem/protocol/base/timing.ts'
 import { JobGrid } from '../job-grid.ts'
 
@@ -7,9 +7,9 @@ const FAILED = { exit: { kind: 'exited', code: 127 }, ranMs: 20 } as const
 const DONE = { exit: { kind: 'exited', code: 0 }, ranMs: 20 } as const
 
 /** What is avoided after job after job has ended so on a node. */
-function judged(...ends: readonly (readonly [job: string, end: Parameters<BadNodes['note']>[2]])[]) {
+function judged(...ends: readonly (readonly [job: string, end: Parameters<NodeBlocklist['note']>[2]])[]) {
   const time = { nowMs: 0 }
-  const nodes = new BadNodes(() => time.nowMs)
+  const nodes = new NodeBlocklist(() => time.nowMs)
   for (const [job, end] of ends) nodes.note('bad', job, end)
   return { time, nodes, avoided: () => [...nodes.avoided.keys()] }
 }
@@ -35,17 +35,17 @@ test('after its time one more failure is enough, until it is forgiven', () => {
 
 test('a node on which everything fails spoils a few jobs, and not all that come', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 5, cores: 2 })
-  const [home, broken] = grid.ids
+  const [origin, broken] = grid.ids
   grid.machines.get(broken!)!.isBroken = true
   await grid.sim.run(100)
   for (let job = 0; job < 60; job++) {
-    grid.submit(home!, { run: 'exit 0 after 2000' })
+    grid.submit(origin!, { run: 'exit 0 after 2000' })
     await grid.sim.run(500)
   }
   await grid.sim.run(60_000)
   const states = [...grid.acknowledged.keys()].map((id) => grid.view(id)!.state)
   expect(states.filter((state) => state === 'failed')).toHaveLength(3)
-  expect([...grid.services.get(home!)!.avoided.keys()]).toEqual([broken])
+  expect([...grid.services.get(origin!)!.avoided.keys()]).toEqual([broken])
 })
 
 test('of an array it spoils a few elements', async () => {

@@ -8,9 +8,9 @@ import {
   seededRng,
   type PeerId,
 } from '../../../../overlay/index.ts'
-import { VACANCY_MS } from '../../../../aem/protocol/base/timing.ts'
+import { CANDIDATE_TTL_MS } from '../../../../aem/protocol/base/timing.ts'
 import type { JobEvent, JobInputs, JobReply, JobRequest } from '../../../../aem/protocol/index.ts'
-import { JobRecord } from '../../../../aem/protocol/log/controlled-job.ts'
+import { ControlledJob } from '../../../../aem/protocol/log/controlled-job.ts'
 import { whereOf } from '../../../../aem/protocol/placement/node-query.ts'
 import { Placer } from '../../../../aem/protocol/placement/placer.ts'
 import { readDescription } from '../../../../aem/protocol/spec/description.ts'
@@ -53,19 +53,19 @@ function scene(
     statement: { body },
   }
   const store = { append: async (_id: string, events: readonly JobEvent[]) => void log.push(...events) }
-  const newJob = () => new JobRecord([first], { store: store as never, runtime, sleep, onEvent: () => undefined })
+  const newJob = () => new ControlledJob([first], { store: store as never, runtime, sleep, onEvent: () => undefined })
   const placer = new Placer(
     {
       runtime,
       sleep,
-      trouble: () => undefined,
+      onError: () => undefined,
       ask: async (to, request) => {
         asked.push(`${request.type} ${to.at(-1)}`)
         return nodes[to]!(request)
       },
     },
     {
-      badNodes: { avoided: new Map() },
+      blocklist: { avoided: new Map() },
       inputs: findInputs && { find: findInputs, bring: async () => {} },
       reservationOf: () => Promise.reject(new Error('none is asked for')),
       nodes: {
@@ -81,7 +81,7 @@ function scene(
         },
       },
     },
-    { home: SELF, epoch: 1 },
+    { origin: SELF, epoch: 1 },
   )
   return { job: newJob(), newJob, runtime, placer, asked, log, excepted, store }
 }
@@ -94,10 +94,10 @@ describe('jobs of one kind', () => {
     await placeTwo()
     expect(asked).toEqual(['confirm a', 'confirm a', 'confirm b'])
     expect(searches).toHaveLength(1)
-    runtime.nowMs += VACANCY_MS / 2
+    runtime.nowMs += CANDIDATE_TTL_MS / 2
     await placeTwo()
     expect(searches).toHaveLength(2)
-    runtime.nowMs += VACANCY_MS
+    runtime.nowMs += CANDIDATE_TTL_MS
     await placeTwo()
     expect(searches).toHaveLength(4)
   })
@@ -221,15 +221,15 @@ describe('an attempt to place a job', () => {
   test('of a gang lets go of holds in words that end nothing, should they come after the next try', async () => {
     const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 1 })
     await grid.sim.run(100)
-    const [home, other] = grid.ids as [PeerId, PeerId]
-    const id = grid.submit(home, { run: 'exit 0 in 5000', nodes: 2 })
+    const [origin, other] = grid.ids as [PeerId, PeerId]
+    const id = grid.submit(origin, { run: 'exit 0 in 5000', nodes: 2 })
     await grid.sim.run(1_000)
     const { unitId } = grid.view(id)!.units.find(({ node }) => node === other)!
     const late: JobRequest[] = []
     const { job, placer } = scene(2, { [A]: (request) => (late.push(request), willing(request)), [B]: full })
     await placer.attempt(job)
     const stop = late.find((request) => request.type === 'stop')!
-    grid.sim.act(0, () => void grid.services.get(other)!.answer(home, { ...stop, unitId: unitId! }))
+    grid.sim.act(0, () => void grid.services.get(other)!.answer(origin, { ...stop, unitId: unitId! }))
     await grid.sim.run(10_000)
     expect(grid.view(id)).toMatchObject({ state: 'done' })
   })

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { jobIdOf, SUBMIT_ACTION, unitIdOf, type JobId } from '../../../../aem/protocol/index.ts'
 import type { PeerId, Plain } from '../../../../overlay/index.ts'
-import { refuseBroken } from '../faults.ts'
+import { assertInvariants } from '../faults.ts'
 import { JobGrid, USER, type GridOptions } from '../job-grid.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
 import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
@@ -67,7 +67,7 @@ describe.each([
     }
     await grid.sim.run(240_000)
     expect(inOrder(grid, jobs)).toEqual(['high', 'first', 'second', 'low'])
-    refuseBroken(grid, 1)
+    assertInvariants(grid, 1)
   })
 })
 
@@ -130,15 +130,15 @@ test('gangs that want each other’s nodes all run, though messages are lost and
     for (let index = 0; index < 30; index++)
       submit(grid, grid.ids[index % 4]!, { run: 'exit 0 after 3000', nodes: 2 + (index % 3), cores: 2 + (index % 2) })
     await grid.sim.run(400_000)
-    refuseBroken(grid, seed)
+    assertInvariants(grid, seed)
   }
 })
 
 test('nodes that restart or come later have their share of those who wait', async () => {
   const grid = await busyGrid({ machineCount: 3 })
-  const [home, other, last] = grid.ids as [PeerId, PeerId, PeerId]
+  const [origin, other, last] = grid.ids as [PeerId, PeerId, PeerId]
   grid.crash(last)
-  const sent = Array.from({ length: 30 }, () => submit(grid, home, { run: 'exit 0 after 100000' }))
+  const sent = Array.from({ length: 30 }, () => submit(grid, origin, { run: 'exit 0 after 100000' }))
   await grid.sim.run(5_000)
   grid.crash(other)
   grid.restart(other)
@@ -153,13 +153,13 @@ test('nodes that restart or come later have their share of those who wait', asyn
 
 test('who waits for hours stays in the queue, and is counted until it starts', async () => {
   const grid = await busyGrid({ machineCount: 1 })
-  const [home] = grid.ids as [PeerId]
+  const [origin] = grid.ids as [PeerId]
   const job = { run: 'exit 0 after 60000', cores: 4 }
-  const long = submit(grid, home, { ...job, run: 'exit 0 after 20000000' })
+  const long = submit(grid, origin, { ...job, run: 'exit 0 after 20000000' })
   await grid.sim.until(() => beganMs(grid, long) < Infinity, 200_000)
-  const waiting = [1, 2, 3].map((priority) => submit(grid, home, { ...job, priority: -priority }))
+  const waiting = [1, 2, 3].map((priority) => submit(grid, origin, { ...job, priority: -priority }))
   await grid.sim.run(3_600_000)
-  const service = grid.services.get(home)!
+  const service = grid.services.get(origin)!
   const places = service.places(waiting[2]!.id)
   await grid.sim.run(2_000)
   expect([...(await places).values()]).toMatchObject([{ aheadCount: 2 }])

@@ -4,7 +4,7 @@ import {
   CLEARANCE_MS,
   RESERVED_COUNT_MAX,
   RESERVED_MS_MAX,
-  ReservedRoom,
+  ReservationCalendar,
   type Present,
   type Reserved,
 } from '../../../../aem/protocol/reservations/reservation-calendar.ts'
@@ -26,7 +26,7 @@ function fourCores(present: Present[] = []) {
     },
   }
   const capacity = { cores: 4, memoryBytes: 1_000 }
-  const room = new ReservedRoom(runtime, { capacity, present: () => present, closures: () => [] })
+  const room = new ReservationCalendar(runtime, { capacity, present: () => present, closures: () => [] })
   return { room, present, pass: (byMs: number) => void (ms += byMs), nowMs: () => ms }
 }
 
@@ -36,7 +36,7 @@ function reserved(fromMs: number, forMs: number, cores: number, owner = 'ada'): 
   return { jobId: `job ${count++}`, owner, cores, memoryBytes: 0, span }
 }
 
-function keep(room: ReservedRoom, one: Reserved): string | undefined {
+function keep(room: ReservationCalendar, one: Reserved): string | undefined {
   return room.hold(one.jobId, one, 1e9) ?? room.confirm(one.jobId, one)
 }
 
@@ -73,7 +73,7 @@ describe('a calendar of times to come', () => {
     const { room } = fourCores()
     expect(keep(room, reserved(10 * MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
     const starts = (cores: number, limitMs?: number): boolean =>
-      room.keepsFromStarting({ cores, memoryBytes: 0, limitMs }) === undefined
+      room.startBlocker({ cores, memoryBytes: 0, limitMs }) === undefined
     expect([starts(1), starts(2), starts(4, 9 * MINUTE_MS)]).toEqual([true, false, true])
     expect(starts(4, 10 * MINUTE_MS - CLEARANCE_MS + 1_000)).toBe(false)
   })
@@ -109,7 +109,7 @@ describe('a calendar of times to come', () => {
           else if (kind === 'end') present.shift()
           else {
             const free = present.reduce((left, one) => left - one.cores, 4)
-            const isKept = room.keepsFromStarting({ cores, memoryBytes: 0, limitMs }) !== undefined
+            const isKept = room.startBlocker({ cores, memoryBytes: 0, limitMs }) !== undefined
             if (cores <= free && !isKept) present.push(unit(cores, limitMs && nowMs() + limitMs))
           }
           const wallMs = WALL_MS + nowMs()

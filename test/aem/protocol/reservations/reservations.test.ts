@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { JobId, JobView, UnitView } from '../../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
 import { ALWAYS, FINALLY } from '../../../../sim/jobs/index.ts'
-import { refuseBroken, stormyGrid, TIMELY_FAULT_KINDS, weather } from '../faults.ts'
+import { assertInvariants, faultyGrid, TIMELY_FAULT_KINDS, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs, type GridOptions } from '../job-grid.ts'
 
 const MINUTE_MS = 60_000
@@ -143,12 +143,12 @@ describe('a reservation', () => {
   })
 
   test('tells at once that a node is gone, and has another one in its place', async () => {
-    const grid = await quietGrid({ machineCount: 4, boards: true })
-    const home = grid.ids[0]!
-    await grid.sim.until(() => grid.hasWholeBoard(home), 10_000)
-    const reservation = grid.reserve(home, { inMs: 10 * MINUTE_MS, nodes: 2, cores: 3 })
+    const grid = await quietGrid({ machineCount: 4, isReplicated: true })
+    const origin = grid.ids[0]!
+    await grid.sim.until(() => grid.isFullyReplicated(origin), 10_000)
+    const reservation = grid.reserve(origin, { inMs: 10 * MINUTE_MS, nodes: 2, cores: 3 })
     await grid.sim.run(2_000)
-    const lost = grid.view(reservation)!.units.find(({ node }) => node !== home)!
+    const lost = grid.view(reservation)!.units.find(({ node }) => node !== origin)!
     grid.crash(lost.node!)
     await grid.sim.run(10_000)
     expect(grid.view(reservation)!.units[lost.index]).toMatchObject({ state: 'lost' })
@@ -159,8 +159,8 @@ describe('a reservation', () => {
 
   test('is there after its node was away for a moment', async () => {
     const grid = await quietGrid({ machineCount: 3 })
-    const [home, other] = grid.ids as [PeerId, PeerId]
-    const reservation = grid.reserve(home, { inMs: 10 * MINUTE_MS, nodes: 3, cores: 3 })
+    const [origin, other] = grid.ids as [PeerId, PeerId]
+    const reservation = grid.reserve(origin, { inMs: 10 * MINUTE_MS, nodes: 3, cores: 3 })
     await grid.sim.run(2_000)
     grid.crash(other)
     await grid.sim.run(10_000)
@@ -179,8 +179,8 @@ describe('a reservation', () => {
 test.each([1, 2, 3, 4, 5, 6])('seed %i: however busy its nodes are, its jobs begin when it does', async (seed) => {
   const grid = await quietGrid({ seed, machineCount: 4, lossShare: 0.05 })
   const { rng } = grid.sim
-  const home = grid.ids[0]!
-  const reservation = grid.reserve(home, { inMs: 5 * MINUTE_MS, forMs: 5 * MINUTE_MS, nodes: 3, cores: 4 })
+  const origin = grid.ids[0]!
+  const reservation = grid.reserve(origin, { inMs: 5 * MINUTE_MS, forMs: 5 * MINUTE_MS, nodes: 3, cores: 4 })
   await grid.sim.run(10_000)
   const { fromMs } = grid.view(reservation)!.reserved!
   const inside = grid.submit(grid.ids[1]!, { run: 'exit 0 in 60000', nodes: 3, cores: 4, reservation })
@@ -188,9 +188,9 @@ test.each([1, 2, 3, 4, 5, 6])('seed %i: however busy its nodes are, its jobs beg
     grid.sim.act(rng.below(5 * MINUTE_MS), () => {
       const time = rng.below(4) === 0 ? {} : { limits: { time: 1 + rng.below(200) } }
       const run = `exit 0 after ${1 + rng.below(200_000)}`
-      const other = grid.submit(home, { run, cores: 1 + rng.below(4), nodes: 1 + rng.below(2), ...time })
+      const other = grid.submit(origin, { run, cores: 1 + rng.below(4), nodes: 1 + rng.below(2), ...time })
       // Its limit waits as long as it stands still: it is not over when it said that it would be.
-      if (rng.below(4) === 0) grid.sim.act(10_000, () => grid.sign('suspend', other, home))
+      if (rng.below(4) === 0) grid.sim.act(10_000, () => grid.sign('suspend', other, origin))
     })
   const beginMs = grid.sim.nowMs + fromMs - grid.wallMs
   await grid.sim.run(8 * MINUTE_MS)
@@ -200,11 +200,11 @@ test.each([1, 2, 3, 4, 5, 6])('seed %i: however busy its nodes are, its jobs beg
 })
 
 describe.each([
-  ['on the disk of one node', { boards: false }, 12],
-  ['on boards of three nodes', { boards: true }, 6],
+  ['on the disk of one node', { isReplicated: false }, 12],
+  ['on boards of three nodes', { isReplicated: true }, 6],
 ])('reservations %s under loss, doubling, crashes, power cuts, partitions and pauses', (_where, options, length) => {
   test.each(Array.from({ length }, (_, index) => 2_000 + index))('seed %i keeps every promise', async (seed) => {
-    const grid = await turmoil(seed, options)
+    const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 })
@@ -218,7 +218,7 @@ describe('each promise notices the mistake that breaks it', () => {
   test.each(PLANTED)('%s: %o', async (promise, bugs) => {
     const broken = new Set<string>()
     for (let seed = 1; seed <= 40 && !broken.has(promise); seed++)
-      await turmoil(seed, { bugs }).catch((thrown: Error) => {
+      await faultRun(seed, { bugs }).catch((thrown: Error) => {
         const names = [...Object.keys(ALWAYS), ...Object.keys(FINALLY)]
         const found = names.filter((name) => thrown.message.includes(name))
         if (found.length === 0) throw thrown
@@ -232,22 +232,22 @@ describe('each promise notices the mistake that breaks it', () => {
     ['breaks', { deafControllers: true }, expect.stringContaining('which is away')],
   ])('%s: who has reserved a node that dies is told at once, with %o', async (_how, bugs, broken) => {
     const grid = await quietGrid({ bugs })
-    const [home, other] = grid.ids as [PeerId, PeerId]
-    grid.reserve(home, { inMs: 10 * MINUTE_MS, nodes: 2 })
+    const [origin, other] = grid.ids as [PeerId, PeerId]
+    grid.reserve(origin, { inMs: 10 * MINUTE_MS, nodes: 2 })
     await grid.sim.run(2_000)
     expect(untold(grid)).toBeUndefined()
     grid.crash(other)
-    await grid.sim.run(TOLD_MS + 1_000)
+    await grid.sim.run(REPORTED_MS + 1_000)
     expect(untold(grid)).toEqual(broken)
   })
 })
 
 /** Membership takes some seconds to call a node dead, and a question to it may have to run out. */
-const TOLD_MS = 15_000
+const REPORTED_MS = 15_000
 
 /** A minute of faults over five machines, a dozen reservations and jobs within and beside them, then calm; rejects with the promise that was broken. */
-async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } = {}): Promise<JobGrid> {
-  const grid = stormyGrid(seed, options)
+async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
+  const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
   grid.sim.invariant('who has reserved a node that dies is told at once', () => untold(grid), { everyMs: 500 })
   for (let count = 0; count < 12; count++) {
@@ -272,8 +272,8 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } 
       grid.submit(at, { run, nodes: 1 + rng.below(2), cores: 1 + rng.below(3), ...time })
     })
   }
-  await weather(grid, seed, TIMELY_FAULT_KINDS)
-  refuseBroken(grid, seed)
+  await runFaults(grid, seed, TIMELY_FAULT_KINDS)
+  assertInvariants(grid, seed)
   return grid
 }
 
@@ -281,10 +281,10 @@ async function turmoil(seed: number, options: { bugs?: Bugs; boards?: boolean } 
 function untold(grid: JobGrid): string | undefined {
   for (const jobId of grid.acknowledged.keys()) {
     const view = grid.view(jobId)
-    const isAble = grid.inChargeMs(jobId) > TOLD_MS
+    const isAble = grid.inChargeMs(jobId) > REPORTED_MS
     if (!isAble || !view?.reserved || view.placement !== 'placed' || view.endedAtMs !== undefined) continue
     const isUntold = ({ state, node, isGivenBack }: UnitView): boolean =>
-      state === 'running' && !isGivenBack && grid.awayMs(node!) > TOLD_MS
+      state === 'running' && !isGivenBack && grid.awayMs(node!) > REPORTED_MS
     const unit = view.units.find(isUntold)
     if (unit) return `${unit.unitId} is on ${unit.node}, which is away`
   }

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { openFrom, UNLIMITED_MS, type Closure } from '../../../../aem/protocol/scheduling/closures.ts'
-import { piecesBeside } from '../../../../aem/protocol/scheduling/timeline.ts'
+import { spareTimeline } from '../../../../aem/protocol/scheduling/timeline.ts'
 import { closures } from './one-node.ts'
 
 test('a unit starts so that it ends before the node closes, or when it opens again', () => {
@@ -35,7 +35,7 @@ test('what is left beside others is told piece by piece', () => {
     { ...room(2), fromMs: 0, untilMs: 20 },
     { ...room(1), fromMs: 10, untilMs: Infinity },
   ]
-  expect(piecesBeside(taken, room(4))).toEqual([
+  expect(spareTimeline(taken, room(4))).toEqual([
     { fromMs: 0, untilMs: 10, spare: room(2) },
     { fromMs: 10, untilMs: 20, spare: room(1) },
     { fromMs: 20, untilMs: Infinity, spare: room(3) },

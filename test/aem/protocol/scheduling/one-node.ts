@@ -1,12 +1,12 @@
 import * as fc from 'fast-check'
 import type { NodeState, Reservation } from '../../../../aem/protocol/scheduling/backfill.ts'
 import type { Closure } from '../../../../aem/protocol/scheduling/closures.ts'
-import type { Occupied, Room, UnitRequest } from '../../../../aem/protocol/scheduling/request.ts'
+import type { Occupied, Resources, UnitRequest } from '../../../../aem/protocol/scheduling/request.ts'
 import { UnitQueue } from '../../../../aem/protocol/scheduling/unit-queue.ts'
 
 /** A node in virtual time: what arrives waits, what a plan names starts, what ran for its time is gone. */
 
-export const CAPACITY: Room = { cores: 8, memoryBytes: 100 }
+export const CAPACITY: Resources = { cores: 8, memoryBytes: 100 }
 
 export interface Arrival extends Omit<UnitRequest, 'queuedAtMs' | 'unitId'> {
   readonly afterMs: number

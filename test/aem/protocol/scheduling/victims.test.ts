@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { listed } from '../../../../aem/protocol/scheduling/queue-order.ts'
-import { fits, minus, plus, type Room } from '../../../../aem/protocol/scheduling/request.ts'
+import { fits, minus, plus, type Resources } from '../../../../aem/protocol/scheduling/request.ts'
 import { planPreemptions } from '../../../../aem/protocol/scheduling/victims.ts'
 
 const room = { cores: fc.integer({ min: 1, max: 6 }), memoryBytes: fc.nat(6) }
 const priority = fc.integer({ min: -2, max: 2 })
-const NOTHING: Room = { cores: 0, memoryBytes: 0 }
+const NOTHING: Resources = { cores: 0, memoryBytes: 0 }
 
 test('room is made exactly where lower priorities have it, and none of the victims could be spared', () => {
   const running = fc.array(fc.record({ ...room, priority, startedAtMs: fc.nat(9), isLeaving: fc.boolean() }))
@@ -16,10 +16,10 @@ test('room is made exactly where lower priorities have it, and none of the victi
       const request = { ...wanted, unitId: 'urgent', owner: 'ada', queuedAtMs: 0 }
       const [planned] = planPreemptions(listed([request]), { nowMs: 10, free, running: preemptible }, preemptible)
       const lesser = preemptible.filter((unit) => unit.isLeaving || unit.priority < request.priority)
-      const isWorthIt = !fits(request, free) && fits(request, lesser.reduce<Room>(plus, free))
+      const isWorthIt = !fits(request, free) && fits(request, lesser.reduce<Resources>(plus, free))
       expect(planned !== undefined).toBe(isWorthIt)
       const { victims = [] } = planned ?? {}
-      const freed = victims.reduce<Room>(plus, free)
+      const freed = victims.reduce<Resources>(plus, free)
       expect(lesser).toEqual(expect.arrayContaining([...victims]))
       expect(fits(request, freed)).toBe(isWorthIt || fits(request, free))
       expect(victims.filter((victim) => fits(request, minus(freed, victim)))).toEqual([])

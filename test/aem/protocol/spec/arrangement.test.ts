@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { arranged, type Arrangement } from '../../../../aem/protocol/spec/arrangement.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
-import { refuseBroken } from '../faults.ts'
+import { assertInvariants } from '../faults.ts'
 import { JobGrid } from '../job-grid.ts'
 
 const nodesIn = (sites: readonly (string | undefined)[]) =>
@@ -77,5 +77,5 @@ test('gangs that wait on a busy grid get nodes that lie to each other as they as
   }
   expect(packed.map(sitesOf)).toEqual([1, 1, 1])
   expect(spread.map(sitesOf)).toEqual([2, 2, 2])
-  refuseBroken(grid, 1)
+  assertInvariants(grid, 1)
 })

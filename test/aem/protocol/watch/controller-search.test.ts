@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { CONTROLLERS_ASKED_MAX, findController, TAKEOVER_MS } from '../../../../aem/protocol/watch/controller-search.ts'
-import type { JobWorld } from '../../../../aem/protocol/ports/ports.ts'
+import type { JobContext } from '../../../../aem/protocol/ports/ports.ts'
 
 type Part = 'controls' | 'keeps' | 'away' | undefined
 
@@ -10,7 +10,7 @@ function searchWhere(
   { living = ['a', 'b'], pointed = [] as string[] } = {},
 ) {
   const runtime = { self: 'self', nowMs: 0 }
-  const ask = vi.fn<JobWorld['ask']>(async (node) => {
+  const ask = vi.fn<JobContext['ask']>(async (node) => {
     const part = partOf(node, runtime.nowMs)
     if (part === 'away') throw new Error('no answer')
     return part ? { type: 'has', isController: part === 'controls' } : { type: 'refused', reason: 'unknown' }
@@ -34,10 +34,13 @@ test('in a large grid those are asked whom the directory names, and believed onl
   expect(ask).toHaveBeenCalledTimes(2)
 })
 
-test.each(['self', 'b'])('a job that is in no directory yet is waited for until %s has taken it over', async (heir) => {
-  const { found } = searchWhere((node, nowMs) => (node !== heir ? 'away' : nowMs < 9_000 ? 'keeps' : 'controls'))
-  expect(await found).toBe(heir)
-})
+test.each(['self', 'b'])(
+  'a job that is in no directory yet is waited for until %s has taken it over',
+  async (successor) => {
+    const { found } = searchWhere((node, nowMs) => (node !== successor ? 'away' : nowMs < 9_000 ? 'keeps' : 'controls'))
+    expect(await found).toBe(successor)
+  },
+)
 
 test('a job that somebody keeps and nobody takes over is not said to be unknown', async () => {
   const { found, runtime } = searchWhere((node) => (node === 'a' ? 'keeps' : undefined))

@@ -1,16 +1,21 @@
 import { expect, test } from 'vitest'
 import type { JobEvent } from '../../../../aem/protocol/index.ts'
-import { NOTICES_COUNT_MAX, noticesIn, UNTOLD, type Told } from '../../../../aem/protocol/watch/notices.ts'
+import {
+  NOTICES_COUNT_MAX,
+  noticesIn,
+  INITIAL_CURSOR,
+  type NoticeCursor,
+} from '../../../../aem/protocol/watch/notices.ts'
 
 const at = (number: number) => ({ number, atMs: 1_000 * number })
 const placed = { type: 'placed', attempt: 1 } as const
 const ended = { type: 'ended', state: 'failed', exitCode: 3, reason: 'unit 0: exited with 3' } as const
 
 function tell(on: readonly string[], ...events: readonly JobEvent[]) {
-  let told: Told = UNTOLD
+  let cursor: NoticeCursor = INITIAL_CURSOR
   const notices = events.flatMap((event) => {
-    const next = noticesIn(event, { on }, told)
-    told = next.told
+    const next = noticesIn(event, { on }, cursor)
+    cursor = next.cursor
     return next.notices
   })
   return notices
@@ -40,7 +45,7 @@ test('events of elements are told with theirs, and an alert that goes off for ev
     { ...hot, element: 7, ...at(2) },
   ])
   const many = Array.from({ length: NOTICES_COUNT_MAX + 5 }, () => sent)
-  const told = tell(['hot', 'end'], ...many, { ...ended, ...at(9) })
-  expect(told).toHaveLength(NOTICES_COUNT_MAX + 1)
-  expect(told.at(-1)!.event).toBe('end')
+  const cursor = tell(['hot', 'end'], ...many, { ...ended, ...at(9) })
+  expect(cursor).toHaveLength(NOTICES_COUNT_MAX + 1)
+  expect(cursor.at(-1)!.event).toBe('end')
 })

@@ -23,33 +23,33 @@ function node(attributes: Attributes, more: Partial<NodeFacts> = {}): NodeFacts 
   }
 }
 
-function why(job: Record<string, unknown>, nodes: readonly NodeFacts[], isWhole = true): Explained {
-  const coverage = { nodesCount: nodes.length, isWhole }
+function why(job: Record<string, unknown>, nodes: readonly NodeFacts[], isComplete = true): Explained {
+  const coverage = { nodesCount: nodes.length, isWhole: isComplete }
   return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime })
 }
 
-const roomOf = (free: number, promises: CapacityReport['promises'], cores = 8): CapacityReport => ({
+const roomOf = (free: number, allocations: CapacityReport['promises'], cores = 8): CapacityReport => ({
   capacity: { cores, memoryBytes: 16 * GIB },
   free: { cores: free, memoryBytes: 16 * GIB },
-  promises,
+  promises: allocations,
 })
 
 describe('one node', () => {
   test('is reserved, now or before a job would end', () => {
     const owner = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
     const span = { fromMs: WALL_MS + 3_600_000, untilMs: WALL_MS + 7_200_000 }
-    const room = { ...roomOf(8, []), reserved: [{ cores: 7, memoryBytes: 0, owner, ...span }] }
+    const report = { ...roomOf(8, []), reserved: [{ cores: 7, memoryBytes: 0, owner, ...span }] }
     const queued = { aheadCount: 0 }
-    const later = why({ cores: 2 }, [node({ Cores: 8 }, { room, queued })]).nodes[0]
+    const later = why({ cores: 2 }, [node({ Cores: 8 }, { report, queued })]).nodes[0]
     expect(later).toMatchObject({
       kind: 'reserved',
       reason:
         '7 cores reserved from 2023-11-14 23:13:20 UTC until 2023-11-15 00:13:20 UTC for 12D3KooWJ2sZ9L, and the unit has no time limit',
     })
-    const on = { ...room, reserved: [{ ...room.reserved[0]!, fromMs: WALL_MS }] }
-    const now = why({ cores: 2 }, [node({ Cores: 8, FreeCores: 1 }, { room: on })])
+    const on = { ...report, reserved: [{ ...report.reserved[0]!, fromMs: WALL_MS }] }
+    const now = why({ cores: 2 }, [node({ Cores: 8, FreeCores: 1 }, { report: on })])
     expect(now.headline).toContain('1 has 7 cores reserved until 2023-11-15 00:13:20 UTC for 12D3KooWJ2sZ9L')
-    const short = why({ cores: 2, limits: { time: '10m' } }, [node({ Cores: 8 }, { room, queued })])
+    const short = why({ cores: 2, limits: { time: '10m' } }, [node({ Cores: 8 }, { report, queued })])
     expect(short.nodes[0]!.kind).toBe('busy')
   })
 
@@ -180,12 +180,12 @@ describe('one node', () => {
   })
 
   test('is told when there is room, where time limits make that known', () => {
-    const promises = [
+    const allocations = [
       { cores: 1, memoryBytes: 0 },
       { cores: 2, memoryBytes: 0, untilMs: WALL_MS + 600_000 },
       { cores: 4, memoryBytes: 0, untilMs: WALL_MS + 60_000 },
     ]
-    const facts = node({ FreeCores: 1, Cores: 8 }, { room: roomOf(1, promises) })
+    const facts = node({ FreeCores: 1, Cores: 8 }, { report: roomOf(1, allocations) })
     expect(why({ cores: 5 }, [facts]).nodes[0]).toMatchObject({
       reason: '5 cores wanted, 1 free; room in 60 s at the latest',
       roomAtMs: WALL_MS + 60_000,
@@ -195,7 +195,7 @@ describe('one node', () => {
   })
 
   test('that gives less to jobs than it has is never large enough', () => {
-    const facts = node({ Cores: 64, FreeCores: 2 }, { room: roomOf(2, [], 2) })
+    const facts = node({ Cores: 64, FreeCores: 2 }, { report: roomOf(2, [], 2) })
     expect(why({ cores: 4 }, [facts]).nodes[0]).toMatchObject({ kind: 'too-small' })
   })
 
@@ -315,7 +315,7 @@ describe('the headline', () => {
       [
         node(
           { FreeCores: 0, Cores: 4 },
-          { room: roomOf(0, [{ cores: 4, memoryBytes: 0, untilMs: WALL_MS + 720_000 }], 4) },
+          { report: roomOf(0, [{ cores: 4, memoryBytes: 0, untilMs: WALL_MS + 720_000 }], 4) },
         ),
       ],
       '1 node wanted, 1 node matches, 0 of them free: 1 is busy and there is room in 12 min at the latest',
@@ -358,9 +358,9 @@ describe('the headline', () => {
       node(one),
     )
     const more = (job: object, count: number, nodes: readonly NodeFacts[]): string => {
-      const lack = { count, taken: new Set([here!.id]) }
+      const shortfall = { count, taken: new Set([here!.id]) }
       const coverage = { nodesCount: nodes.length, isWhole: true }
-      return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime, lack }).headline
+      return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime, shortfall }).headline
     }
     expect(more({ nodes: 4 }, 2, [here!, busy!])).toBe('2 nodes wanted, 1 node matches')
     expect(more({}, 1, [here!, busy!])).toBe('1 node wanted, 1 node matches, 0 of them free: 1 is busy')

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { unitIdOf, type JobReply, type JobRequest } from '../../../../aem/protocol/index.ts'
-import { parseRoom } from '../../../../aem/protocol/why/capacity-report.ts'
+import { parseCapacityReport } from '../../../../aem/protocol/why/capacity-report.ts'
 import {
   REFUSAL_KEPT_MS,
   Refusals,
@@ -59,9 +59,16 @@ test('memory is bounded, by jobs and by nodes', async () => {
 
 test('what another node says of its room is read within bounds', () => {
   const capacity = { cores: 4, memoryBytes: 0 }
-  const room = { capacity, free: capacity, promises: [{ ...capacity, untilMs: 5 }] }
-  expect(parseRoom(room)).toEqual(room)
-  for (const wrong of [undefined, {}, { ...room, promises: [{ cores: 'many', memoryBytes: 0 }] }, { ...room, free: 3 }])
-    expect(() => parseRoom(wrong)).toThrow(RoostError)
-  expect(() => parseRoom({ ...room, promises: Array.from({ length: 1_001 }, () => capacity) })).toThrow(RoostError)
+  const report = { capacity, free: capacity, promises: [{ ...capacity, untilMs: 5 }] }
+  expect(parseCapacityReport(report)).toEqual(report)
+  for (const wrong of [
+    undefined,
+    {},
+    { ...report, promises: [{ cores: 'many', memoryBytes: 0 }] },
+    { ...report, free: 3 },
+  ])
+    expect(() => parseCapacityReport(wrong)).toThrow(RoostError)
+  expect(() => parseCapacityReport({ ...report, promises: Array.from({ length: 1_001 }, () => capacity) })).toThrow(
+    RoostError,
+  )
 })

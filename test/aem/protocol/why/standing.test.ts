@@ -1,32 +1,32 @@
 import { expect, test } from 'vitest'
-import { standingOf, viewOf, type JobHappening } from '../../../../aem/protocol/index.ts'
+import { describeStatus, viewOf, type JobEventPayload } from '../../../../aem/protocol/index.ts'
 
 const NODE = '12D3KooWJ2sZ9LSRm3Hnknode11111111111111111111111111'
 const OWNER = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
 const JOB_ID = '0123456789abcdefghjkmnpqrs'
 const OTHER = 'zzzzzzzzzzzzzzzzzzzzzzzzzz'
 
-function standing(description: Readonly<Record<string, unknown>>, ...happenings: JobHappening[]): string | undefined {
+function standing(description: Readonly<Record<string, unknown>>, ...payloads: JobEventPayload[]): string | undefined {
   const body = { controller: NODE, description: { run: 'true', ...description }, inputs: [] } as never
-  const submitted: JobHappening = { type: 'submitted', jobId: JOB_ID, owner: OWNER, controller: NODE, body }
-  const events = [submitted, ...happenings].map((event, index) => ({
+  const submitted: JobEventPayload = { type: 'submitted', jobId: JOB_ID, owner: OWNER, controller: NODE, body }
+  const events = [submitted, ...payloads].map((event, index) => ({
     ...event,
     number: index + 1,
     atMs: 1_000 + index,
   }))
-  return standingOf(viewOf(events)!, () => 'ada')
+  return describeStatus(viewOf(events)!, () => 'ada')
 }
 
-const HELD: JobHappening = { type: 'held', by: OWNER, reason: 'not now' }
-const WAITS: JobHappening = { type: 'queued', reason: 'to run after job zzzzzzzzzz is done' }
-const AWAITED: JobHappening = { type: 'awaited', job: OTHER, state: 'done' }
+const HELD: JobEventPayload = { type: 'held', by: OWNER, reason: 'not now' }
+const WAITS: JobEventPayload = { type: 'queued', reason: 'to run after job zzzzzzzzzz is done' }
+const AWAITED: JobEventPayload = { type: 'awaited', job: OTHER, state: 'done' }
 
-function begun(...elements: number[]): JobHappening {
+function begun(...elements: number[]): JobEventPayload {
   const event = { type: 'matched', attempt: 1, nodes: [NODE], number: 2, atMs: 2_000 } as const
   return { type: 'elements', events: elements.map((element) => ({ element, event })) }
 }
 
-test.each<readonly [string, Readonly<Record<string, unknown>>, JobHappening[], string | undefined]>([
+test.each<readonly [string, Readonly<Record<string, unknown>>, JobEventPayload[], string | undefined]>([
   ['is held', {}, [HELD], 'it is held by its owner: not now'],
   ['waits for others', { after: OTHER }, [WAITS], 'it looks for nodes later: to run after job zzzzzzzzzz is done'],
   ['waited for others', { after: OTHER }, [WAITS, AWAITED], undefined],
@@ -38,6 +38,6 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, JobHappening[], s
     [begun(1, 2, 3)],
     'it runs as much at once as it may: 3 matched, 6 queued',
   ],
-])('of a job that %s it is told what it waits for, unless that is nodes', (_how, description, happenings, words) => {
-  expect(standing(description, ...happenings)).toBe(words)
+])('of a job that %s it is told what it waits for, unless that is nodes', (_how, description, payloads, words) => {
+  expect(standing(description, ...payloads)).toBe(words)
 })

@@ -9,7 +9,7 @@ test('a threshold goes off when it is passed, and again when it is passed again;
   const watch = new AlertWatch({ hot: 'loss > 10', phase: 'phase', big: 'MemoryUsed > 1GiB', broken: 'loss + "x"' })
   const seen = (metrics: Attributes, memoryBytes = 0): string[] => {
     const alarms: readonly Alarm[] = watch.look(factsOf(metrics, { memoryBytes }), WORLD)
-    for (const alarm of alarms) watch.told(alarm)
+    for (const alarm of alarms) watch.markReported(alarm)
     return alarms.map(({ name, value }) => `${name}=${value}`)
   }
   expect(seen({})).toEqual([])
@@ -22,9 +22,9 @@ test('a threshold goes off when it is passed, and again when it is passed again;
 test('the job of a unit is told once, though messages are lost and come twice', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 2, cores: 4, lossShare: 0.3, duplicateShare: 0.3 })
   await grid.sim.run(100)
-  const [home] = grid.ids as [string]
+  const [origin] = grid.ids as [string]
   const alerts = { early: 'CpuTime > 10', late: 'CpuTime > 40', never: 'CpuTime > 100' }
-  const id = grid.submit(home, { run: 'exit 0 in 60000', nodes: 2, alerts })
+  const id = grid.submit(origin, { run: 'exit 0 in 60000', nodes: 2, alerts })
   await grid.sim.run(120_000)
   const sent = grid.logOf(id)!.flatMap((event) => (event.type === 'sent' ? [`${event.fromUnit} ${event.name}`] : []))
   expect(sent.toSorted()).toEqual(['0 early', '0 late', '1 early', '1 late'])
@@ -35,12 +35,12 @@ test.each([1, 2, 3, 4, 5])(
   async (seed) => {
     const grid = new JobGrid({ seed, machineCount: 2, cores: 4 })
     await grid.sim.run(100)
-    const [home] = grid.ids as [string]
-    const id = grid.submit(home, { run: 'exit 0 in 120000', nodes: 2, alerts: { step: 'step' } })
+    const [origin] = grid.ids as [string]
+    const id = grid.submit(origin, { run: 'exit 0 in 120000', nodes: 2, alerts: { step: 'step' } })
     await grid.sim.until(() => grid.view(id)?.state === 'running', 60_000)
     await grid.sim.run(5_000)
     grid.sim.network.lossShare = 0.4
-    const { unitId, node } = grid.view(id)!.units.find((unit) => unit.node !== home)!
+    const { unitId, node } = grid.view(id)!.units.find((unit) => unit.node !== origin)!
     for (let step = 1; step <= 8; step++) {
       grid.services.get(node!)!.measured(unitId!, { step })
       await grid.sim.run(5_000)

@@ -1,13 +1,13 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { Calendar } from '../../../../aem/protocol/worker/allocations.ts'
+import { Allocations } from '../../../../aem/protocol/worker/allocations.ts'
 
 const CAPACITY = { cores: 8, memoryBytes: 1_000 }
 const need = (cores: number, memoryBytes = 0): { cores: number; memoryBytes: number } => ({ cores, memoryBytes })
 
 describe('a calendar', () => {
   test('promises what it has and no more', () => {
-    const calendar = new Calendar(CAPACITY)
+    const calendar = new Allocations(CAPACITY)
     expect(calendar.hold('a', need(5), { nowMs: 0, untilMs: 10 })).toBeUndefined()
     expect(calendar.hold('b', need(4), { nowMs: 0, untilMs: 10 })).toBe('4 cores wanted, 3 free')
     expect(calendar.hold('c', need(1, 1_001), { nowMs: 0, untilMs: 10 })).toContain('memory')
@@ -15,7 +15,7 @@ describe('a calendar', () => {
   })
 
   test('forgets a hold at its end, and confirms none that is over', () => {
-    const calendar = new Calendar(CAPACITY)
+    const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(8), { nowMs: 0, untilMs: 10 })
     expect(calendar.free(9).cores).toBe(0)
     expect(calendar.free(10).cores).toBe(8)
@@ -23,7 +23,7 @@ describe('a calendar', () => {
   })
 
   test('keeps what is confirmed until it is released', () => {
-    const calendar = new Calendar(CAPACITY)
+    const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(8), { nowMs: 0, untilMs: 10 })
     expect(calendar.confirm('a', need(8), 9)).toBeUndefined()
     expect(calendar.free(1e9).cores).toBe(0)
@@ -34,20 +34,20 @@ describe('a calendar', () => {
   })
 
   test('does not confirm more than was held', () => {
-    const calendar = new Calendar(CAPACITY)
+    const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(2), { nowMs: 0, untilMs: 10 })
     expect(calendar.confirm('a', need(3), 0)).toContain('less is held')
   })
 
   test('does not confirm in a reservation what was not signed for that', () => {
-    const calendar = new Calendar(CAPACITY)
+    const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(2), { nowMs: 0, untilMs: 10, within: 'course' })
     expect(calendar.confirm('a', need(2), 0)).toContain('not what was signed')
     expect(calendar.confirm('a', need(2), 0, 'course')).toBeUndefined()
   })
 
   test('a hold asked for again begins anew, and is not counted twice', () => {
-    const calendar = new Calendar(CAPACITY)
+    const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(8), { nowMs: 0, untilMs: 10 })
     expect(calendar.hold('a', need(8), { nowMs: 5, untilMs: 20 })).toBeUndefined()
     expect(calendar.confirm('a', need(8), 15)).toBeUndefined()
@@ -59,7 +59,7 @@ describe('a calendar', () => {
     const step = fc.record({ kind: fc.constantFrom('hold', 'confirm', 'release'), unit, amount, afterMs: fc.nat(20) })
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-        const calendar = new Calendar(CAPACITY)
+        const calendar = new Allocations(CAPACITY)
         const bound = new Map<string, { cores: number; memoryBytes: number }>()
         let nowMs = 0
         for (const { kind, unit: id, amount: asked, afterMs } of steps) {

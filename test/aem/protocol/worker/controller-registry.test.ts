@@ -1,27 +1,27 @@
 import { beforeEach, expect, test } from 'vitest'
-import type { Mandate } from '../../../../aem/protocol/index.ts'
-import type { Governor } from '../../../../aem/protocol/ports/stores.ts'
-import { Governors, GOVERNORS_COUNT_MAX } from '../../../../aem/protocol/worker/controller-registry.ts'
+import type { Delegation } from '../../../../aem/protocol/index.ts'
+import type { ControllerEntry } from '../../../../aem/protocol/ports/stores.ts'
+import { ControllerRegistry, REGISTRY_COUNT_MAX } from '../../../../aem/protocol/worker/controller-registry.ts'
 import type { Crypto } from '../../../../overlay/index.ts'
 
-const HOME = '12D3KooWJ2sZ9LSRm3Hnkhome11111111111111111111111111'
+const ORIGIN = '12D3KooWJ2sZ9LSRm3Hnkhome11111111111111111111111111'
 const OTHER = '12D3KooWJ2sZ9LSRm3Hnkother1111111111111111111111111'
 const THIRD = '12D3KooWJ2sZ9LSRm3Hnkthird1111111111111111111111111'
 
 /** Signatures that are good where their first byte is 1. */
 const crypto = { verify: (_signer, _context, _value, signature) => signature[0] === 1 } as Crypto
-const mandate: Mandate = { home: HOME, holders: [HOME, OTHER, THIRD], signature: new Uint8Array(64).fill(1) }
+const delegation: Delegation = { home: ORIGIN, holders: [ORIGIN, OTHER, THIRD], signature: new Uint8Array(64).fill(1) }
 
-let disk: Map<string, Governor>
-const open = async (isNeeded: (home: string) => boolean = () => true): Promise<Governors> => {
+let disk: Map<string, ControllerEntry>
+const open = async (isNeeded: (origin: string) => boolean = () => true): Promise<ControllerRegistry> => {
   const store = {
-    put: async (governor: Governor) => void disk.set(governor.home, governor),
+    put: async (controllerEntry: ControllerEntry) => void disk.set(controllerEntry.home, controllerEntry),
     list: async () => [...disk.values()],
-    remove: async (home: string) => void disk.delete(home),
+    remove: async (origin: string) => void disk.delete(origin),
   }
-  const governors = new Governors(store, crypto, isNeeded)
-  await governors.recover()
-  return governors
+  const registry = new ControllerRegistry(store, crypto, isNeeded)
+  await registry.recover()
+  return registry
 }
 
 beforeEach(() => {
@@ -29,42 +29,42 @@ beforeEach(() => {
 })
 
 test('a home is obeyed until somebody takes over, the last of them counts, and that outlives a restart', async () => {
-  const governors = await open()
-  governors.require(HOME, HOME)
-  expect(() => governors.require(HOME, OTHER)).toThrow(expect.objectContaining({ code: 'CONTROLLER_UNKNOWN' }))
-  await governors.govern(OTHER, { home: HOME, epoch: 5, mandate })
-  await governors.govern(THIRD, { home: HOME, epoch: 9, mandate })
+  const registry = await open()
+  registry.require(ORIGIN, ORIGIN)
+  expect(() => registry.require(ORIGIN, OTHER)).toThrow(expect.objectContaining({ code: 'CONTROLLER_UNKNOWN' }))
+  await registry.register(OTHER, { home: ORIGIN, epoch: 5, mandate: delegation })
+  await registry.register(THIRD, { home: ORIGIN, epoch: 9, mandate: delegation })
   for (const epoch of [4, 5, 9])
-    await expect(governors.govern(OTHER, { home: HOME, epoch, mandate })).rejects.toMatchObject({
+    await expect(registry.register(OTHER, { home: ORIGIN, epoch, mandate: delegation })).rejects.toMatchObject({
       code: 'CONTROLLER_SUPERSEDED',
     })
   const after = await open()
-  after.require(HOME, THIRD)
-  expect(() => after.require(HOME, HOME)).toThrow('not by')
+  after.require(ORIGIN, THIRD)
+  expect(() => after.require(ORIGIN, ORIGIN)).toThrow('not by')
   // The home itself needs nobody's word but a higher epoch.
-  await after.govern(HOME, { home: HOME, epoch: 10 })
-  after.require(HOME, HOME)
+  await after.register(ORIGIN, { home: ORIGIN, epoch: 10 })
+  after.require(ORIGIN, ORIGIN)
 })
 
 test('nobody takes over without the word of the home, for himself and for this home', async () => {
-  const governors = await open()
-  const bad: readonly (Mandate | undefined)[] = [
+  const registry = await open()
+  const bad: readonly (Delegation | undefined)[] = [
     undefined,
-    { ...mandate, signature: new Uint8Array(64) },
-    { ...mandate, holders: [THIRD] },
-    { ...mandate, home: OTHER },
+    { ...delegation, signature: new Uint8Array(64) },
+    { ...delegation, holders: [THIRD] },
+    { ...delegation, home: OTHER },
   ]
   for (const word of bad)
-    await expect(governors.govern(OTHER, { home: HOME, epoch: 7, mandate: word })).rejects.toMatchObject({
+    await expect(registry.register(OTHER, { home: ORIGIN, epoch: 7, mandate: word })).rejects.toMatchObject({
       code: 'DENIED',
     })
   expect(disk.size).toBe(0)
 })
 
 test('of very many homes those without a unit here are forgotten', async () => {
-  const governors = await open((home) => home === 'home 0')
-  for (let number = 0; number <= GOVERNORS_COUNT_MAX; number++)
-    await governors.govern(`home ${number}`, { home: `home ${number}`, epoch: 1 })
-  expect(disk.size).toBe(GOVERNORS_COUNT_MAX)
+  const registry = await open((origin) => origin === 'home 0')
+  for (let number = 0; number <= REGISTRY_COUNT_MAX; number++)
+    await registry.register(`home ${number}`, { home: `home ${number}`, epoch: 1 })
+  expect(disk.size).toBe(REGISTRY_COUNT_MAX)
   expect([disk.has('home 0'), disk.has('home 1')]).toEqual([true, false])
 })

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { elementEvents, viewOf, type JobView } from '../../../../aem/protocol/index.ts'
 import { CONFIRMED_MS_MAX } from '../../../../aem/protocol/base/timing.ts'
-import { WAITED_IN_VAIN } from '../../../../aem/protocol/model/unit-log.ts'
+import { CONTROLLER_TIMEOUT_REASON } from '../../../../aem/protocol/model/unit-log.ts'
 import type { Plain } from '../../../../overlay/index.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
@@ -11,7 +11,7 @@ const LEASE_MS = 20_000
 const CUT_MS = 60_000
 
 interface Scene {
-  readonly boards?: boolean
+  readonly isReplicated?: boolean
   readonly bugs?: Bugs
   readonly job?: { readonly [field: string]: Plain }
   readonly clusters?: boolean
@@ -21,18 +21,23 @@ interface Scene {
  * Long jobs on every machine; then one machine that runs some is cut off from the others: alone, or with the home of the jobs, which others
  * then take over from it. Gives the jobs that ran there, as they stand in the end.
  */
-async function cutOff({ boards = false, bugs = {}, job = {}, clusters = false }: Scene): Promise<readonly JobView[]> {
-  const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS, boards, bugs, clusters })
+async function cutOff({
+  isReplicated = false,
+  bugs = {},
+  job = {},
+  clusters = false,
+}: Scene): Promise<readonly JobView[]> {
+  const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS, isReplicated, bugs, clusters })
   for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 500 })
-  const home = grid.ids[0]!
-  await grid.sim.until(() => (boards ? grid.hasWholeBoard(home) : grid.sim.nowMs > 100), 10_000)
-  const ids = Array.from({ length: 8 }, () => grid.submit(home, { run: 'exit 0 after 120000', ...job }))
+  const origin = grid.ids[0]!
+  await grid.sim.until(() => (isReplicated ? grid.isFullyReplicated(origin) : grid.sim.nowMs > 100), 10_000)
+  const ids = Array.from({ length: 8 }, () => grid.submit(origin, { run: 'exit 0 after 120000', ...job }))
   const views = (): JobView[] => ids.map((id) => viewOf(grid.logOf(id) ?? [])!)
   await grid.sim.until(() => ids.every((id) => grid.view(id)?.state === 'running'), 10_000)
-  const victim = views().find(({ units }) => !grid.holdersOf(home)[0]!.includes(units[0]!.node!))!.units[0]!.node!
+  const victim = views().find(({ units }) => !grid.replicasOf(origin)[0]!.includes(units[0]!.node!))!.units[0]!.node!
   const isThere = new Set(views().flatMap(({ id, units }) => (units[0]!.node === victim ? [id] : [])))
   expect(isThere.size).toBeGreaterThan(0)
-  grid.partition([boards ? [home, victim] : [victim]])
+  grid.partition([isReplicated ? [origin, victim] : [victim]])
   await grid.sim.run(CUT_MS)
   grid.heal()
   await grid.sim.until(() => views().every(({ endedAtMs }) => endedAtMs !== undefined), 1_000_000)
@@ -40,11 +45,11 @@ async function cutOff({ boards = false, bugs = {}, job = {}, clusters = false }:
 }
 
 describe.each([
-  ['a node that is cut off', { boards: false }],
-  ['a node that is cut off together with a controller that others take over from', { boards: true }],
-])('%s', (_who, { boards }) => {
+  ['a node that is cut off', { isReplicated: false }],
+  ['a node that is cut off together with a controller that others take over from', { isReplicated: true }],
+])('%s', (_who, { isReplicated }) => {
   test('stops its units before they begin anew elsewhere', async () => {
-    for (const view of await cutOff({ boards }))
+    for (const view of await cutOff({ isReplicated }))
       expect(view).toMatchObject({ state: 'done', retried: { nodeLoss: 1, exit: 0 } })
   })
 })
@@ -52,9 +57,9 @@ describe.each([
 test('elements of an array run for longer than a lease; those whose node is cut off begin anew elsewhere, and no others', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS })
   for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 500 })
-  const [home, victim] = grid.ids
+  const [origin, victim] = grid.ids
   await grid.sim.run(100)
-  const id = grid.submit(home!, { run: 'exit 0 after 120000', array: '0-11' })
+  const id = grid.submit(origin!, { run: 'exit 0 after 120000', array: '0-11' })
   const elements = (): JobView[] =>
     Array.from({ length: 12 }, (_, element) => viewOf(elementEvents(grid.logOf(id)!, element))!)
   await grid.sim.until(() => grid.view(id)?.reason === '12 running', 10_000)
@@ -86,13 +91,13 @@ test('units in a cluster run on without the machine that speaks for it, and are 
 
 test('units on the node that controls them alone outlast its daemon, however long it is away', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 1, cores: 1, leaseMs: LEASE_MS })
-  const home = grid.ids[0]!
+  const origin = grid.ids[0]!
   await grid.sim.run(100)
-  const id = grid.submit(home, { run: 'exit 0 after 120000' })
+  const id = grid.submit(origin, { run: 'exit 0 after 120000' })
   await grid.sim.run(1_000)
-  grid.crash(home)
+  grid.crash(origin)
   await grid.sim.run(CUT_MS)
-  grid.restart(home)
+  grid.restart(origin)
   await grid.sim.run(200_000)
   expect(grid.view(id)).toMatchObject({ state: 'done', retried: { nodeLoss: 0 } })
 })
@@ -100,23 +105,25 @@ test('units on the node that controls them alone outlast its daemon, however lon
 test.each([
   [{ bugs: { deafShims: true } }],
   [{ bugs: { slowClocks: true } }],
-  [{ bugs: { proudHolders: true }, boards: true }],
+  [{ bugs: { skipsLeaderCheck: true }, isReplicated: true }],
 ])('that an attempt begins when nothing of the one before runs is broken by %o', async (scene) => {
   await expect(cutOff(scene)).rejects.toThrow('ran at the same time')
 })
 
 test('a unit whose node has waited for its start in vain is tried again, and does not fail its job', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 3, cores: 1, leaseMs: LEASE_MS })
-  const home = grid.ids[0]!
+  const origin = grid.ids[0]!
   await grid.sim.run(100)
-  grid.submit(home, { run: 'exit 0 after 10000' })
+  grid.submit(origin, { run: 'exit 0 after 10000' })
   await grid.sim.run(1_000)
-  const id = grid.submit(home, { run: 'exit 0 after 1000' })
+  const id = grid.submit(origin, { run: 'exit 0 after 1000' })
   await grid.sim.until(() => grid.logOf(id)?.at(-1)?.type === 'placed', 10_000)
-  grid.crash(home)
+  grid.crash(origin)
   await grid.sim.run(CONFIRMED_MS_MAX + 600_000)
-  grid.restart(home)
+  grid.restart(origin)
   await grid.sim.run(120_000)
-  expect(grid.logOf(id)).toContainEqual(expect.objectContaining({ type: 'unit-lost', reason: WAITED_IN_VAIN }))
+  expect(grid.logOf(id)).toContainEqual(
+    expect.objectContaining({ type: 'unit-lost', reason: CONTROLLER_TIMEOUT_REASON }),
+  )
   expect(grid.view(id)).toMatchObject({ state: 'done', retried: { nodeLoss: 1 } })
 })

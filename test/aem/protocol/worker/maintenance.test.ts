@@ -3,7 +3,7 @@ import type { JobId } from '../../../../aem/protocol/index.ts'
 import { Maintenance } from '../../../../aem/protocol/worker/maintenance.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
-import { refuseBroken } from '../faults.ts'
+import { assertInvariants } from '../faults.ts'
 import { JobGrid, type GridOptions } from '../job-grid.ts'
 
 async function quietGrid(options: Partial<GridOptions>): Promise<JobGrid> {
@@ -26,17 +26,17 @@ test('a unit is told why it may not start, by clocks that go on while they are r
   }
   const window = { fromMs: 1e12 + 600_000, untilMs: 1e12 + 900_000, reason: 'new disks' }
   const maintenance = new Maintenance(runtime, () => [window])
-  expect(maintenance.keepsFromStarting({ limitMs: 300_000 })).toBeUndefined()
-  expect(maintenance.keepsFromStarting({ limitMs: 700_000 })).toBe(
+  expect(maintenance.startBlocker({ limitMs: 300_000 })).toBeUndefined()
+  expect(maintenance.startBlocker({ limitMs: 700_000 })).toBe(
     'maintenance begins there in 10 min, and the unit may take 12 min',
   )
-  expect(maintenance.keepsFromStarting({})).toContain('has no time limit')
-  expect(maintenance.keepsFromWaiting({})).toBeUndefined()
+  expect(maintenance.startBlocker({})).toContain('has no time limit')
+  expect(maintenance.queueBlocker({})).toBeUndefined()
   ms = 700_000
-  expect(maintenance.keepsFromStarting({ limitMs: 1 })).toBe('draining: new disks')
-  expect(maintenance.keepsFromWaiting({ limitMs: 1 })).toBe('draining: new disks')
+  expect(maintenance.startBlocker({ limitMs: 1 })).toBe('draining: new disks')
+  expect(maintenance.queueBlocker({ limitMs: 1 })).toBe('draining: new disks')
   ms = 900_000
-  expect(maintenance.keepsFromStarting({})).toBeUndefined()
+  expect(maintenance.startBlocker({})).toBeUndefined()
 })
 
 /** Where a job runs or has run, and since when. */
@@ -66,12 +66,12 @@ test('a node that drains lets go on what runs, takes nothing, and takes units ag
 
 test('who waits at nodes that begin to drain waits elsewhere, and starts there as soon as there is room', async () => {
   const grid = await quietGrid({ machineCount: 12 })
-  const home = grid.ids[0]!
-  for (let count = 0; count < 12; count++) grid.submit(home, { run: 'exit 0 in 60000' })
+  const origin = grid.ids[0]!
+  for (let count = 0; count < 12; count++) grid.submit(origin, { run: 'exit 0 in 60000' })
   await grid.sim.run(5_000)
-  const waiting = [0, 1].map(() => grid.submit(home, { run: 'exit 0 in 1000' }))
+  const waiting = [0, 1].map(() => grid.submit(origin, { run: 'exit 0 in 1000' }))
   await grid.sim.run(5_000)
-  const places = waiting.map((jobId) => grid.services.get(home)!.places(jobId))
+  const places = waiting.map((jobId) => grid.services.get(origin)!.places(jobId))
   await grid.sim.run(100)
   const nodes = new Set((await Promise.all(places)).flatMap((each) => [...each.keys()]))
   for (const node of nodes) grid.drain(node)
@@ -125,5 +125,5 @@ async function drainingGrid(options: Partial<GridOptions>): Promise<void> {
     grid.sim.act((turn + 1) * 10_000, () => grid.restart(node))
   }
   await grid.sim.run(600_000)
-  refuseBroken(grid, grid.sim.seed)
+  assertInvariants(grid, grid.sim.seed)
 }

@@ -5,13 +5,13 @@ test('a job goes around a node that objects to it, and knows why', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 4 })
   for (const machine of grid.machines.values()) machine.diskFaultShare = 0
   await grid.sim.run(100)
-  const [home, other] = grid.ids
+  const [origin, other] = grid.ids
   grid.machines.get(other!)!.objection = 'it runs as root'
-  const jobs = Array.from({ length: 8 }, () => grid.submit(home!, { run: 'exit 0 in 100' }))
+  const jobs = Array.from({ length: 8 }, () => grid.submit(origin!, { run: 'exit 0 in 100' }))
   await grid.sim.run(60_000)
   expect(jobs.map((job) => grid.view(job)!.state)).toEqual(jobs.map(() => 'done'))
   expect(grid.machines.get(other!)!.started).toEqual([])
-  const refusals = jobs.flatMap((job) => [...grid.services.get(home!)!.refusals(job)])
+  const refusals = jobs.flatMap((job) => [...grid.services.get(origin!)!.refusals(job)])
   expect(refusals).toContainEqual([
     other,
     expect.objectContaining({ reason: expect.stringContaining('it runs as root') }),

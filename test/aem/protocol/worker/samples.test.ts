@@ -4,8 +4,8 @@ import { JobGrid } from '../job-grid.ts'
 test('a job that asks for samples has in its log what its units use, while they run', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 3, cores: 4, lossShare: 0.1, duplicateShare: 0.3 })
   await grid.sim.run(100)
-  const [home] = grid.ids as [string]
-  const id = grid.submit(home, { run: 'exit 0 in 63000', nodes: 2, sample: '10s' })
+  const [origin] = grid.ids as [string]
+  const id = grid.submit(origin, { run: 'exit 0 in 63000', nodes: 2, sample: '10s' })
   await grid.sim.run(40_000)
   expect(grid.view(id)!.units[1]!.usage!.userMs).toBeGreaterThan(25_000)
   await grid.sim.run(60_000)

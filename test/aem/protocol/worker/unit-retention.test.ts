@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import {
-  KeptUnits,
+  UnitRetention,
   UNITS_FORGOTTEN_COUNT,
   UNITS_KEPT_COUNT_MAX,
   UNITS_RECENT_COUNT,
@@ -61,9 +61,9 @@ test.each([false, true])(
 test('only beyond their bound the oldest go before their time, and one sleep serves all', () => {
   const forgotten: string[] = []
   const sleptMs: number[] = []
-  const world = { runtime: { nowMs: 0 }, sleep: (delayMs: number) => new Promise(() => sleptMs.push(delayMs)) }
+  const context = { runtime: { nowMs: 0 }, sleep: (delayMs: number) => new Promise(() => sleptMs.push(delayMs)) }
   const ports = { launcher: { forget: (unitId: string) => forgotten.push(unitId) }, units: { remove: () => {} } }
-  const kept = new KeptUnits(world as never, ports as never, () => {})
+  const kept = new UnitRetention(context as never, ports as never, () => {})
   for (let index = 0; index < UNITS_KEPT_COUNT_MAX; index++) kept.add(`${index}`)
   expect(forgotten).toEqual([])
   kept.add('one more')
