@@ -33,7 +33,7 @@ import {
   type UnitId,
 } from '../../../aem/protocol/index.ts'
 import { Simulation, uniformLatency, type NodeHost } from '../../../sim/engine/index.ts'
-import { GridLogGroups, type LogBugs } from './grid-boards.ts'
+import { GridLogGroups, type LogBugs } from './grid-log-groups.ts'
 import { Machine, type MachineBugs } from '../../../sim/jobs/index.ts'
 
 /** Planted mistakes, each of which one invariant must notice. */

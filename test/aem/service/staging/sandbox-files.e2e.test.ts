@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { logs } from '../../../aem/commands/logs.ts'
-import { submit } from '../../../aem/commands/submit.ts'
-import { wait } from '../../../aem/commands/wait.ts'
-import { show } from '../../../aem/commands/show.ts'
-import type { Job } from '../../../aem/service/index.ts'
-import { temporaryDirectory } from '../execution/fixture.ts'
-import { Grid, statusOf, STRANGER, terminalAt, type Terminal } from './grid.ts'
+import { logs } from '../../../../aem/commands/logs.ts'
+import { submit } from '../../../../aem/commands/submit.ts'
+import { wait } from '../../../../aem/commands/wait.ts'
+import { show } from '../../../../aem/commands/show.ts'
+import type { Job } from '../../../../aem/service/index.ts'
+import { temporaryDirectory } from '../../execution/fixture.ts'
+import { Grid, statusOf, STRANGER, terminalAt, type Terminal } from '../grid.ts'
 
 async function submitted(terminal: Terminal, text: string): Promise<string[]> {
   const file = join(temporaryDirectory(), 'jobs.yaml')

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { readDescription, type JobView } from '../../../aem/protocol/index.ts'
-import { JobResolver } from '../../../aem/service/api/job-resolver.ts'
-import { JobApi } from '../../../aem/service/api/jobs.ts'
-import { jobListQuerySchema } from '../../../aem/service/http/schemas.ts'
-import { ControllerClient } from '../../../aem/service/peers/controller-client.ts'
-import { peerIds } from '../../overlay/descriptor/hand-env.ts'
-import { USER } from './grid.ts'
+import { readDescription, type JobView } from '../../../../aem/protocol/index.ts'
+import { JobResolver } from '../../../../aem/service/api/job-resolver.ts'
+import { JobApi } from '../../../../aem/service/api/jobs.ts'
+import { jobListQuerySchema } from '../../../../aem/service/http/schemas.ts'
+import { ControllerClient } from '../../../../aem/service/peers/controller-client.ts'
+import { peerIds } from '../../../overlay/descriptor/hand-env.ts'
+import { USER } from '../grid.ts'
 
 const description = readDescription({ run: 'true' })
 const IDS = peerIds(100)

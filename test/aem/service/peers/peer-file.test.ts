@@ -1,10 +1,10 @@
 import { open, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
-import { downloadFrom } from '../../../aem/execution/index.ts'
-import { fileAnswer, peerFile } from '../../../aem/service/peers/peer-file.ts'
-import { RoostError } from '../../../overlay/index.ts'
-import { temporaryDirectory } from '../execution/fixture.ts'
+import { downloadFrom } from '../../../../aem/execution/index.ts'
+import { fileAnswer, peerFile } from '../../../../aem/service/peers/peer-file.ts'
+import { RoostError } from '../../../../overlay/index.ts'
+import { temporaryDirectory } from '../../execution/fixture.ts'
 
 const OPTIONS = { silenceMs: 1_000, attemptsCountMax: 2, backoff: { firstMs: 1, lastMs: 1 }, bytesMax: 2 ** 20 }
 const TEXT = 'what a unit has left behind'

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import type { ApiRequest } from '../../../aem/service/api/context.ts'
-import { WHY_NODES_MAX, JobExplainer, type WhyDependencies } from '../../../aem/service/api/why.ts'
-import type { Candidate, NodeInfo, NodeState, Query } from '../../../overlay/contract/index.ts'
-import { seededRng } from '../../../overlay/index.ts'
+import type { ApiRequest } from '../../../../aem/service/api/context.ts'
+import { WHY_NODES_MAX, JobExplainer, type WhyDependencies } from '../../../../aem/service/api/why.ts'
+import type { Candidate, NodeInfo, NodeState, Query } from '../../../../overlay/contract/index.ts'
+import { seededRng } from '../../../../overlay/index.ts'
 
 const HERE: ApiRequest = { caller: { via: 'socket' }, signal: AbortSignal.timeout(60_000) }
 const candidate = (id: string, cores: number): Candidate => ({ id, name: id, attributes: { Cores: cores }, rank: 0 })

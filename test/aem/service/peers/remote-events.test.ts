@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { JobEvent } from '../../../aem/protocol/index.ts'
-import { remoteEvents } from '../../../aem/service/peers/remote-events.ts'
-import { seededRng } from '../../../overlay/index.ts'
+import type { JobEvent } from '../../../../aem/protocol/index.ts'
+import { remoteEvents } from '../../../../aem/service/peers/remote-events.ts'
+import { seededRng } from '../../../../overlay/index.ts'
 
 test('a log of thousands of events is given whole to a reader who takes his time, and fetched once', async () => {
   const log = Array.from({ length: 3_000 }, (_, index): JobEvent => {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import type { JobEvent } from '../../../aem/protocol/index.ts'
-import { eventStream, LogNotifier } from '../../../aem/service/http/event-stream.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import type { JobEvent } from '../../../../aem/protocol/index.ts'
+import { eventStream, LogNotifier } from '../../../../aem/service/http/event-stream.ts'
+import { RoostError } from '../../../../overlay/index.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

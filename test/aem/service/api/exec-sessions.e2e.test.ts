@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
-import { linesOf } from '../../../aem/commands/daemon.ts'
-import { encodeStatement } from '../../../aem/commands/statement.ts'
-import { submit } from '../../../aem/commands/submit.ts'
-import { wish } from '../../../aem/commands/wish.ts'
-import type { Job } from '../../../aem/service/index.ts'
-import { until } from '../../support/machine.ts'
-import { temporaryDirectory } from '../execution/fixture.ts'
-import { Grid, peerIdOf, terminalAt, type MemberNode, type Terminal } from './grid.ts'
+import { linesOf } from '../../../../aem/commands/daemon.ts'
+import { encodeStatement } from '../../../../aem/commands/statement.ts'
+import { submit } from '../../../../aem/commands/submit.ts'
+import { wish } from '../../../../aem/commands/wish.ts'
+import type { Job } from '../../../../aem/service/index.ts'
+import { until } from '../../../support/machine.ts'
+import { temporaryDirectory } from '../../execution/fixture.ts'
+import { Grid, peerIdOf, terminalAt, type MemberNode, type Terminal } from '../grid.ts'
 
 let node: MemberNode
 let owner: Terminal

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { readDescription, type JobState, type JobView } from '../../../aem/protocol/index.ts'
-import { filterJobs, readLabelFilter } from '../../../aem/service/http/job-filter.ts'
+import { readDescription, type JobState, type JobView } from '../../../../aem/protocol/index.ts'
+import { filterJobs, readLabelFilter } from '../../../../aem/service/http/job-filter.ts'
 
 const view = (state: JobState, labels: Record<string, string> = {}, submittedAtMs = 1_000): JobView =>
   ({

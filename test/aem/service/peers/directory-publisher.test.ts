@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { DirectoryPublisher } from '../../../aem/service/peers/directory-publisher.ts'
+import { DirectoryPublisher } from '../../../../aem/service/peers/directory-publisher.ts'
 
 test('jobs that come at once are announced one after another, those first that have not ended', async () => {
   const published: string[] = []

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { show } from '../../../aem/commands/show.ts'
-import { top } from '../../../aem/commands/top.ts'
-import { usage } from '../../../aem/commands/usage.ts'
-import { run, type RunOptions } from '../../../aem/commands/run.ts'
-import type { Top, UsageSums } from '../../../aem/service/index.ts'
-import { Grid, statusOf, terminalAt, USER, type MemberNode, type Terminal } from './grid.ts'
+import { show } from '../../../../aem/commands/show.ts'
+import { top } from '../../../../aem/commands/top.ts'
+import { usage } from '../../../../aem/commands/usage.ts'
+import { run, type RunOptions } from '../../../../aem/commands/run.ts'
+import type { Top, UsageSums } from '../../../../aem/service/index.ts'
+import { Grid, statusOf, terminalAt, USER, type MemberNode, type Terminal } from '../grid.ts'
 
 const OPTIONS: RunOptions = { in: [], out: [], env: [] }
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { forgive } from '../../../aem/commands/forgive.ts'
-import { run } from '../../../aem/commands/run.ts'
-import { NodeBlocklist, FAILED_JOBS_MAX } from '../../../aem/protocol/placement/node-blocklist.ts'
-import type { ApiRequest } from '../../../aem/service/api/context.ts'
-import { JobExplainer } from '../../../aem/service/api/why.ts'
-import type { Caller } from '../../../overlay/contract/index.ts'
-import { Grid, peerIdOf, statusOf, terminalAt } from './grid.ts'
+import { forgive } from '../../../../aem/commands/forgive.ts'
+import { run } from '../../../../aem/commands/run.ts'
+import { NodeBlocklist, FAILED_JOBS_MAX } from '../../../../aem/protocol/placement/node-blocklist.ts'
+import type { ApiRequest } from '../../../../aem/service/api/context.ts'
+import { JobExplainer } from '../../../../aem/service/api/why.ts'
+import type { Caller } from '../../../../overlay/contract/index.ts'
+import { Grid, peerIdOf, statusOf, terminalAt } from '../grid.ts'
 
 test('a node on which jobs fail is shown as avoided, until it is forgiven', async () => {
   const node = await new Grid().add(0)
