@@ -3,53 +3,54 @@ import type { PeerId, Plain } from '../env/index.ts'
 import type { Fetch } from './fetch.ts'
 import type { SignedStatement } from './trust.ts'
 
-/** A plugin's part of the command line, loaded when one of its words is used. */
+/** A plugin's CLI commands. The module is loaded only when one of them is run. */
 export interface CommandModule {
   register(program: Command, context: CommandContext): void
 }
 
-/** What a command works with. Nothing here loads the daemon's code. */
+/** The facilities available to a CLI command. None of them loads daemon code. */
 export interface CommandContext {
   /**
-   * HTTP to the daemon over its Unix socket; `DAEMON_UNREACHABLE` where none answers. A failed status is a thrown `RoostError`. A response that is
-   * itself async iterable gives the chunks of its `body` so, without loading web streams.
+   * Sends an HTTP request to the daemon over its Unix socket. Throws `DAEMON_UNREACHABLE` if no daemon responds, and a
+   * `RoostError` for an error status. If the response is async iterable, iterating it yields the body without loading
+   * web streams.
    */
   readonly fetch: Fetch
-  /** The node that the daemon is. It is asked once, for this and for `sign`. */
+  /** Returns the daemon's node id. The lookup is cached and shared with `sign`. */
   node(): Promise<PeerId>
-  /** Signs for the user. `NOT_MEMBER` where the user has no key or certificate for the daemon's grid. */
+  /** Signs a request as the user. Throws `NOT_MEMBER` if the user has no key or certificate for this grid. */
   sign(action: string, body: Plain): Promise<SignedStatement>
   readonly keys: Keyring
   readonly output: Output
-  /** The ids that `@last` stands for, by kind. */
+  /** The ids that `@last` refers to, by kind of object. */
   readonly last: { get(kind: string): string | undefined; set(kind: string, id: string): void }
-  /** Aborted by ctrl-c, and requests with it; one that brings a signal of its own goes by that alone. */
+  /** Aborts on Ctrl-C. It cancels all requests except those that pass their own signal. */
   readonly signal: AbortSignal
-  /** Ends the command with this exit status when everything has been said: a job's own. */
+  /** Ends the command with this exit status, typically a job's, after flushing the output. */
   exit(status: number): never
 }
 
-/** The user's keys to what is encrypted in this grid, by the names of what they open: each is a file that only the user reads. */
+/** The user's encryption keys for this grid, named after what they decrypt. Each is a file private to the user. */
 export interface Keyring {
   get(name: string): Promise<Uint8Array | undefined>
-  /** `CONFLICT` where there is one of this name: none is ever written over. */
+  /** Stores a key. Throws `CONFLICT` if the name is taken; a key is never overwritten. */
   add(name: string, key: Uint8Array): Promise<void>
   remove(name: string): Promise<void>
 }
 
-/** Results on stdout, all else on stderr. */
+/** Command output. Results go to stdout and everything else to stderr. */
 export interface Output {
   readonly json: boolean
-  /** With `--json` the one document of the command; otherwise nothing. */
+  /** Prints the command's single JSON document. Does nothing without `--json`. */
   document(value: unknown): void
-  /** With `--json` one line of a stream of results (NDJSON); otherwise nothing. */
+  /** Prints one line of an NDJSON stream. Does nothing without `--json`. */
   record(value: unknown): void
-  /** A line of result, for people; nothing with `--json`. */
+  /** Prints a human-readable line. Does nothing with `--json`. */
   line(text: string): void
-  /** Upper-case headers, no borders; nothing with `--json`. */
+  /** Prints a borderless table with upper-case headings. Does nothing with `--json`. */
   table(rows: readonly Readonly<Record<string, string | number>>[], columns: readonly string[]): void
-  /** Bytes of a job's output, as they are. */
+  /** Writes raw job output. */
   write(stream: 'stdout' | 'stderr', bytes: Uint8Array): void
-  /** A line on stderr about what is going on. */
+  /** Prints a progress line to stderr. */
   progress(text: string): void
 }

@@ -2,10 +2,10 @@ import type { AbortSignalLike, PeerId } from '../env/index.ts'
 import type { Attributes } from '../attributes/index.ts'
 import type { SignedStatement } from './trust.ts'
 
-/** Who controls a job: one small signed record in the DHT. The higher epoch wins, then the higher sequence. */
+/** A signed DHT record that names a job's controllers. The higher epoch wins, then the higher sequence. */
 export interface JobRecord {
   readonly jobId: string
-  /** The controllers, the leader first. The first one signs. */
+  /** The controllers, leader first. The leader signs the record. */
   readonly controllers: readonly PeerId[]
   readonly epoch: number
   readonly sequence: number
@@ -17,68 +17,75 @@ export interface JobRecord {
 
 /** The directory of jobs, in the DHT. */
 export interface JobDirectory {
-  /** Signs and publishes a record whose first controller is this node; rejects with `RECORD_REFUSED` where no node took it. */
+  /** Signs and publishes a record that names this node as leader. Throws `RECORD_REFUSED` if no node stores it. */
   publishJob(record: Omit<JobRecord, 'sequence' | 'vo'>): Promise<void>
-  /** The newest record; rejects with `RECORD_NOT_FOUND`. */
+  /** Returns the job's newest record. Throws `RECORD_NOT_FOUND` if there is none. */
   findJob(jobId: string): Promise<JobRecord>
-  /** Says that this node controls jobs of `user`, so that they can be found. Idempotent; kept fresh until the daemon stops. */
+  /** Announces that this node controls jobs of `user`. Idempotent; refreshed until the daemon stops. */
   announceUser(user: string): Promise<void>
-  /** Nodes that control jobs of `user`, as far as they were found before the deadline. */
+  /** Returns the nodes found before the timeout that control jobs of `user`. */
   findControllers(user: string, options: { readonly timeoutMs: number }): Promise<readonly PeerId[]>
 }
 
-/** An application as one publisher has it. Several publish one name side by side. */
+/** One published instance of an application. Several publishers can use the same name. */
 export interface Application {
   readonly name: string
-  /** Whose name it is: `member` where there is one, else `job`, else `publisher`. One name of two owners is two names. */
+  /** The namespace of `name`: `member` if set, else `job`, else `publisher`. */
   readonly owner: string
-  /** The node that publishes it, and signs for it; and which of that node's publications of this name it is. */
+  /** The node that publishes and signs the record. `instance` distinguishes its records with the same name. */
   readonly publisher: PeerId
   readonly instance: string
-  /** `scheme://host:port`, and perhaps a path. */
+  /** URLs of the form `scheme://host:port`, with an optional path. */
   readonly endpoints: readonly string[]
   readonly attributes: Attributes
-  /** How long it is believed after its publisher's last word. */
+  /** How long the record stays valid after its last refresh. */
   readonly ttlMs: number
-  /** Unix time in milliseconds of that word, by the publisher's clock. */
+  /** Unix time of the last refresh, by the publisher's clock. */
   readonly atMs: number
-  /** The job that published it, and the id of the member who signed for it, where there is one. */
+  /** The job that published the record, if any. `member` is the id of the member who signed it, if any. */
   readonly job?: string
   readonly member?: PeerId
 }
 
 export interface Publication {
-  /** 1 to 64 of `a-z`, `0-9`, `.`, `_` and `-`, with a letter or digit at both ends. */
+  /** 1 to 64 characters from `a-z`, `0-9`, `.`, `_` and `-`. Must start and end with a letter or digit. */
   readonly name: string
-  /** `main` where left out. */
+  /** Default: `main`. */
   readonly instance?: string
-  /** 1 to 8 of `scheme://host:port`. A tunnel reaches those that are on this machine. */
+  /** 1 to 8 URLs of the form `scheme://host:port`. Tunnels can reach only endpoints on this machine. */
   readonly endpoints: readonly string[]
   readonly attributes?: Attributes
-  /** A minute where left out; 10 s to 24 h. */
+  /** Time to live, from 10 s to 24 h. Default: 1 minute. */
   readonly ttlMs?: number
-  /** A member's words for it: `app.publish` with exactly these fields and `publisher`, defaults filled in. */
+  /** A member's signed `app.publish` request, with exactly these fields (defaults filled in) and `publisher`. */
   readonly statement?: SignedStatement
 }
 
-/** The directory of applications: names to endpoints and attributes, under the VO. */
+/** The VO's service directory, which maps application names to endpoints and attributes. */
 export interface ApplicationDirectory {
   /**
-   * Publishes from this node, and keeps it published while this node lives and until it is removed; a publication of the same name
-   * and instance is replaced. Rejects with `APPLICATION_INVALID`, `BUSY` (too many), `RECORD_REFUSED` (no node took it so far).
+   * Publishes an application and refreshes it until it is removed or this node stops. Replaces a record with the same
+   * name and instance. Throws `APPLICATION_INVALID`, `BUSY` (too many records) or `RECORD_REFUSED` (no node has stored
+   * it yet).
    */
   publish(publication: Publication): Promise<Application>
-  /** Takes back what was published through here; `APPLICATION_NOT_FOUND` where that is nothing. Without `instance` all of the name. */
+  /**
+   * Withdraws a record published through this object, or all instances if `instance` is omitted. Throws
+   * `APPLICATION_NOT_FOUND` if none matches.
+   */
   remove(name: string, options?: { readonly instance?: string }): Promise<void>
   /**
-   * All that living publishers have under a name, in random order; nothing is an empty list. Without `owner` of whoever has such a name,
-   * and anybody may.
+   * Returns the records that live publishers have under a name, in random order, or an empty list. Any member can
+   * publish any name, so pass `owner` to restrict the result to one you trust.
    */
   resolve(
     name: string,
     options?: { readonly timeoutMs?: number; readonly owner?: string },
   ): Promise<readonly Application[]>
-  /** Those for which a ClassAd expression over their attributes, and `Name`, `Owner`, `Node`, `Job` and `Member`, is true. */
+  /**
+   * Returns the applications that match a ClassAd expression. It can use their attributes as well as `Name`, `Owner`,
+   * `Node`, `Job` and `Member`.
+   */
   find(
     where: string,
     options: { readonly count: number; readonly timeoutMs: number; readonly signal?: AbortSignalLike },

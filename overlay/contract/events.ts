@@ -1,12 +1,15 @@
 import type { PeerId, Plain } from '../env/index.ts'
 
-/** Pub/sub: a hint, at most once, that may be lost, late or doubled. What must arrive is read from where it is kept. */
+/**
+ * Best-effort pub/sub without retries. Events can be lost, delayed or duplicated, so treat them as hints and read
+ * important state from its source.
+ */
 export interface Events {
-  /** The longest encoded event is `EVENT_BYTES_MAX`; a longer one is refused with `MESSAGE_TOO_LARGE`. */
+  /** Publishes an event. Throws `MESSAGE_TOO_LARGE` if its encoding exceeds `EVENT_BYTES_MAX`. */
   publish(key: string, event: Plain): Promise<void>
   /**
-   * Hears what is published under `key`. Keys share a fixed number of topics. `near` names the publisher: a connection to it
-   * is made first, since a publisher reaches only those it is connected to. Returns how to stop.
+   * Subscribes to `key` and returns a function that unsubscribes. Keys share a fixed number of topics. Pass the
+   * publisher as `near` to connect to it first, because it reaches only connected peers.
    */
   subscribe(
     key: string,

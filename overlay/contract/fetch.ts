@@ -1,2 +1,2 @@
-/** The web's `fetch`, to one place: a daemon or a node, whatever the host in the URL. */
+/** A standard `fetch` bound to one daemon or node. The host in the URL is ignored. */
 export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>

@@ -1,54 +1,60 @@
 import type { PeerId } from '../env/index.ts'
 import type { LentVolume } from '../vo/index.ts'
 
-/** The service `files`: volumes, for plugins that work for their members. */
+/** The `files` service, which lets plugins access volumes on behalf of members. */
 export interface GridFiles {
-  /** A volume as a member uses it, who has lent it: what he may not do in it fails as it does for him, with the codes of POSIX. */
+  /** Opens a volume with a member's grant. The member's permissions apply, and errors use POSIX codes. */
   borrow(member: PeerId, lent: LentVolume): BorrowedVolume
 }
 
 export interface BorrowedVolume {
   /**
-   * All that is below a path, directories before what is in them, by names from there on; of a file that alone, with an empty name. Symbolic links are
-   * followed to files, and left out where they lead to nothing or to directories.
+   * Lists a path recursively, with relative names and each directory before its contents. A file yields one entry with
+   * an empty name. Follows symbolic links to files; skips dangling links and links to directories.
    */
   below(path: string): AsyncIterable<{ readonly name: string; readonly isDirectory: boolean }>
   open(path: string): Promise<BorrowedFile>
-  /** The same for writing too; one that is not there is made with this mode, with the first `sync`. */
+  /** Opens a file for reading and writing. A missing file is created with `mode` on the first `sync`. */
   edit(path: string, options: { readonly mode?: number; readonly signal: AbortSignal }): Promise<EditedFile>
-  /** The same files in a directory that nobody else has: all at once, or nothing. */
+  /** Atomically creates a directory containing the given files. */
   publish(publication: Publishing): Promise<void>
-  /** Nodes that have bytes of what is at this path, with how many, by a look at its beginning. */
+  /** Estimates how many bytes of `path` each node stores, by sampling the start of the data. */
   storesOf(path: string): Promise<ReadonlyMap<PeerId, number>>
-  /** Has a node keep what is at this path too, as far as the volume allows spare copies. */
+  /** Copies the data at `path` to `node`, as far as the volume allows extra replicas. */
   bring(path: string, node: PeerId): Promise<void>
 }
 
-/** A file as it was when it was opened. */
+/** A snapshot of a file, taken when it was opened. */
 export interface BorrowedFile {
   readonly sizeBytes: number
-  /** The same for the same bytes. */
+  /** A content tag: equal contents have equal tags. */
   readonly tag: string
   read(from: number, signal: AbortSignal): AsyncIterable<Uint8Array>
 }
 
 /**
- * A file that is open for reading and writing at any offset. It is read as it was when it was opened, with what was written here; others see that after a `sync`, all of it at once. What others
- * have written meanwhile stays, but for the same bytes.
+ * A file open for random access. Reads see the contents at open time plus this handle's writes. `sync` makes those
+ * writes visible atomically. Concurrent writes by other clients are preserved unless they overlap.
  */
 export interface EditedFile {
   sizeBytes(): Promise<number>
-  /** Fewer bytes at the end of the file, none behind it. */
+  /** Reads up to `length` bytes. The result is short at the end of the file and empty past it. */
   read(offset: number, length: number): Promise<Uint8Array>
   write(offset: number, bytes: Uint8Array): Promise<void>
   truncate(sizeBytes: number): Promise<void>
-  /** On the disks of as many nodes as the volume wants. `ESTALE` where the file is gone, `ENOLCK` where a lock was lost: then nothing has changed. */
+  /**
+   * Commits the writes to the volume's write quorum. Throws `ESTALE` if the file was deleted and `ENOLCK` if a lock was
+   * lost; in both cases the file is unchanged.
+   */
   sync(): Promise<unknown>
-  /** The same, and then neither it nor its locks are there any more, whether that has failed or not. */
+  /** Syncs, then releases the handle and its locks even if the sync failed. */
   close(): Promise<unknown>
-  /** Up to the byte before `until`, or to the end. `EAGAIN` where others keep it for longer than `waitMs`; without that it does not wait. */
+  /**
+   * Locks a byte range. `until` is exclusive and defaults to the end of the file. Throws `EAGAIN` if the range is still
+   * locked after `waitMs` (default: do not wait).
+   */
   lock(range: ByteSpan, options: { readonly isExclusive: boolean; readonly waitMs?: number }): Promise<void>
-  /** Once others can see what was written. */
+  /** Makes this handle's writes visible, then unlocks the range. */
   unlock(range: ByteSpan): Promise<void>
 }
 
@@ -58,15 +64,15 @@ export interface ByteSpan {
 }
 
 export interface Publishing {
-  /** The directory that is to appear. Those above it are made. */
+  /** The directory to create. Missing parents are created too. */
   readonly directory: string
   /**
-   * Who publishes it, and which time that is. What the same one published there before is replaced; where somebody has done so later, or where anything
-   * else is, it fails and leaves that as it is. Published again, after a crash, it is there once.
+   * The publisher's id; `turn` is its attempt number. Publishing replaces an earlier attempt by the same publisher and
+   * is idempotent. It fails without changes if the path holds a later attempt or anything else.
    */
   readonly by: string
   readonly turn: number
-  /** Relative paths. */
+  /** The files, named relative to `directory`. */
   readonly files: AsyncIterable<PublishedFile>
   readonly signal: AbortSignal
 }

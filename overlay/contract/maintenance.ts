@@ -1,14 +1,14 @@
-/** A time when this node takes no work, as its owner has said: by the node's clock, in Unix time. */
+/** A period, set by the node's owner, in which the node accepts no work. Times are Unix times by its clock. */
 export interface MaintenanceWindow {
   readonly fromMs: number
-  /** Without it until its owner says otherwise. */
+  /** If omitted, the window lasts until the owner ends it. */
   readonly untilMs?: number
   readonly reason: string
-  /** What runs there is to go on elsewhere, where it can. */
+  /** Whether to migrate running work to other nodes if possible. */
   readonly movesOut?: boolean
 }
 
 export interface Maintenance {
-  /** What is on and what is planned, in no order; nothing of what is over. */
+  /** Returns the current and future windows, in no particular order. */
   windows(): readonly MaintenanceWindow[]
 }

@@ -11,60 +11,60 @@ import type { Caller, JobCaller, Trust } from './trust.ts'
 import type { CommandModule } from './command.ts'
 
 /**
- * A plugin, as its package exports it under the name `plugin`. Importing it must be cheap: what it needs to run, and its
- * commands, are loaded when they are asked for.
+ * A plugin, exported by its package as `plugin`. Keep the import cheap: load the implementation and the commands on
+ * demand.
  */
 export interface Plugin {
-  /** Lower-case letters, digits and hyphens. Its routes are mounted under `/<name>`, its data lies in a directory of this name. */
+  /** Lower-case letters, digits and hyphens. Also the route prefix (`/<name>`) and the data directory's name. */
   readonly name: string
   readonly version: string
-  /** Services of other plugins that must run before this one starts. */
+  /** Required services. The plugins that provide them start first. */
   readonly needs: readonly string[]
-  /** Services that it uses where they are there: plugins that provide them start before it. */
+  /** Optional services. The plugins that provide them, if any, start first. */
   readonly uses?: readonly string[]
-  /** Services that it offers to others once started. */
+  /** The services that this plugin offers once started. */
   readonly provides: readonly string[]
   /** The keys that the plugin reads from `host.config`. If they are declared, the daemon warns about any other key. */
   readonly settings?: readonly string[]
   readonly commands?: PluginCommands
-  /** Starts it. When it rejects, whatever it had mounted is unmounted again and the daemon goes on without it. */
+  /** Starts the plugin. If this rejects, its protocols are unmounted and the daemon continues without it. */
   start(host: Host): Promise<RunningPlugin>
 }
 
 export interface PluginCommands {
-  /** The command words that it answers to, each with one line for `roost help`. */
+  /** The plugin's command names, each with a one-line summary for `roost help`. */
   readonly words: Readonly<Record<string, string>>
   load(): Promise<CommandModule>
 }
 
 export interface RunningPlugin {
-  /** One for each name in `provides`. */
+  /** An implementation for each name in `provides`. */
   readonly services?: Readonly<Record<string, unknown>>
   readonly routes?: Routes
-  /** What `roost doctor` is to say of it, beside that it runs. */
+  /** Returns additional health checks for `roost doctor`. */
   checks?(): readonly PluginCheck[]
-  /** The daemon is about to end: nothing new is taken on from now on. What goes on has until `stop`, some seconds later. */
+  /** Stops accepting new work before shutdown. Work in progress has a few seconds until `stop` is called. */
   drain?(): void
-  /** Stops it: what is acknowledged is on disk when this resolves. Called once, in reverse order of starting. */
+  /** Stops the plugin and resolves when all acknowledged data is on disk. Called once, in reverse start order. */
   stop(): Promise<void>
 }
 
 export interface PluginCheck {
-  /** What was looked at, in a word or two. */
+  /** The subject of the check, in one or two words. */
   readonly name: string
   readonly state: 'ok' | 'warning' | 'failed'
   readonly detail: string
-  /** What to do about it. */
+  /** How to fix the problem. */
   readonly hint?: string | undefined
 }
 
-/** What a route handler may read of its request beside the request itself: `context.env.caller`. */
+/** Per-request values available to a route handler, such as `context.env.caller`. */
 export interface RouteBindings {
   Bindings: {
     readonly caller: Caller
     /**
-     * For large bodies, in the place of the request's own where it came over a connection: each chunk is gone when the next is asked for.
-     * The other way, chunks of a response that are `Disposable` may be disposed of once they are sent.
+     * A cheaper way to read a large request body that arrived over a connection. Each chunk is valid only until the
+     * next is requested. Similarly, `Disposable` response chunks may be disposed of once sent.
      */
     readonly chunks?: AsyncIterable<Uint8Array> | undefined
   }
@@ -73,20 +73,23 @@ export interface RouteBindings {
 /** HTTP routes, relative to the plugin's mount point, and their OpenAPI 3.1 description. */
 export interface Routes {
   readonly app: Hono<RouteBindings>
-  /** Requests whose body may have any length, since their route reads it as it comes; the path is as the plugin has it. Without it none. */
+  /**
+   * Returns whether a route streams its body and so has no size limit. `path` is relative to the plugin. By default no
+   * route does.
+   */
   isStream?(method: string, path: string): boolean
-  /** The `paths` and `components.schemas` of an OpenAPI document, made from the code. */
+  /** Generates the `paths` and `components.schemas` of an OpenAPI document. */
   describe(): { readonly paths: Readonly<Record<string, unknown>>; readonly schemas: Readonly<Record<string, unknown>> }
 }
 
 /**
- * What the daemon gives a plugin. Everything mounted through it ends with the plugin; a handler that throws is logged, and is
- * this plugin's error.
+ * The daemon's interface to a plugin. Everything mounted through it stops with the plugin. An exception in a handler is
+ * logged and reported as this plugin's error.
  */
 export interface Host extends ProtocolHost {
-  /** A directory of the plugin's own; it exists. */
+  /** The plugin's private data directory, already created. */
   readonly dataDir: string
-  /** What the configuration says under `plugins.<name>`, or under the package's name; `{}` where it says nothing. */
+  /** The settings under `plugins.<name>` or under the package's name. Default: `{}`. */
   readonly config: Readonly<Record<string, unknown>>
   readonly log: Log
   readonly nodes: Nodes
@@ -95,17 +98,20 @@ export interface Host extends ProtocolHost {
   readonly events: Events
   readonly trust: Trust
   readonly policy: Policy
-  /** When the machine is not to be given work. */
+  /** The periods in which this machine accepts no work. */
   readonly maintenance: Maintenance
-  /** HTTP to a node's routes, over libp2p or, to its own, in process; the path is what stands behind the host in the URL. The other side sees this node as the peer. */
+  /**
+   * Returns an HTTP client for a node's routes: over libp2p, or in process for this node. The URL's host is ignored.
+   * The remote side sees this node as the caller.
+   */
   peerFetch(peer: PeerId): Fetch
   /**
-   * Serves this daemon's routes, as far as a job may use them, on a Unix socket for one unit. The path has at most 103 bytes, in a
-   * directory that is only this user's; what lies there is replaced. What the unit published in an earlier life of the daemon is
-   * published again.
+   * Serves the routes that jobs may use on a Unix socket for one unit, replacing any file at `path`. The path must be
+   * at most 103 bytes long and in a directory private to this user. Applications that the unit published before a
+   * daemon restart are published again.
    */
   serveJob(path: string, job: JobCaller): Promise<JobSocket>
-  /** A service that another plugin provides: one of `needs`, or of `uses`, which is undefined where nobody does. */
+  /** Returns a service listed in `needs` or `uses`. An optional service without a provider is undefined. */
   service<T>(name: string): T
   /** Counters and gauges of this plugin on `/metrics`, under `roost_<plugin>_`. */
   readonly metrics: Metrics
@@ -114,12 +120,12 @@ export interface Host extends ProtocolHost {
 }
 
 export interface JobSocket {
-  /** The unit is over: the socket goes, and what the unit published. */
+  /** Removes the socket and withdraws the unit's applications. Call it when the unit has ended. */
   end(): Promise<void>
 }
 
 export interface Metrics {
   counter(name: string, help: string): { add(count?: number): void }
-  /** Read when `/metrics` is asked for. */
+  /** Registers a gauge. `read` is called on each request to `/metrics`. */
   gauge(name: string, help: string, read: () => number): void
 }

@@ -1,11 +1,11 @@
 import type { PeerId, Plain } from '../env/index.ts'
 
-/** Who sent a request, and how it came in. */
+/** The sender of a request and the listener on which it arrived. */
 export interface Caller {
   readonly via: 'process' | 'socket' | 'loopback' | 'peer' | 'job'
-  /** The node that sent it, where it came from one. */
+  /** The sending node, for requests from a peer. */
   readonly peer?: PeerId
-  /** The job that sent it, by the socket of its unit. */
+  /** The sending job, for requests on a unit's socket. */
   readonly job?: JobCaller
 }
 
@@ -15,17 +15,20 @@ export interface JobCaller {
   readonly unit: string
 }
 
-/** What a user says and signs: `body` is any plain value, the rest makes it good for one purpose and a short time. */
+/** A request for a user to sign. The fields other than `body` limit it to one purpose and a short time. */
 export interface Statement {
-  /** What is asked: `job.submit`, `job.cancel`. */
+  /** The requested action, such as `job.submit` or `job.cancel`. */
   readonly action: string
   readonly body: Plain
-  /** Unix time in milliseconds, and 16 random bytes: a statement is taken once, and within `STATEMENT_AGE_MS_MAX`. */
+  /**
+   * Unix time of signing. With the 16-byte `nonce` it prevents replay: a request is accepted once, within
+   * `STATEMENT_AGE_MS_MAX`.
+   */
   readonly atMs: number
   readonly nonce: Uint8Array
 }
 
-/** A statement with its signature, and the certificate that says who the key belongs to. */
+/** A signed request, with the certificate that identifies the signer. */
 export interface SignedStatement {
   readonly statement: Statement
   /** The user's key id: the peer id form of its ed25519 public key. */
@@ -35,7 +38,7 @@ export interface SignedStatement {
   readonly signature: Uint8Array
 }
 
-/** A member of the VO, as its certificate says. */
+/** A member of the VO, as named in their certificate. */
 export interface Member {
   readonly id: string
   readonly name: string
@@ -47,9 +50,9 @@ export interface Trust {
   /** The key id of the user who runs this node; a service may have none. */
   readonly user?: string | undefined
   /**
-   * The member who made this statement. Rejects, in this order: `CREDENTIAL_INVALID` or `CREDENTIAL_EXPIRED` (the certificate),
-   * `SIGNATURE_INVALID`, and `DENIED` where `action` is another. `fresh` also asks that it is new: within the time, and not seen
-   * before (`STATEMENT_STALE`), and that this can be remembered (`BUSY`). What is no signed statement at all is `MESSAGE_MALFORMED`.
+   * Verifies a signed request and returns the signer. Throws `MESSAGE_MALFORMED` for an invalid structure, then, in
+   * order: `CREDENTIAL_INVALID` or `CREDENTIAL_EXPIRED`, `SIGNATURE_INVALID`, and `DENIED` for a different action. With
+   * `fresh`, also throws `STATEMENT_STALE` for an old or replayed request and `BUSY` if the nonce cache is full.
    */
   check(signed: SignedStatement, action: string, options: { readonly fresh: boolean }): Member
 }

@@ -1,6 +1,6 @@
 import type { AbortSignalLike } from './env.ts'
 
-/** The little of AbortController that is needed, for code that has none: signal and switch in one. */
+/** A minimal AbortController and signal in one object, for protocol code that cannot use web globals. */
 export class Abort implements AbortSignalLike {
   #isAborted = false
   readonly #listeners = new Set<() => void>()

@@ -1,13 +1,13 @@
 /**
- * One code, two drivers. A protocol decides; it never reads a clock, a random source or a socket, but asks its `Env`.
- * The daemon drives it with libp2p and real time, the simulator with virtual time under a seed. What both drivers
- * promise is stated, and checked for both, in `test/suite/env.ts`.
+ * Protocol code never reads a clock, a random source or a socket directly; it uses an `Env`. The daemon implements
+ * `Env` with libp2p and real time, and the simulator with virtual time and a seed. `test/suite/env.ts` specifies the
+ * contract and tests both implementations.
  */
 
-/** A node's name: its libp2p peer id (base58 of the identity multihash of its ed25519 public key). Users have one too. */
+/** The id of a node or user: a libp2p peer id (the base58 identity multihash of an ed25519 public key). */
 export type PeerId = string
 
-/** What may be signed, hashed and sent: what CBOR (RFC 8949) and the simulator's clones carry without loss. */
+/** A value that can be signed, hashed and sent: it survives CBOR (RFC 8949) and the simulator's cloning. */
 export type Plain =
   | undefined
   | null
@@ -18,47 +18,47 @@ export type Plain =
   | readonly Plain[]
   | { readonly [key: string]: Plain }
 
-/** A source of chance. Every draw is a function of the seed alone. */
+/** A random source. A seeded one is fully determined by its seed. */
 export interface Rng {
-  /** A whole number in [0, 2^32). */
+  /** Returns an integer in [0, 2^32). */
   next(): number
-  /** A whole number in [0, bound), each as likely; `bound` is at least 1. */
+  /** Returns a uniform integer in [0, bound). `bound` must be at least 1. */
   below(bound: number): number
-  /** A real number in [0, 1). */
+  /** Returns a real number in [0, 1). */
   real(): number
 }
 
 /**
- * Hashes and signatures, synchronous. A value is signed as its canonical bytes under a `context`, a short text that says
- * what kind of statement it is, so that a signature over one kind never passes for another.
+ * Synchronous hashes and signatures over a value's canonical encoding. `context` provides domain separation: a
+ * signature made for one kind of message is never valid for another.
  */
 export interface Crypto {
-  /** SHA-256 over the canonical bytes of `value`: 32 bytes. The simulator may use a cheaper function of the same length. */
+  /** Returns the 32-byte SHA-256 of `value`. The simulator may use a cheaper hash of the same length. */
   hash(value: Plain): Uint8Array
-  /** A signature by `env.self`: ed25519 (RFC 8032), 64 bytes. */
+  /** Signs with this node's ed25519 key (RFC 8032). Returns 64 bytes. */
   sign(context: string, value: Plain): Uint8Array
-  /** Whether `signer` made `signature` over just this value in this context. Never throws, whatever the bytes. */
+  /** Returns whether `signer` signed this value in this context. Never throws, even on malformed input. */
   verify(signer: PeerId, context: string, value: Plain, signature: Uint8Array): boolean
 }
 
-/** What every protocol may know of the world. */
+/** The identity, clocks, random source and cryptography injected into every protocol. */
 export interface Runtime {
   readonly self: PeerId
-  /** Monotonic time in milliseconds. Only differences mean something. */
+  /** Monotonic time. Only differences are meaningful. */
   readonly nowMs: number
-  /** Unix time in milliseconds as this machine believes it: it may be wrong and it may jump. No safety rests on it. */
+  /** Unix time by this machine's clock. It can be wrong or jump, so safety must not depend on it. */
   readonly wallMs: number
   readonly rng: Rng
   readonly crypto: Crypto
 }
 
-/** The world of a protocol that is a synchronous state machine. */
+/** The environment of a synchronous protocol state machine. */
 export interface Env<Message, Timer, Event> extends Runtime {
-  /** Best effort: the message may be lost, late, doubled or overtaken. To oneself it is refused by an assert. */
+  /** Sends a message, which may be lost, delayed, duplicated or reordered. Sending to `self` fails an assertion. */
   send(to: PeerId, message: Message): void
-  /** `wake(timer)` after `delayMs` of monotonic time, never before, and never after the protocol was stopped. */
+  /** Calls `wake(timer)` after at least `delayMs` of monotonic time, unless the protocol has stopped. */
   wakeAfter(delayMs: number, timer: Timer): void
-  /** Tells the host what happened. Events reach it in order, after the handler that emitted them has returned. */
+  /** Reports an event to the host. Events are delivered in order, after the current handler returns. */
   emit(event: Event): void
 }
 
@@ -70,9 +70,9 @@ export interface Protocol<Message, Timer, Event> {
 }
 
 export interface CallOptions {
-  /** How long to wait for the reply before the call fails, uncertain, with `CALL_TIMEOUT`. */
+  /** How long to wait for the reply. The call then fails with `CALL_TIMEOUT` and an unknown outcome. */
   readonly timeoutMs: number
-  /** Gives up early; the call then fails, uncertain, with `CANCELLED`. */
+  /** Aborts the call, which then fails with `CANCELLED` and an unknown outcome. */
   readonly signal?: AbortSignalLike
 }
 
@@ -84,81 +84,81 @@ export interface AbortSignalLike {
 }
 
 /**
- * The world of a conversation: an async function that asks other nodes and waits. Deterministic in the simulator under a
- * seed as long as it awaits nothing but these functions.
+ * The environment of asynchronous code that makes RPCs. Such code is deterministic in the simulator as long as it
+ * awaits only these functions.
  */
 export interface CallEnv<Request, Reply> extends Runtime {
   /**
-   * One request, one reply. Fails with a `RoostError`: `PEER_UNREACHABLE` (certain: it was never sent), `CALL_TIMEOUT` or
-   * `CONNECTION_LOST` (uncertain: it may have taken effect), or the error that the other side answered with.
-   * A request may arrive twice; requests that change something carry an id that makes them safe to repeat.
+   * Makes an RPC. Throws `PEER_UNREACHABLE` (never sent), `CALL_TIMEOUT` or `CONNECTION_LOST` (may have taken effect),
+   * or the peer's own error. A request can be delivered twice, so one that changes state needs an id that makes it
+   * idempotent.
    */
   call(to: PeerId, request: Request, options: CallOptions): Promise<Reply>
   /** Resolves after `delayMs` of monotonic time, or when `woken` does; rejects with `CANCELLED` when the protocol is stopped. */
   sleep(delayMs: number, woken?: Promise<void>): Promise<void>
 }
 
-/** The answering side of conversations. A thrown `RoostError` reaches the caller as that error. */
+/** An RPC handler. A `RoostError` that it throws is rethrown at the caller. */
 export interface Service<Request, Reply> {
   answer(from: PeerId, request: Request): Reply | Promise<Reply>
 }
 
 /**
- * Where protocols run: the daemon's network, what it gives a plugin, a node of the simulator. What all of them promise is
- * stated in `test/suite/env.ts`.
+ * Runs protocols. Implemented by the daemon's network, the plugin host and simulated nodes; `test/suite/env.ts`
+ * specifies the contract.
  */
 export interface ProtocolHost {
   readonly self: PeerId
   readonly runtime: Runtime
-  /** Runs a state machine; its `start` has been called when this returns, and what `start` throws is thrown here. */
+  /** Runs a state machine. Calls its `start` synchronously and propagates any exception. */
   mount<Message, Timer, Event>(
     wire: Wire<Message>,
     protocol: Protocol<Message, Timer, Event>,
     onEvent: (event: Event) => void,
   ): Env<Message, Timer, Event>
-  /** Answers conversations, and gives the means to hold them. */
+  /** Registers an RPC handler and returns the environment for calling the same protocol on peers. */
   serve<Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>): CallEnv<Request, Reply>
 }
 
-/** How a protocol's messages cross the network. */
+/** The wire format of a message protocol. */
 export interface Wire<Message> {
   /** Names the protocol and its version, for example `/roost/sampling/1`. */
   readonly id: string
-  /** The longest encoded message; longer ones are neither sent nor decoded. */
+  /** The maximum size of an encoded message. Larger ones are neither sent nor decoded. */
   readonly messageBytesMax: number
-  /** The only way in: a well-formed message, or a `RoostError` with code `MESSAGE_MALFORMED`. */
+  /** Validates an incoming message. Throws `MESSAGE_MALFORMED` if it is invalid. */
   parse(value: unknown): Message
-  /**
-   * Versions before this one that are spoken beside it, the newest of them first: with each peer the highest that both speak is used. A
-   * node of the version before, which knows nothing of this one, is spoken with in its own.
-   */
+  /** Earlier versions that are still supported, newest first. Each pair of nodes uses the newest version they share. */
   readonly older?: readonly OlderWire<Message>[]
 }
 
-/** An older version of a protocol, in terms of the newest. */
+/** Translates between an earlier version of a protocol and the current one. */
 export interface OlderWire<Message> {
   readonly id: string
   parse(value: unknown): Message
-  /** What that version says for it; undefined where it has no words for it, and then it is not sent. */
+  /** Converts a message to this version. Returns undefined if it has no equivalent; the message is then dropped. */
   express(message: Message): Plain | undefined
 }
 
-/** How a conversation's requests and replies cross the network. */
+/** The wire format of an RPC protocol. */
 export interface CallWire<Request, Reply> {
   readonly id: string
   readonly messageBytesMax: number
   parseRequest(value: unknown): Request
   parseReply(value: unknown): Reply
-  /** As those of `Wire`. */
+  /** Earlier versions that are still supported, newest first. */
   readonly older?: readonly OlderCallWire<Request, Reply>[]
 }
 
-/** An older version of a conversation, in terms of the newest. */
+/** Translates between an earlier version of an RPC protocol and the current one. */
 export interface OlderCallWire<Request, Reply> {
   readonly id: string
   parseRequest(value: unknown): Request
   parseReply(value: unknown): Reply
-  /** What that version says for it; undefined where it has no words for it: such a call fails with `PROTOCOL_UNKNOWN`. */
+  /**
+   * Converts a request to this version. Returns undefined if it has no equivalent; the call then fails with
+   * `PROTOCOL_UNKNOWN`.
+   */
   expressRequest(request: Request): Plain | undefined
   expressReply(reply: Reply): Plain | undefined
 }

@@ -1,26 +1,26 @@
 /// <reference lib="esnext.disposable" />
 
-/** Less is left to the collector, which is quicker for it. */
+/** Smaller buffers are cheaper to leave to the garbage collector. */
 const FREED_BYTES_MIN = 4_096
 
 /**
- * Gives the memory of bytes back now; they are empty afterwards. V8 otherwise marks its whole heap for every few dozen MiB that pass
- * through, which costs more than to hash and encrypt them.
+ * Releases a buffer's memory immediately and leaves it empty. Otherwise V8 marks its whole heap after every few dozen
+ * MiB of traffic, which costs more than hashing and encrypting the data.
  *
- * Only for their sole owner, and not while the system still reads or writes them. What is a part of something larger is left as it is.
+ * The caller must be the only owner, with no I/O pending on the buffer. A view into a larger buffer is left alone.
  */
 export function free({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= FREED_BYTES_MIN && byteLength === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
 }
 
-/** The same chunks, for whoever sends them to free once they are sent. */
+/** Marks each chunk as `Disposable`, so that the sender can free it once it is sent. */
 export async function* disposable(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array & Disposable, void, void> {
   for await (const chunk of chunks) yield Object.assign(chunk, { [Symbol.dispose]: () => free(chunk) })
 }
 
-/** For the callback of a write: after an error the system may still hold the chunk. */
+/** Returns a write callback that disposes of `chunk` on success. After an error the system may still use it. */
 export function disposerOf(chunk: object): (error?: unknown) => void {
   return (error) => void (error ?? (chunk as Partial<Disposable>)[Symbol.dispose]?.())
 }

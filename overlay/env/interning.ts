@@ -1,28 +1,28 @@
-/** What never changes, and is told from others by what it holds. */
+/** An immutable value that is compared by content. */
 export interface Interned {
-  /** 32 bits with sign that follow from what it holds. */
+  /** A signed 32-bit hash of the content. */
   readonly digest: number
   equals(other: this): boolean
 }
 
-/** Who keeps values of an `Interning`, and makes new ones of them. */
+/** An object that holds interned values and derives new ones from them. */
 export interface Holder {
-  /** Replaces what it has made since the last time by what `Interning.one` gives for it. */
+  /** Interns the values created since the last call. */
   share(): void
 }
 
 /**
- * Gives those who hold equal values the same one. The nodes of a simulation mostly know what their neighbours know: so what a hundred thousand of
- * them keep takes little more memory than one of each kind, and is near at hand.
+ * Deduplicates equal values. Simulated nodes mostly hold the same data as their neighbours, so sharing it keeps the
+ * state of 100,000 nodes small and cache-friendly.
  */
 export class Interning<Value extends Interned> {
-  /** By the last bits of its digest, the one that was asked for last. */
+  /** A direct-mapped cache, indexed by the low bits of the digest. */
   readonly #slots = new Array<Value | undefined>(SLOT_COUNT).fill(undefined)
   #changing: Holder | undefined
 
   /**
-   * Somebody has made a value, and is asked to share it when another one does. What comes of all but the last of a run of changes is soon gone, and
-   * would take the places of those that stay.
+   * Records that `holder` created a value. Interning is deferred until another holder creates one, so that the
+   * short-lived intermediate values of a series of changes do not evict lasting ones.
    */
   noteChange(holder: Holder): void {
     if (holder === this.#changing) return
@@ -31,8 +31,8 @@ export class Interning<Value extends Interned> {
   }
 
   /**
-   * This value, or one that equals it. Among many nodes it is forgotten within a second, and who comes to the same later keeps a copy: so holders ask again
-   * now and then for all that they hold.
+   * Returns the cached value equal to `value`, or caches and returns `value`. In a large simulation entries are evicted
+   * within a second and duplicates appear, so holders periodically intern all their values again.
    */
   one(value: Value): Value {
     const slot = value.digest & (SLOT_COUNT - 1)
@@ -43,5 +43,5 @@ export class Interning<Value extends Interned> {
   }
 }
 
-/** About twice what 100,000 nodes hold of one kind. Those who have what is forgotten here go on to share it. */
+/** About twice the distinct values of one type held by 100,000 nodes. Eviction does not undo existing sharing. */
 const SLOT_COUNT = 1 << 17

@@ -1,6 +1,6 @@
 type Fields = Readonly<Record<string, unknown>>
 
-/** A log of events with fields: `log.info({ job, node, waitedMs }, 'job placed')`. */
+/** A structured logger: `log.info({ job, node, waitedMs }, 'job placed')`. */
 export interface Log {
   debug(fields: Fields, message: string): void
   info(fields: Fields, message: string): void

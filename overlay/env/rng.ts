@@ -30,7 +30,7 @@ export function seededRng(seed: number): Rng {
   return rngOf(next)
 }
 
-/** All draws from one source of whole numbers in [0, 2^32), each as likely. */
+/** Builds an `Rng` from a source of uniform integers in [0, 2^32). */
 export function rngOf(next: () => number): Rng {
   return { next, below: (bound) => below(next, bound), real: () => next() / 0x1_0000_0000 }
 }
@@ -54,12 +54,12 @@ export function shuffle<Item>(items: Item[], rng: Rng): Item[] {
   return items
 }
 
-/** Up to `count` different items, in random order; the input stays as it is. */
+/** Returns up to `count` distinct items in random order, without modifying the input. */
 export function sample<Item>(items: Iterable<Item>, count: number, rng: Rng): Item[] {
   return shuffle([...items], rng).slice(0, count)
 }
 
-/** One item, each as likely; undefined where there is none. */
+/** Returns a uniformly random item, or undefined if the list is empty. */
 export function pick<Item>(items: readonly Item[], rng: Rng): Item | undefined {
   return items.length === 0 ? undefined : items[rng.below(items.length)]
 }

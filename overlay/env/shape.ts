@@ -1,8 +1,8 @@
 import { RoostError } from '../error/index.ts'
 
 /**
- * Shapes: how bytes from a peer become typed values. A shape takes anything and gives the value or throws
- * `MESSAGE_MALFORMED` with the path to the fault. Lengths are checked before anything is copied; unknown fields are skipped.
+ * A validator for untrusted input. It returns a typed value, or throws `MESSAGE_MALFORMED` with the path of the invalid
+ * field. Lengths are checked before anything is copied, and unknown fields are ignored.
  */
 export type Shape<Value> = (value: unknown, path: string) => Value
 
@@ -26,7 +26,7 @@ export function text(charsMax: number): Shape<string> {
   }
 }
 
-/** A whole number; by default any that is safe and not negative. */
+/** Accepts an integer in a range; by default, any non-negative safe integer. */
 export function integer(min = 0, max = Number.MAX_SAFE_INTEGER): Shape<number> {
   return (value, path) => {
     if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < min || value > max)
@@ -55,7 +55,7 @@ export function list<Item>(item: Shape<Item>, countMax: number): Shape<readonly 
   }
 }
 
-/** A table from text to values. It has no prototype, so that no key of a peer's means anything to the language. */
+/** Accepts a map with string keys. The result has no prototype, so keys such as `__proto__` are harmless. */
 export function table<Value>(
   value: Shape<Value>,
   limits: { countMax: number; keyCharsMax: number },
@@ -64,7 +64,7 @@ export function table<Value>(
     if (!isRecord(entries)) throw malformed(path, 'a table')
     const keys = Object.keys(entries)
     if (keys.length > limits.countMax) throw malformed(path, `at most ${limits.countMax} entries`)
-    // Of `Object.create(null)` V8 makes a hash table, four times as large for the attributes of a machine.
+    // `Object.create(null)` would make V8 use a hash table, four times as large for a machine's attributes.
     const result: Record<string, Value> = Object.setPrototypeOf({}, null)
     for (const key of keys) {
       if (key.length > limits.keyCharsMax) throw malformed(path, `keys of at most ${limits.keyCharsMax} characters`)
@@ -109,7 +109,7 @@ type UnionOf<M extends Readonly<Record<string, Shape<object>>>> = {
   [Type in keyof M & string]: { readonly type: Type } & ShapeOf<M[Type]>
 }[keyof M & string]
 
-/** A union told apart by `type`. An unknown type is refused. */
+/** Accepts a union discriminated by `type`, and rejects unknown types. */
 export function union<const M extends Readonly<Record<string, Shape<object>>>>(members: M): Shape<UnionOf<M>> {
   return (value, path) => {
     if (!isRecord(value)) throw malformed(path, 'an object')
@@ -124,7 +124,7 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
 }
 
-/** The bounds of names that stand in every message. A base58 ed25519 peer id has 52 characters, an RSA one 46. */
+/** Accepts a base58 peer id. An ed25519 id has 52 characters and an RSA id has 46. */
 export const peerId: Shape<string> = (value, path) => {
   if (typeof value !== 'string' || value.length > 64 || !/^[1-9A-HJ-NP-Za-km-z]{40,64}$/.test(value))
     throw malformed(path, 'a peer id')

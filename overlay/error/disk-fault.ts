@@ -1,10 +1,10 @@
-/** What a failed disk operation means to whoever asked for it. */
+/** The classification of a failed disk operation. */
 export interface DiskFault {
-  /** `DISK_FULL` and `DIRECTORY_UNWRITABLE` call for somebody's hand; everything else has no name here. */
+  /** Set for the two failures that an operator must fix; undefined for all others. */
   readonly code: 'DISK_FULL' | 'DIRECTORY_UNWRITABLE' | undefined
-  /** The system's name for it (errno(3)), where it has one. */
+  /** The errno(3) name, if there is one. */
   readonly errno: string | undefined
-  /** What the error and its causes say, the innermost first. */
+  /** The messages of the error and its causes, innermost first. */
   readonly words: string
 }
 
@@ -16,7 +16,7 @@ const CODE_BY_ERRNO: Readonly<Record<string, DiskFault['code']>> = {
   EROFS: 'DIRECTORY_UNWRITABLE',
 }
 
-/** LevelDB has no errno, and passes on what strerror(3) says. */
+/** LevelDB reports only the strerror(3) text, without an errno. */
 const ERRNO_BY_WORDS: readonly (readonly [string, string])[] = [
   ['no space left on device', 'ENOSPC'],
   ['disk quota exceeded', 'EDQUOT'],
@@ -24,10 +24,10 @@ const ERRNO_BY_WORDS: readonly (readonly [string, string])[] = [
   ['read-only file system', 'EROFS'],
 ]
 
-/** Databases and streams wrap the error that counts; deeper than this nobody does. */
+/** How many causes to follow. Databases and streams wrap the original error, but never this deeply. */
 const CAUSE_DEPTH_MAX = 8
 
-/** Looks through an error and its causes for what the disk said. */
+/** Classifies a disk error by inspecting it and its causes. */
 export function diskFault(thrown: unknown): DiskFault {
   const chain: Error[] = []
   for (let at = thrown; at instanceof Error && chain.length < CAUSE_DEPTH_MAX; at = at.cause) chain.unshift(at)

@@ -1,4 +1,4 @@
-/** The known name that `name` was most likely meant to be; undefined where none is near: more than a third of it is different. */
+/** Suggests the known name closest to a misspelt one. Returns undefined if more than a third of it differs. */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   if (name.length > NAME_CHARS_MAX) return undefined
   let best: string | undefined
@@ -10,7 +10,7 @@ export function nearest(name: string, known: readonly string[]): string | undefi
   return best
 }
 
-/** Beyond this nobody mistyped a field's name; it also bounds the work. */
+/** Longer input is unlikely to be a typo. The limit also bounds the work. */
 const NAME_CHARS_MAX = 40
 
 /** Insertions, deletions, substitutions and swaps of neighbours (optimal string alignment). */

@@ -2,19 +2,19 @@ import { ERROR_CODES, type ErrorCode } from './codes.ts'
 
 export interface RoostErrorOptions {
   readonly cause?: unknown
-  /** What the error is about, for programs: ids, counts, limits. */
+  /** Machine-readable details, such as ids, counts and limits. */
   readonly data?: Readonly<Record<string, unknown>>
-  /** False where the thing asked for may have happened all the same. Certain unless said otherwise. */
+  /** False if the request may have taken effect despite the error. Default: true. */
   readonly certain?: boolean
-  /** What to do, where one knows better than the code's own hint. */
+  /** Overrides the code's default hint. */
   readonly hint?: string
-  /** Where in the input, from 1, and which file. */
+  /** The position in the input. Lines and columns start at 1. */
   readonly line?: number
   readonly column?: number
   readonly file?: string
 }
 
-/** How an error crosses the wire and stands in `--json`. */
+/** The serialised form of an error, on the wire and in `--json` output. */
 export interface ErrorRecord {
   readonly code: ErrorCode
   readonly message: string
@@ -26,7 +26,7 @@ export interface ErrorRecord {
   readonly file?: string
 }
 
-/** A failure of the world or of an input: its code is a promise (docs/errors.md), its message is prose. */
+/** An external failure or invalid input. The code is stable (docs/reference/errors.md); the message may change. */
 export class RoostError extends Error {
   readonly code: ErrorCode
   readonly certain: boolean
@@ -48,7 +48,7 @@ export class RoostError extends Error {
     if (options.file !== undefined) this.file = options.file
   }
 
-  /** A plugin may bring its own copy of roost, and so of this class: each knows the other's errors, as far as it has their codes. */
+  /** Makes `instanceof` accept errors with a known code from another copy of this class, such as a plugin's. */
   static override [Symbol.hasInstance](value: unknown): value is RoostError {
     return value instanceof Error && value.name === 'RoostError' && 'code' in value && isErrorCode(value.code)
   }
@@ -76,7 +76,7 @@ export function isErrorCode(value: unknown): value is ErrorCode {
   return typeof value === 'string' && Object.hasOwn(ERROR_CODES, value)
 }
 
-/** The error that a record from another node or from the daemon stands for; anything else is `INTERNAL`. */
+/** Rebuilds an error received from a peer or the daemon. An unknown or missing code becomes `INTERNAL`. */
 export function errorFromRecord(value: unknown): RoostError {
   const record = (typeof value === 'object' && value !== null ? value : {}) as Partial<
     Record<keyof ErrorRecord, unknown>
@@ -85,7 +85,7 @@ export function errorFromRecord(value: unknown): RoostError {
   const message =
     typeof record.message === 'string'
       ? record.message.slice(0, MESSAGE_CHARS_MAX)
-      : 'the other side failed and did not say how'
+      : 'the remote side failed without an error message'
   return new RoostError(code, message, {
     certain: record.certain !== false,
     ...(typeof record.hint === 'string' && { hint: record.hint.slice(0, MESSAGE_CHARS_MAX) }),
@@ -96,12 +96,12 @@ export function errorFromRecord(value: unknown): RoostError {
   })
 }
 
-/** Any thrown thing as a `RoostError`: one of ours as it is, all else as `INTERNAL` with its cause kept. */
+/** Returns a `RoostError` unchanged, and wraps any other thrown value as the cause of an `INTERNAL` error. */
 export function asRoostError(thrown: unknown): RoostError {
   if (thrown instanceof RoostError) return thrown
   const message = thrown instanceof Error ? thrown.message : String(thrown)
   return new RoostError('INTERNAL', message, { cause: thrown, certain: false })
 }
 
-/** What a peer may make us keep and print of an error. */
+/** Error text received from a peer is truncated to this length. */
 const MESSAGE_CHARS_MAX = 4_000

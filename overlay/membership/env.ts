@@ -11,9 +11,9 @@ export type MembershipTimer =
   | { readonly type: 'gossip' }
 
 export type MembershipEvent =
-  /** A node's state changed, or it has a newer descriptor; `before` is absent for a node that was not known. */
+  /** A member's state or descriptor changed. `before` is undefined for a new member. */
   | { readonly type: 'changed'; readonly member: Member; readonly before: MemberState | undefined }
-  /** A node is no longer in the table: it was gone for long or made room, or it is not watched any more. */
+  /** A member was removed from the table: its tombstone expired or was evicted, or it is no longer watched. */
   | { readonly type: 'forgotten'; readonly peer: PeerId }
   | { readonly type: 'refused'; readonly peer: PeerId; readonly reason: string }
 

@@ -3,17 +3,18 @@ import type { MemberTable } from './member-table.ts'
 import type { MembershipOptions } from './options.ts'
 
 /**
- * What is done about the gone. One of the dead is called now and then; the calls become rarer while nobody answers. Behind a healed
- * partition they all live: where one is back, the others are called at once, one at each turn for as long as more of them come back.
- * Nodes that lost the others at the same moment would call at the same moments, and all be silent in between: each call comes
- * earlier by chance. And who is gone for long is forgotten.
+ * Schedules reconnection attempts to dead members and the expiry of their tombstones.
+ *
+ * One dead member is pinged at a time, with exponential backoff. If one comes back, a partition has probably healed, so
+ * the next is pinged on the following tick. Delays are jittered; otherwise nodes that were cut off together would all
+ * retry at the same moments.
  */
 export class Graveyard {
   readonly #table: MemberTable
   readonly #options: MembershipOptions
   #callDelayMs: number
   #nextCallMs = Number.POSITIVE_INFINITY
-  /** Nobody is to be forgotten before. */
+  /** No tombstone expires before this time. */
   #nextForgetMs = Number.POSITIVE_INFINITY
 
   constructor(table: MemberTable, options: MembershipOptions) {
@@ -22,7 +23,7 @@ export class Graveyard {
     this.#callDelayMs = options.reviveMsMin
   }
 
-  /** Somebody died or left. */
+  /** Records that a member died or left. */
   noteGone(state: 'dead' | 'left', nowMs: number): void {
     this.#nextForgetMs = Math.min(this.#nextForgetMs, nowMs + this.#options.rememberMs)
     if (state === 'left') return
@@ -30,13 +31,13 @@ export class Graveyard {
     this.#nextCallMs = Math.min(this.#nextCallMs, nowMs + this.#callDelayMs)
   }
 
-  /** One of the dead is back. */
+  /** Records that a dead member came back, and resets the backoff. */
   noteBack(nowMs: number): void {
     this.#callDelayMs = this.#options.reviveMsMin
     this.#nextCallMs = nowMs
   }
 
-  /** One of the dead, when it is time to call one. */
+  /** Returns a dead member to ping, if an attempt is due. */
   whomToCall(nowMs: number, rng: Rng): PeerId | undefined {
     if (nowMs < this.#nextCallMs) return undefined
     const peer = this.#table.drawDead(rng)
@@ -46,7 +47,7 @@ export class Graveyard {
     return peer
   }
 
-  /** Those who have been gone for so long that they are to be forgotten. */
+  /** Returns the members whose tombstones have expired. */
   whomToForget(nowMs: number): readonly PeerId[] {
     if (nowMs < this.#nextForgetMs) return []
     const { peers, nextSinceMs } = this.#table.goneUntil(nowMs - this.#options.rememberMs)
@@ -55,5 +56,5 @@ export class Graveyard {
   }
 }
 
-/** How much earlier than due a call may come. */
+/** The largest fraction by which jitter shortens a delay. */
 const CHANCE_SHARE = 0.5

@@ -4,24 +4,24 @@ import { isGone, type Member, type MemberState } from './member.ts'
 import { PeerIndex, ROW_COUNT_MAX } from './peer-index.ts'
 
 /**
- * What a node thinks of the others, each with a descriptor. The gone stay in it for a while, so that old word of them does not bring
- * them back.
+ * The state and descriptor of each member. Members that died or left stay for a while as tombstones, so that stale
+ * gossip does not resurrect them.
  *
- * A simulation holds tens of millions of rows, so one takes about 12 bytes there: the descriptor's number, a word for state and time,
- * and its share of the index. What a caller sees of a member is made when it asks. Rows stand in three stretches: the living who
- * have been probed in this round, the living who have not, the gone. So whom to probe next, whom to tell and which of the dead to
- * call is each one draw, and nobody keeps an order of its own.
+ * A simulation holds tens of millions of rows, so a row takes only about 12 bytes: a descriptor number, one word for
+ * state and time, and its index slots. `Member` objects are built on demand. Rows form three contiguous ranges: live
+ * and already probed in this round, live and not yet probed, and tombstones. Choosing a probe target, a gossip target
+ * or a dead member therefore takes one random draw and no separate list.
  */
 export class MemberTable {
   readonly #countMax: number
-  /** Rows 0 to `#count - 1`; those beyond are empty. Noted of each: since when in eighths of a second, and in the two lowest bits the state. */
+  /** Rows 0 to `#count - 1` are in use. A row's note holds the state (low 2 bits) and its start time (125 ms units). */
   readonly #rows: Column
   readonly #index = new PeerIndex()
   #count = 0
   #livingCount = 0
   #probedCount = 0
   #deadCount = 0
-  /** Sequence numbers that are later than the descriptor's. */
+  /** Sequence numbers that are newer than the stored descriptor's. */
   #laterSequences: Map<PeerId, number> | undefined
 
   constructor(options: { readonly countMax: number }, columns = plainColumns) {
@@ -33,7 +33,7 @@ export class MemberTable {
     return this.#count
   }
 
-  /** Those who are alive or suspected. */
+  /** The number of alive or suspect members. */
   get livingCount(): number {
     return this.#livingCount
   }
@@ -51,12 +51,12 @@ export class MemberTable {
     return row < 0 ? undefined : this.#memberAt(row)
   }
 
-  /** Everyone, in no order. Removing the one that was given last does not disturb it. */
+  /** Yields all members in no particular order. It is safe to remove the member just yielded. */
   *all(): Generator<Member> {
     for (let row = this.#count - 1; row >= 0; row--) if (row < this.#count) yield this.#memberAt(row)
   }
 
-  /** Whether any word of its node stands here. */
+  /** Returns whether the table has a row for the descriptor's node. */
   has(descriptor: Descriptor): boolean {
     return this.#rowOf(descriptor) >= 0
   }
@@ -67,26 +67,26 @@ export class MemberTable {
     return row >= 0 && row < this.#livingCount
   }
 
-  /** Whether the peer is alive or suspected under just this sequence number. */
+  /** Returns whether the peer is alive or suspect with exactly this sequence number. */
   isLivingAs(peer: PeerId, sequence: number): boolean {
     const row = this.#rowNamed(peer)
     return row >= 0 && row < this.#livingCount && this.#rows.at(row)!.sequence === sequence
   }
 
-  /** Whether this sequence number is later than all that is known of the peer. */
+  /** Returns whether the descriptor is newer than anything known about its node. */
   isNews(descriptor: Descriptor): boolean {
     const row = this.#rowOf(descriptor)
     return row < 0 || descriptor.sequence > this.#sequenceAt(row)
   }
 
-  /** Whether this descriptor says nothing against its node living: it is not gone, or back with a newer word. */
+  /** Returns false if a tombstone at least as new as the descriptor exists for its node. */
   mayLive(descriptor: Descriptor): boolean {
     if (this.goneCount === 0) return true
     const row = this.#rowOf(descriptor)
     return row < this.#livingCount || descriptor.sequence > this.#sequenceAt(row)
   }
 
-  /** Adds or changes a row. A newcomer among the living is to be probed in this round still. There must be room for a new one. */
+  /** Adds or updates a row. A new live member is probed in the current round. Do not add to a full table. */
   set(
     descriptor: Descriptor,
     state: MemberState,
@@ -107,7 +107,7 @@ export class MemberTable {
     return { member: this.#memberAt(row), before }
   }
 
-  /** Whether it was there. */
+  /** Removes a peer and returns whether it was present. */
   remove(peer: PeerId): boolean {
     let row = this.#rowNamed(peer)
     if (row < 0) return false
@@ -124,8 +124,8 @@ export class MemberTable {
   }
 
   /**
-   * The next one to probe: everyone once, in an order drawn anew for each round, newcomers at a random place in what is left of it
-   * (SWIM, section 4.3). So the time until a dead node is probed is bounded, not only likely to be short.
+   * Returns the next probe target. Each round visits every live member once in random order, including those that join
+   * during the round (SWIM, section 4.3). This bounds the time until a failed node is probed.
    */
   nextToProbe(rng: Rng): PeerId | undefined {
     if (this.#livingCount === 0) return undefined
@@ -135,7 +135,7 @@ export class MemberTable {
     return this.#rows.at(this.#probedCount++)!.peer
   }
 
-  /** Different living ones at random, up to `count`; fewer where few are `wanted`. */
+  /** Returns up to `count` distinct random live members. May return fewer if `wanted` rejects many. */
   draw(count: number, rng: Rng, wanted: (peer: PeerId, state: MemberState) => boolean = () => true): PeerId[] {
     const living = this.#livingCount
     if (living <= count * DRAWS_PER_PEER) return sample(this.#livingPeers(wanted), count, rng)
@@ -148,7 +148,7 @@ export class MemberTable {
     return peers
   }
 
-  /** One of the dead, those who left not among them. */
+  /** Returns a random dead member, excluding those that left gracefully. */
   drawDead(rng: Rng): PeerId | undefined {
     if (this.#deadCount === 0) return undefined
     let row = this.#livingCount + rng.below(this.goneCount)
@@ -156,7 +156,7 @@ export class MemberTable {
     return this.#rows.at(row)!.peer
   }
 
-  /** Who of the gone is so since `untilMs` or longer, and the time since which the next of them is: never, where there is none. */
+  /** Returns the tombstones created at or before `untilMs`, and the time of the next one (Infinity if none). */
   goneUntil(untilMs: number): { readonly peers: PeerId[]; readonly nextSinceMs: number } {
     const peers: PeerId[] = []
     let nextSinceMs = Number.POSITIVE_INFINITY
@@ -168,7 +168,7 @@ export class MemberTable {
     return { peers, nextSinceMs }
   }
 
-  /** Who is gone for longest. */
+  /** Returns the member with the oldest tombstone. */
   longestGone(): PeerId | undefined {
     let longest = this.#livingCount
     for (let row = longest + 1; row < this.#count; row++)
@@ -210,7 +210,7 @@ export class MemberTable {
     return this.#laterSequences?.get(peer) ?? sequence
   }
 
-  /** A row at the end, among the gone for now. */
+  /** Appends a row, which starts out in the tombstone range. */
   #append(descriptor: Descriptor): number {
     const row = this.#count
     if (row === this.#rows.length) this.#resize()
@@ -220,7 +220,7 @@ export class MemberTable {
     return row
   }
 
-  /** From the living to the gone: the holes that it leaves are filled from behind. */
+  /** Moves a live row to the tombstone range, keeping the ranges contiguous. Returns its new index. */
   #lower(row: number): number {
     if (row < this.#probedCount) {
       this.#swap(row, --this.#probedCount)
@@ -230,7 +230,7 @@ export class MemberTable {
     return this.#livingCount
   }
 
-  /** From the gone to the living. */
+  /** Moves a tombstone row to the live range. Returns its new index. */
   #raise(row: number): number {
     this.#swap(row, this.#livingCount)
     return this.#livingCount++
@@ -255,17 +255,17 @@ export class MemberTable {
 }
 
 const CAPACITY_MIN = 8
-/** How much room there is after growing: what lies empty, against how often everything is copied. */
+/** The growth factor. A larger one wastes more memory but copies less often. */
 const GROWTH = 1.25
-/** The share of the room below which it is given back, as after a cell has split. */
+/** The table shrinks below this occupancy, for example after a cell splits. */
 const SHRINK_BELOW = 0.6
-/** How often we draw for each peer that is asked for, before we make do with fewer. */
+/** The number of random draws per requested peer before a shorter result is returned. */
 const DRAWS_PER_PEER = 4
 
 const STATES: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left']
 const STATE_BITS = 2
 const SINCE_UNIT_MS = 125
-/** Four years and more: later times all look like this one. */
+/** Timestamps saturate after about four years of uptime. */
 const SINCE_UNITS_MAX = 2 ** (32 - STATE_BITS) - 1
 
 function noteOf(state: MemberState, nowMs: number): number {

@@ -7,14 +7,14 @@ export function isGone(state: MemberState): boolean {
   return state === 'dead' || state === 'left'
 }
 
-/** What a node thinks of another, at the moment it was asked for. */
+/** A snapshot of this node's view of another node. */
 export interface Member {
   readonly peer: PeerId
   readonly state: MemberState
-  /** Monotonic time since when, to an eighth of a second. */
+  /** Monotonic time at which the member entered this state, rounded down to 125 ms. */
   readonly sinceMs: number
-  /** The newest descriptor of it that we have. */
+  /** The newest known descriptor. */
   readonly descriptor: Descriptor
-  /** Of which sequence number the state speaks: the descriptor's, or a later one that it said goodbye under. */
+  /** The sequence number to which the state applies: the descriptor's, or a later one from a leave message. */
   readonly sequence: number
 }

@@ -11,28 +11,27 @@ import { Spreading } from './spreading.ts'
 import { Suspicions } from './suspicions.ts'
 
 /**
- * Membership finds out who is alive. Once a second each node pings one other. If no answer comes it asks a few helpers to
- * ping too, in case only the path between the two is bad; if they hear nothing either, it says that it suspects the node.
- * News of this kind rides on pings and, while it is fresh, on messages of its own. A suspected node that hears of it refutes:
- * it mints a descriptor with a higher sequence number. One that does not in time is declared dead.
+ * The failure detector. Each node pings one member per probe interval. Without an ack it asks a few helpers to probe
+ * indirectly, in case only the direct path is broken. If that fails too, it marks the member as suspect. Updates are
+ * piggybacked on pings and, while fresh, also gossiped. A suspect refutes by signing a descriptor with a higher
+ * sequence number; if it does not do so in time, it is declared dead.
  *
  * This is SWIM (Das, Gupta and Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership
- * Protocol", 2002) with the corrections of Lifeguard (Dadgar, Phillips and Currey, "Lifeguard: Local Health Awareness for
- * More Accurate Failure Detection", 2018): a node that fails to keep up itself trusts its own probes less; a suspicion
- * starts long and shortens with each independent confirmation; a suspected node is told so with the next ping.
+ * Protocol", 2002) with the Lifeguard extensions (Dadgar, Phillips and Currey, "Lifeguard: Local Health Awareness for
+ * More Accurate Failure Detection", 2018): a slow node extends its own timeouts, each independent confirmation shortens
+ * a suspicion, and a ping tells a suspect that it is suspected.
  *
  * Deviations:
- * - The incarnation number is the descriptor's sequence number, so nobody but the node itself can refute, and a node that
- *   restarts refutes its own death by being there. Leaving is signed too. That somebody is dead can be claimed by anyone; whoever
- *   lives contradicts it.
- * - A node watches those that its host wants watched, a cell of the grid where that is large; claims about others go by unheard.
- * - Who hears of a suspicion probes the suspect soon, a few of all nodes at random. Confirmations would otherwise come at the
- *   pace of the round-robin, too slowly to find a dead node of forty within seconds.
- * - The dead are pinged now and then for as long as they are remembered, which heals a partition.
- * - Pings carry the sender's sequence number, so that two nodes that know different things of each other find out.
+ * - The incarnation number is the signed descriptor's sequence number. Only the node itself can refute, and a restart
+ *   refutes its death automatically. Leave messages are signed too. Any node can claim that another is dead.
+ * - A node watches only the peers that its host selects (in a large grid, one cell) and ignores claims about others.
+ * - A few random nodes probe a suspect as soon as they hear of it. Round-robin probing alone confirms too slowly to
+ *   detect a failure among 40 nodes within seconds.
+ * - Dead members are pinged occasionally until their tombstones expire, which heals partitions.
+ * - Pings carry the sender's sequence number, so that two nodes notice when their views of each other differ.
  *
- * What there is to decide about claims is here; `Probing`, `Suspicions`, `Spreading` and `Graveyard` each know one part, and none of
- * them calls back.
+ * This class decides how to apply updates. `Prober`, `Suspicions`, `Disseminator` and `Tombstones` never call back into
+ * it.
  */
 export class Membership implements Protocol<MembershipMessage, MembershipTimer, MembershipEvent> {
   readonly #dependencies: MembershipDependencies
@@ -56,8 +55,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   }
 
   /**
-   * Everyone else who is known, the dead included while they are remembered, in no order. `unwatch` of the one that was given last does
-   * not disturb it.
+   * Yields all other known members, tombstones included, in no particular order. It is safe to `unwatch` the member
+   * just yielded.
    */
   members(): Generator<Member> {
     return this.#table.all()
@@ -72,17 +71,17 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     return this.#table.isLiving(peer)
   }
 
-  /** How many are watched. */
+  /** The number of members that this node probes. */
   get watchedCount(): number {
     return this.#table.livingCount
   }
 
-  /** Whether this descriptor is of a node that may live: never heard of, not gone, or back with a newer word. */
+  /** Returns whether the descriptor's node is unknown, live, or newer than its tombstone. */
   mayLive(descriptor: Descriptor): boolean {
     return this.#table.mayLive(descriptor)
   }
 
-  /** Takes in a checked descriptor that came from elsewhere. Says whether it was news of a node that is watched. */
+  /** Applies a verified descriptor from another protocol. Returns whether it updated a watched node. */
   learn(descriptor: Descriptor, env: MembershipEnv): boolean {
     const { peer } = descriptor
     if (peer === env.self) return this.#correctSelf(descriptor, env)
@@ -94,7 +93,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   }
 
   /**
-   * The same of a word that may be old, and its node dead since: one that was never heard of is asked to speak for itself, and is watched when it has.
+   * Applies a verified descriptor that may be stale. An unknown node may have died since, so it is asked to introduce
+   * itself and is watched only after it replies.
    */
   hearOf(descriptor: Descriptor, env: MembershipEnv): void {
     const { peer, addresses } = descriptor
@@ -104,7 +104,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     env.send(peer, { type: 'introduce' })
   }
 
-  /** Forgets a peer, whatever its state: it is others' to watch. Says whether it was known. */
+  /** Removes a peer from the table, whatever its state. Returns whether it was known. */
   unwatch(peer: PeerId, env: MembershipEnv): boolean {
     if (!this.#table.remove(peer)) return false
     this.#suspicions.end(peer)
@@ -112,13 +112,13 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     return true
   }
 
-  /** Somebody got no answer from this peer, or lost the connection: it is probed at once. */
+  /** Probes a peer immediately, for example after a failed request or a lost connection. */
   doubt(peer: PeerId, env: MembershipEnv): void {
     if (this.#left || !this.#table.isLiving(peer) || this.#probing.isProbed(peer)) return
     env.wakeAfter(0, { type: 'doubted', peer })
   }
 
-  /** Says goodbye. Nothing is probed or answered afterwards. */
+  /** Announces a graceful leave. The node neither probes nor replies afterwards. */
   leave(env: MembershipEnv): void {
     if (this.#left) return
     const { peer, sequence } = this.#dependencies.own()
@@ -137,7 +137,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (timer.type === 'tick') this.#tick(env)
     else if (timer.type === 'doubted') this.#probe(timer.peer, env)
     else if (timer.type === 'gossip') this.#spreading.gossip(env)
-    // Of what was awaited while this process stood still nothing can be concluded; the tick will set it right.
+    // A timeout that expired while this process was stalled proves nothing. Defer it until the next tick has run.
     else if (this.#isOverslept(env)) env.wakeAfter(this.#options.probeMs, timer)
     else if (timer.type === 'unanswered') this.#probing.goOn(timer.probe, env)
     else if (timer.type === 'probe-over') this.#concludeProbe(timer.probe, env)
@@ -166,12 +166,12 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     }
   }
 
-  // What time brings.
+  // Timers
 
   #tick(env: MembershipEnv): void {
     const lateMs = env.nowMs - this.#tickDueMs
     if (this.#isOverslept(env)) {
-      // After a pause of this process everybody seems late: they get that time back.
+      // After a local stall every peer looks late, so extend their deadlines by the length of the stall.
       this.#suspicions.extend(lateMs)
       this.#probing.abandon()
       this.#probing.worsen()
@@ -210,25 +210,26 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     else this.#bury(this.#table.get(peer)!, env.self, env)
   }
 
-  // What is said about nodes.
+  // Updates
 
   #take(update: Update, from: PeerId, env: MembershipEnv): void {
     if (update.type === 'alive') return this.#takeAlive(update.descriptor, from, env)
     if (update.peer === env.self) return this.#refute(update, from, env)
     const member = this.#table.get(update.peer)
     if (member === undefined || update.sequence < member.sequence) return
-    // Nobody but its owner makes sequence numbers: a claim about one that we have not seen has to wait until we have.
+    // Ignore a claim about a sequence number that the node itself has not been seen to sign.
     if (update.sequence > member.sequence && update.type !== 'left') return
     if (update.type === 'left') this.#takeLeft(member, update, from, env)
     else if (isGone(member.state)) return
     else if (update.type === 'dead') this.#bury(member, update.from, env)
-    // What we suspect ourselves we need not be told.
+    // Ignore echoes of this node's own suspicion.
     else if (update.from !== env.self) this.#suspect(member, update.from, env)
   }
 
   /**
-   * Who passes on a suspicion that was refuted is told so. Gossip misses a few, and these would bury a node that they never asked. One for a message:
-   * a claim is a few bytes, its answer a descriptor.
+   * Sends the refutation to a peer that still spreads a refuted suspicion. Gossip misses a few nodes, which would
+   * otherwise declare the suspect dead without probing it. Sends at most one per message to limit amplification, since
+   * a descriptor is much larger than a claim.
    */
   #setRight(from: PeerId, updates: readonly Update[], env: MembershipEnv): void {
     for (const update of updates) {
@@ -280,23 +281,23 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     this.#spreading.tell({ type: 'dead', peer, sequence, from }, env)
   }
 
-  /** Somebody says that we are not well. */
+  /** Refutes a claim that this node is suspect, dead or has left. */
   #refute(claim: Update & { readonly sequence: number }, from: PeerId, env: MembershipEnv): void {
     const own = this.#dependencies.own()
-    // A claim about a sequence number that we never gave out is either from a life before this one, of which our own
-    // descriptor will tell, or made up.
+    // A higher sequence number is either forged or from a previous run. `#correctSelf` handles the latter when the
+    // signed descriptor arrives.
     if (claim.sequence > own.sequence) return
     if (claim.sequence === own.sequence && claim.type === 'suspect') this.#probing.worsen()
     const descriptor = claim.sequence === own.sequence ? this.#dependencies.renewAbove(claim.sequence) : own
     const update: Update = { type: 'alive', descriptor }
-    // Who brought the claim may be on nobody's list of the living here: after a partition, each side believes the other dead.
+    // Reply directly, because gossip may skip the sender: after a partition each side believes the other is dead.
     env.send(from, { type: 'gossip', updates: [update] })
     this.#spreading.tell(update, env)
   }
 
   /**
-   * Our own descriptor came back: from an earlier life, if it is newer than what we say now and we did sign it. Whoever could make
-   * us go above a number of their choice would take us to the end of all numbers, where nobody takes our word any more.
+   * Advances this node's sequence number past a descriptor from a previous run. The signature must be verified first: a
+   * forged number at the top of the range would make peers reject all of this node's future descriptors.
    */
   #correctSelf(descriptor: Descriptor, env: MembershipEnv): boolean {
     if (descriptor.sequence <= this.#dependencies.own().sequence) return false
@@ -305,11 +306,11 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     return true
   }
 
-  /** A node spoke for itself, with this sequence number. Where it and we know different things, one of us says so. */
+  /** Reconciles the sequence number in a peer's ping or ack with the table, updating whichever side is behind. */
   #compare(peer: PeerId, sequence: number, env: MembershipEnv): void {
     if (this.#table.isLivingAs(peer, sequence)) return
     const member = this.#table.get(peer)
-    // It may watch us though we do not watch it: then we answer, and want no more of it.
+    // The peer may watch this node without being watched in return. It gets an ack and nothing else.
     if (member === undefined && !this.#mayWatch(peer)) return
     if (member === undefined || sequence > member.sequence) return env.send(peer, { type: 'introduce' })
     const { descriptor, state } = member
@@ -318,13 +319,15 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (isGone(state)) env.send(peer, { type: 'gossip', updates: [{ type: 'dead', peer, sequence, from: env.self }] })
   }
 
-  // The table.
+  // Member table
 
   #mayWatch(peer: PeerId): boolean {
     return this.#dependencies.mayWatch?.(peer) ?? true
   }
 
-  /** Of the gone one is forgotten where the table is full; the living make no room. */
+  /**
+   * If the table is full, evicts the oldest tombstone. Live members are never evicted. Returns whether a row is free.
+   */
   #makeRoom(env: MembershipEnv): boolean {
     if (!this.#table.isFull) return true
     const peer = this.#table.longestGone()
@@ -342,19 +345,19 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   }
 }
 
-/** Who hears of a leaving at first hand; they pass it on. */
+/** The number of members that receive a leave message directly and then gossip it. */
 const LEAVE_FANOUT = 8
 const LEAVE = 'leave'
 const TICK: MembershipTimer = { type: 'tick' }
 
 export interface MembershipDependencies {
-  /** This node's newest descriptor, and a new one above a sequence number: how it contradicts its own death. */
+  /** Returns this node's newest descriptor. `renewAbove` signs one with a higher sequence number, to refute a claim. */
   readonly own: () => Descriptor
   readonly renewAbove: (sequence: number) => Descriptor
   readonly checker: DescriptorChecker
-  /** Makes addresses known to the driver, before anything is sent to that peer. */
+  /** Passes a peer's addresses to the driver before anything is sent to that peer. */
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
-  /** Whether a peer that is not in the table is to be watched from now on. It is judged by its name, before it says more. All are, by default. */
+  /** Decides, by id alone, whether to start watching an unknown peer. Default: watch all peers. */
   readonly mayWatch?: (peer: PeerId) => boolean
   readonly columns?: Columns | undefined
 }

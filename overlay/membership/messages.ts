@@ -2,8 +2,8 @@ import { DESCRIPTOR_BYTES_MAX, readDescriptor, type Descriptor } from '../descri
 import { shape, type PeerId, type Wire } from '../env/index.ts'
 
 /**
- * What nodes tell each other about a node. `suspect` and `dead` say of which sequence number they speak; a newer descriptor
- * refutes them. `from` is who came to think so, since suspicions of several weigh more. `left` is signed by who left.
+ * A membership update. `suspect` and `dead` apply to one sequence number, and a newer descriptor refutes them. `from`
+ * is the accuser, so that independent suspicions can be counted. `left` is signed by the leaving node.
  */
 export type Update =
   | { readonly type: 'alive'; readonly descriptor: Descriptor }
@@ -12,8 +12,9 @@ export type Update =
   | { readonly type: 'left'; readonly peer: PeerId; readonly sequence: number; readonly signature: Uint8Array }
 
 /**
- * `probe` ties an answer to its probe. `sequence` is that of the sender's newest descriptor: who knows an older or a newer
- * one says so. `nack`: the asked helper is alive, its target silent.
+ * SWIM messages; `ping-for-me` is the paper's ping-req. `probe` matches a reply to its probe. `sequence` is that of the
+ * sender's newest descriptor, which lets the receiver detect a stale view. `nack` means that the helper is alive but
+ * got no reply from the target.
  */
 export type MembershipMessage =
   | { readonly type: 'ping'; readonly probe: number; readonly sequence: number; readonly updates: readonly Update[] }
@@ -29,7 +30,7 @@ export type MembershipMessage =
   /** Asks for the receiver's own descriptor. */
   | { readonly type: 'introduce' }
 
-/** Updates in one message, and how many of them carry a whole descriptor. */
+/** The maximum number of updates in a message. At most `DESCRIPTOR_COUNT_MAX` of them carry a descriptor. */
 export const UPDATE_COUNT_MAX = 12
 export const DESCRIPTOR_COUNT_MAX = 3
 

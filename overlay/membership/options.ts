@@ -1,41 +1,41 @@
 export interface MembershipOptions {
-  /** Between two probes of a node, and how long one may go unanswered before others are asked to probe too. */
+  /** The probe interval. Indirect probes start after `probeTimeoutMs` without an ack. */
   readonly probeMs: number
   readonly probeTimeoutMs: number
-  /** Others who are asked to probe a silent node. */
+  /** The number of members asked to probe indirectly. */
   readonly helperCount: number
-  /** The shortest time for a suspected node to refute, before the size of the grid is counted in. */
+  /** The minimum suspicion timeout, before scaling by group size. */
   readonly suspicionMs: number
-  /** The first suspicion may take so many times longer than one that was confirmed from all sides. */
+  /** The timeout of an unconfirmed suspicion, as a multiple of the minimum. */
   readonly suspicionFactorMax: number
-  /** Independent suspicions that bring the time down to the shortest. */
+  /** The number of independent confirmations that reduce the timeout to its minimum. */
   readonly confirmationCount: number
-  /** The local health score's bound (Lifeguard): a node that fails to keep up waits up to this many times longer for others. */
+  /** The maximum of Lifeguard's local health score. Probe timeouts are multiplied by the score plus one. */
   readonly healthMax: number
-  /** Between two gossip messages while there is news, and to how many each goes. */
+  /** The gossip interval while updates are queued. Each round goes to `gossipFanout` members. */
   readonly gossipMs: number
   readonly gossipFanout: number
-  /** An update is passed on this often times the natural logarithm of the number watched: twice misses one of n with probability 1/n. */
+  /** An update is retransmitted `repeatFactor * ln(n)` times. With 2, it misses some member with probability 1/n. */
   readonly repeatFactor: number
-  /** Whether word of a node that was not known is passed on. Not where something else tells everyone of newcomers. */
+  /** Whether to gossip newly discovered members. Turn it off if another protocol announces them. */
   readonly spreadsNewcomers: boolean
-  /** Updates that wait to be passed on; beyond it the most repeated goes. */
+  /** The size of the update queue. When it is full, the update sent most often is dropped. */
   readonly updateCountMax: number
-  /** Nodes that one node watches; others that it hears of are not watched, and not told of. */
+  /** The size of the member table. Further nodes are neither watched nor gossiped. */
   readonly memberCountMax: number
-  /** Dead and left nodes that are remembered; beyond it who is gone for longest is forgotten. */
+  /** The maximum number of tombstones. The oldest is evicted first. */
   readonly goneCountMax: number
-  /** Dead and left nodes are remembered so long, so that old word of them does not bring them back. */
+  /** How long a tombstone is kept, so that stale gossip does not resurrect the member. */
   readonly rememberMs: number
   /**
-   * Between two probes of the dead, growing from the first to the last while none of them answers: after a partition has healed, two
-   * nodes find each other within the last. Each costs a dial that is given up after some seconds.
+   * The backoff range for pinging dead members. After a partition heals, two nodes reconnect within `reviveMsMax`. Each
+   * attempt costs a dial that times out after a few seconds.
    */
   readonly reviveMsMin: number
   readonly reviveMsMax: number
 }
 
-/** A killed node is found within five seconds or so among a few dozen nodes, within seven among five hundred, for a probe a second. */
+/** With one probe per second, a crash is detected in about 5 s among a few dozen nodes and 7 s among 500. */
 export const MEMBERSHIP_DEFAULTS: MembershipOptions = {
   probeMs: 1_000,
   probeTimeoutMs: 400,
@@ -57,15 +57,16 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = {
 }
 
 /**
- * Twice as patient as a network alone asks for: processes of a busy machine answer late. With half of this, thirty daemons on two busy
- * cores took one another for dead, and what they said about it kept the cores busy. A daemon that is killed breaks its connections,
- * so that all probe it at once; it is called dead after some eight seconds among forty.
+ * Timeouts for real daemons, doubled because processes on a busy machine reply late. With the defaults, 30 daemons on
+ * two busy cores declare each other dead, and the resulting gossip sustains the overload. A killed daemon's connections
+ * close, so its peers probe it immediately; among 40 nodes it is declared dead after about 8 s.
  */
 export const DAEMON_PATIENCE = { probeMs: 2_000, probeTimeoutMs: 1_000, suspicionMs: 2_500 } as const
 
 /**
- * How many times longer to wait where so many are watched: a false alarm costs everybody a few messages, and there are more nodes
- * to raise one. SWIM (section 4.2) and memberlist let suspicions grow so; here the wait before them does too.
+ * Returns the factor by which timeouts grow with group size. In a larger group, false positives are both more likely
+ * and more costly. SWIM (section 4.2) and memberlist scale the suspicion timeout; roost also scales the wait for
+ * indirect probes.
  */
 export function sizeFactor(livingCount: number): number {
   return Math.max(1, Math.log10(livingCount + 1))

@@ -1,24 +1,24 @@
 import { keyOf, type Column, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 
-/** Slots for each row; at most two of three are taken, so that a search looks at two or three. */
+/** Keeps the load factor at or below 2/3, so that a lookup inspects two or three slots. */
 const SLOTS_PER_ROW = 1.5
 
 /**
- * Finds the row of a peer: open addressing with linear probing (Knuth, The Art of Computer Programming 3, section 6.4, algorithms L and
- * R), two bytes a slot. It keeps no keys: what stands in a row says whose it is.
+ * A hash index from peer id to row, using open addressing with linear probing (Knuth, The Art of Computer Programming
+ * 3, section 6.4, algorithms L and R). A slot takes two bytes because keys are read from the rows.
  */
 export class PeerIndex {
-  /** The row and one; 0 is empty. */
+  /** Each slot holds a row number plus one, or 0 if empty. */
   #slots = new Uint16Array(0)
 
-  /** Starts anew with the first `count` rows, with room for all of them: at least 1 and at most `ROW_COUNT_MAX`. */
+  /** Reindexes the first `count` rows. The index is sized for `rows.length`, which must be 1 to `ROW_COUNT_MAX`. */
   rebuild(rows: Column, count: number): void {
     this.#slots = new Uint16Array(Math.ceil(rows.length * SLOTS_PER_ROW))
     for (let row = 0; row < count; row++) this.add(rows.at(row)!, row)
   }
 
-  /** The row among these of the peer, whose `peerKey` this is; or -1. */
+  /** Returns the peer's row, or -1. `key` must be `peerKey(peer)`. */
   rowOf(peer: PeerId, key: number, rows: Column): number {
     const slots = this.#slots
     if (slots.length === 0) return -1
@@ -36,7 +36,7 @@ export class PeerIndex {
     this.#slots[slot] = row + 1
   }
 
-  /** Two peers change places. */
+  /** Records that two peers have exchanged rows. */
   swap(one: Descriptor, oneRow: number, other: Descriptor, otherRow: number): void {
     const oneSlot = this.#slotOf(one, oneRow)
     const otherSlot = this.#slotOf(other, otherRow)
@@ -44,11 +44,11 @@ export class PeerIndex {
     this.#slots[otherSlot] = oneRow + 1
   }
 
-  /** Takes the peer in this row out. The rows must still hold whom the index has there. */
+  /** Removes a row from the index. Call it before clearing the row. */
   remove(row: number, rows: Column): void {
     const slots = this.#slots
     let hole = this.#slotOf(rows.at(row)!, row)
-    // Whoever was displaced over the hole moves back into it: a search stops at the first empty slot.
+    // Shift displaced entries back into the hole, because a lookup stops at the first empty slot.
     for (let slot = this.#after(hole); slots[slot] !== 0; slot = this.#after(slot)) {
       const home = this.#home(keyOf(rows.at(slots[slot]! - 1)!))
       if (this.#distance(home, slot) < this.#distance(hole, slot)) continue
@@ -64,7 +64,7 @@ export class PeerIndex {
     return slot
   }
 
-  /** Where the search for a key begins. Those of one cell begin alike, and are spread by 2^32 over the golden ratio. */
+  /** Returns the first slot to try. Keys in a cell share a prefix, so Fibonacci hashing spreads them out. */
   #home(key: number): number {
     return Math.floor(((Math.imul(key, 0x9e3779b1) >>> 0) / 0x1_0000_0000) * this.#slots.length)
   }
@@ -78,5 +78,5 @@ export class PeerIndex {
   }
 }
 
-/** What two bytes a slot can tell apart. */
+/** The most rows that a two-byte slot can address. */
 export const ROW_COUNT_MAX = 0xffff

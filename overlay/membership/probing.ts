@@ -7,36 +7,39 @@ import { sizeFactor, type MembershipOptions } from './options.ts'
 import type { Spreading } from './spreading.ts'
 import { NO_UPDATES } from './updates.ts'
 
-/** Probes under way at once, our own and those for others: no flood of requests keeps us from our own. More are not made. */
+/**
+ * Concurrent probes beyond these limits are skipped. The limits are separate so that a flood of ping-reqs cannot starve
+ * this node's own probes.
+ */
 const OWN_PROBE_COUNT_MAX = 256
 const PROBE_FOR_OTHERS_COUNT_MAX = 64
-/** A helper says that it hears nothing after this share of the time that the asker waits at the least, so that the word is there in time. */
+/** A helper sends its nack after this fraction of the requester's minimum wait, so that it arrives in time. */
 const NACK_SHARE = 0.5
 
 const NO_HELPERS: readonly PeerId[] = []
 
-/** A probe under way. */
+/** A probe in flight. */
 interface Probe {
   readonly id: number
   readonly target: PeerId
-  /** Who asked for it, where it is not ours. */
+  /** The node that requested this indirect probe, or undefined for this node's own. */
   readonly forWhom: { readonly asker: PeerId; readonly probe: number } | undefined
-  /** Who was asked to help, and who of them has said nothing yet. */
+  /** The members asked to probe indirectly. `silentHelpers` are those that have not replied yet. */
   helpers: readonly PeerId[]
   silentHelpers: readonly PeerId[]
 }
 
 /**
- * Pings others, directly and through helpers, and keeps the local health score (Lifeguard, section IV-A): a node that gets no answers
- * while its helpers do not even say that they hear nothing either, or that has to refute, is likely to be slow itself, and gives
- * the others up to `healthMax + 1` times as long.
+ * Runs direct and indirect probes and keeps the local health score (Lifeguard, section IV-A). A node that misses nacks
+ * from its helpers, or has to refute a suspicion, is probably slow itself. It then extends its timeouts by a factor of
+ * up to `healthMax + 1`.
  */
 export class Probing {
   readonly #table: MemberTable
   readonly #spreading: Spreading
   readonly #options: MembershipOptions
   readonly #own: () => Descriptor
-  /** Ours and those for others, few at any time. */
+  /** All probes in flight. There are usually few, so a linear search is enough. */
   #probes: Probe[] = []
   #probeCount = 0
   /** Lifeguard's local health score: 0 is healthy. */
@@ -49,7 +52,7 @@ export class Probing {
     this.#options = options
   }
 
-  /** Between two probes, as healthy as this node is now. */
+  /** The probe interval, scaled by the local health score. */
   get periodMs(): number {
     return this.#options.probeMs * (this.#health + 1)
   }
@@ -66,13 +69,13 @@ export class Probing {
     this.#ping(target, undefined, this.#options.probeTimeoutMs * (this.#health + 1), env)
   }
 
-  /** A ping that nobody waits for: whoever answers it speaks for itself. */
+  /** Pings a dead member without tracking the probe. A reply starts the normal refutation. */
   call(peer: PeerId, env: MembershipEnv): void {
     const probe = ++this.#probeCount
     env.send(peer, { type: 'ping', probe, sequence: this.#own().sequence, updates: NO_UPDATES })
   }
 
-  /** Somebody wants to know whether we reach the target. Of whom we do not know we cannot say more than that we are here. */
+  /** Handles a ping-req. An unknown target is answered with an immediate nack. */
   pingFor(asker: PeerId, message: MembershipMessage & { type: 'ping-for-me' }, env: MembershipEnv): void {
     const { target, probe } = message
     if (target === env.self || target === asker) return
@@ -92,13 +95,13 @@ export class Probing {
     }
   }
 
-  /** A helper lives, and hears nothing either. */
+  /** Records that a helper is alive but cannot reach the target either. */
   nack(from: PeerId, id: number): void {
     const probe = this.#probes.find((each) => each.id === id)
     if (probe !== undefined) probe.silentHelpers = probe.silentHelpers.filter((helper) => helper !== from)
   }
 
-  /** A ping went unanswered for the time that a direct one has. */
+  /** Handles the timeout of a direct ping. */
   goOn(id: number, env: MembershipEnv): void {
     const probe = this.#probes.find((each) => each.id === id)
     if (probe === undefined) return
@@ -107,7 +110,7 @@ export class Probing {
     else this.#end(probe)
   }
 
-  /** A probe's time is over: the peer that it found silent, if it was ours. */
+  /** Ends a probe that timed out. Returns the target if the probe was this node's own. */
   conclude(id: number): PeerId | undefined {
     const probe = this.#probes.find((each) => each.id === id)
     if (probe === undefined) return undefined
@@ -117,18 +120,18 @@ export class Probing {
     return probe.target
   }
 
-  /** Gives up all probes without a verdict. */
+  /** Cancels all probes without suspecting their targets. */
   abandon(): void {
     this.#probes = []
   }
 
-  /** Who asked us hears that we hear nothing; an answer that comes late is still passed on. */
+  /** Sends a nack to the requester. A late ack is still forwarded. */
   #decline(probe: Probe, { asker, probe: theirs }: NonNullable<Probe['forWhom']>, env: MembershipEnv): void {
     env.send(asker, { type: 'nack', probe: theirs })
     env.wakeAfter(this.#options.probeMs, { type: 'probe-over', probe: probe.id })
   }
 
-  /** Helpers try too, and we once more. */
+  /** Sends ping-reqs to helpers and pings the target again. */
   #insist(probe: Probe, env: MembershipEnv): void {
     const { probeMs, probeTimeoutMs, helperCount } = this.#options
     const { id, target } = probe
@@ -136,7 +139,7 @@ export class Probing {
     probe.silentHelpers = probe.helpers
     for (const helper of probe.helpers)
       env.send(helper, { type: 'ping-for-me', probe: id, target, updates: this.#spreading.newsFor(helper) })
-    // It was perhaps the ping that got lost: of those who seem silent at 5 % loss, nine of ten answer a second one.
+    // The first ping or its ack may have been lost. At 5% loss, 90% of such targets answer a second ping.
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates: NO_UPDATES })
     const verdictMs = probeMs * sizeFactor(this.#table.livingCount)
     env.wakeAfter((verdictMs - probeTimeoutMs) * (this.#health + 1), { type: 'probe-over', probe: id })

@@ -6,12 +6,12 @@ import type { MembershipOptions } from './options.ts'
 import type { Suspicions } from './suspicions.ts'
 import { aboutWhom, NO_UPDATES, UpdateQueue } from './updates.ts'
 
-/** Lets what came together go out together. */
+/** A short delay that lets updates arriving together go out in one message. */
 const GOSSIP_FIRST_MS = 20
 
 /**
- * News spreads like an epidemic: it rides on pings and answers, and while there is any, also on messages to a few members at random
- * several times a second (SWIM, section 4.1; gossip of its own as memberlist has it).
+ * Disseminates updates by piggybacking them on pings and acks (SWIM, section 4.1). Like memberlist, it also gossips to
+ * a few random members several times per second while updates are queued.
  */
 export class Spreading {
   readonly #table: MemberTable
@@ -44,7 +44,7 @@ export class Spreading {
     if (this.#gossiping) env.wakeAfter(this.#options.gossipMs, { type: 'gossip' })
   }
 
-  /** News for this peer. A suspected one is told so first (Lifeguard's buddy system, section IV-C). */
+  /** Returns the updates to send to a peer. A suspect gets its own suspicion first (Lifeguard's buddy system, IV-C). */
   newsFor(to: PeerId): readonly Update[] {
     const updates = this.#updates.count === 0 ? NO_UPDATES : this.#updates.take(this.#repeatsMax())
     const from = this.#suspicions.firstVoice(to)

@@ -1,7 +1,7 @@
 import type { PeerId } from '../env/index.ts'
 import { sizeFactor, type MembershipOptions } from './options.ts'
 
-/** A suspicion under way: who shares it, who said so first, and by when it must be refuted. */
+/** An open suspicion: its accusers in order of arrival, and the deadline for refuting it. */
 interface Suspicion {
   readonly sinceMs: number
   readonly from: PeerId[]
@@ -9,12 +9,12 @@ interface Suspicion {
 }
 
 /**
- * Who is suspected, and for how long yet. A suspicion starts long and shortens with each independent confirmation: where one node alone
- * hears nothing from another, the trouble may be its own (Lifeguard, section IV-B).
+ * Tracks suspects and their deadlines. A lone accuser may be the faulty node, so the timeout starts long and shrinks
+ * with each independent confirmation (Lifeguard, section IV-B).
  */
 export class Suspicions {
   readonly #options: MembershipOptions
-  /** One for each suspected member at most. */
+  /** At most one suspicion per member. */
   #suspicions: Map<PeerId, Suspicion> | undefined
 
   constructor(options: MembershipOptions) {
@@ -25,12 +25,12 @@ export class Suspicions {
     return this.#suspicions?.has(peer) ?? false
   }
 
-  /** Who suspected this peer first. */
+  /** Returns the node that first suspected the peer. */
   firstVoice(peer: PeerId): PeerId | undefined {
     return this.#suspicions?.get(peer)?.from[0]
   }
 
-  /** Takes in that `from` suspects the peer: when the suspicion is to be looked at, or undefined where this changes nothing. */
+  /** Records that `from` suspects the peer. Returns the new deadline, or undefined if nothing changed. */
   raise(
     { peer, from }: { readonly peer: PeerId; readonly from: PeerId },
     { nowMs, livingCount }: { readonly nowMs: number; readonly livingCount: number },
@@ -51,13 +51,13 @@ export class Suspicions {
     return suspicion
   }
 
-  /** How long the peer still has: 0 or less where its time is over, undefined where nobody suspects it. */
+  /** Returns the time left to refute: 0 or less if expired, undefined if the peer is not a suspect. */
   leftMs(peer: PeerId, nowMs: number): number | undefined {
     const suspicion = this.#suspicions?.get(peer)
     return suspicion && suspicion.deadlineMs - nowMs
   }
 
-  /** Gives everyone more time. */
+  /** Extends all deadlines. */
   extend(byMs: number): void {
     for (const suspicion of this.#suspicions?.values() ?? []) suspicion.deadlineMs += byMs
   }
@@ -68,8 +68,8 @@ export class Suspicions {
 }
 
 /**
- * How long a suspected node has (Lifeguard, section IV-B): long while one node alone suspects it, shorter with each independent
- * confirmation, on a logarithmic scale, down to the least.
+ * Returns the suspicion timeout, which falls logarithmically from `maxMs` to `minMs` with the number of independent
+ * confirmations (Lifeguard, section IV-B).
  */
 export function suspicionTimeoutMs(
   limits: { readonly minMs: number; readonly maxMs: number },
@@ -80,7 +80,7 @@ export function suspicionTimeoutMs(
   return Math.max(limits.minMs, limits.maxMs - (limits.maxMs - limits.minMs) * share)
 }
 
-/** Neither the suspect nor who suspects it first can confirm. */
+/** Returns how many confirmations to expect. Neither the suspect nor the first accuser can confirm. */
 function confirmationsWanted({ confirmationCount }: MembershipOptions, livingCount: number): number {
   return Math.max(0, Math.min(confirmationCount, livingCount - 1))
 }

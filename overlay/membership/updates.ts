@@ -2,12 +2,12 @@ import type { PeerId } from '../env/index.ts'
 import { DESCRIPTOR_COUNT_MAX, UPDATE_COUNT_MAX, type Update } from './messages.ts'
 
 /**
- * The news that a node still passes on: one update a peer, a later one in place of an earlier. The least repeated goes out
- * first, so that fresh news overtakes old (SWIM, section 4.1).
+ * The updates waiting to be gossiped, with only the latest for each peer. Those sent least often go first, so that
+ * fresh updates overtake old ones (SWIM, section 4.1).
  */
 export class UpdateQueue {
   readonly #countMax: number
-  /** The least repeated first; of those repeated as often, in the order in which they came to be. */
+  /** Sorted by transmission count; ties are in FIFO order. */
   #waiting: Waiting[] = NOTHING
 
   constructor(options: { readonly countMax: number }) {
@@ -27,7 +27,7 @@ export class UpdateQueue {
     waiting.splice(firstOf(waiting, 1), 0, { peer, update, repeats: 0 })
   }
 
-  /** The next updates to send, within a message's bounds. Each counts as repeated once more, and goes after `repeatsMax`. */
+  /** Returns the updates for one message. An update leaves the queue after `repeatsMax` transmissions. */
   take(repeatsMax: number): readonly Update[] {
     if (this.#waiting.length === 0) return NO_UPDATES
     const taken: Update[] = []
@@ -55,22 +55,22 @@ export function aboutWhom(update: Update): PeerId {
 }
 
 interface Waiting {
-  /** About whom it is: after a partition hundreds wait, and each that comes is compared with all. */
+  /** The update's subject, cached because each insertion scans the queue, which holds hundreds after a partition. */
   readonly peer: PeerId
   readonly update: Update
   repeats: number
 }
 
-/** What most nodes of a large simulation hold most of the time, once for all of them. Never added to. */
+/** A shared empty queue, which saves memory in large simulations. It must never be modified. */
 const NOTHING: Waiting[] = []
 
-/** The place of the first that was repeated at least so often. */
+/** Returns the index of the first update sent at least `repeats` times. */
 function firstOf(waiting: readonly Waiting[], repeats: number): number {
   const place = waiting.findIndex((each) => each.repeats >= repeats)
   return place < 0 ? waiting.length : place
 }
 
-/** One ordered list of two; of those repeated as often, the first list's come first. */
+/** Merges two sorted queues. On a tie, entries of the first come first. */
 function merge(one: readonly Waiting[], other: readonly Waiting[]): Waiting[] {
   const merged: Waiting[] = []
   let next = 0

@@ -3,8 +3,9 @@ import type { AskOptions, ChangeOptions } from './client/index.ts'
 import type { AnyService, GroupConfiguration } from './model/index.ts'
 
 /**
- * Replica groups: a state that a few nodes keep together, for as long as most of them do. A plugin registers what a kind of group keeps
- * (`ReplicatedService`), one node creates a group, the others are made members, and everybody asks it by its name.
+ * Raft groups: state that is replicated on a few nodes and available while a majority of them is up. A plugin registers
+ * a `ReplicatedService` for each kind of group. One node creates a group and adds members, and any node can then reach
+ * it by name.
  *
  * ```ts
  * host.groups.register('counter', () => new Counters())
@@ -15,39 +16,43 @@ import type { AnyService, GroupConfiguration } from './model/index.ts'
  */
 export interface Groups {
   /**
-   * Says what groups of this kind keep: `make` gives the service of one replica, empty. Replicas that this node has on its disk begin, and
-   * from now on a group of this kind that makes this node a member is opened. Ends with the plugin. `CONFLICT` where the kind is taken.
-   * Kinds and names have 1 to 24 of `a-z`, `0-9` and `-`, with a letter or digit at both ends.
+   * Registers a kind of group until the plugin stops. `make` returns an empty service for one replica. Starts the
+   * replicas stored on this node, and opens a new one whenever a group of this kind adds this node. Throws `CONFLICT`
+   * if the kind is already registered. Kinds and names have 1 to 24 characters from `a-z`, `0-9` and `-`, and start and
+   * end with a letter or digit.
    */
   register(kind: string, make: () => AnyService): Promise<void>
   /**
-   * Makes a group, of this node alone at first; `members` become voters as they answer, whose plugins must have registered the kind too.
-   * Resolves once the group leads and can be found, with its id. `CONFLICT` where one of this name is found already; two that are made
-   * at the same moment are two groups, and who asks for the name is told so.
+   * Creates a group with this node as its only voter. `members` become voters as they respond; they must have
+   * registered the kind too. Returns the group's id once it has a leader and can be found. Throws `CONFLICT` if the
+   * name is in use. Concurrent calls can create two groups with one name, whose clients then get `CONFLICT`.
    */
   create(kind: string, name: string, options?: { readonly members?: readonly PeerId[] }): Promise<string>
-  /** Who asks a group by its name, wherever its members are. `reply` reads what the service answers. */
+  /** Returns a client for the named group. `reply` validates the service's replies. */
   client<Command, Reply, Query = Command>(
     kind: string,
     name: string,
     reply: (value: unknown, path: string) => Reply,
   ): GroupAsker<Command, Reply, Query>
-  /** Names of groups of a kind that somebody leads and that were found in this time, in order. */
+  /** Returns the sorted names of the groups of a kind that have a leader and are found before the timeout. */
   find(kind: string, options: { readonly timeoutMs: number }): Promise<readonly string[]>
   /** The replicas that this node has open. */
   list(): readonly GroupState[]
 }
 
 /**
- * A group as one server: its leader is found and followed, and a failover is a delay. Fails with `GROUP_UNREACHABLE` where the group
- * is not found or does not answer in time, and `CONFLICT` where several groups have the name; else as the service does.
+ * A group client that finds and follows the leader, so a failover is just a delay. Throws `GROUP_UNREACHABLE` if the
+ * group is not found or times out, `CONFLICT` if several groups have the name, or the service's own error.
  */
 export interface GroupAsker<Command, Reply, Query> {
-  /** Applied once, and on the disks of most members, when it resolves. An error says whether it is certain that nothing happened. */
+  /**
+   * Applies a command once and resolves when it is durable on a majority. If an error is not `certain`, the command may
+   * have been applied.
+   */
   execute(command: Command, options: AskOptions): Promise<Reply>
-  /** From a state with all that was acknowledged before. */
+  /** Performs a linearizable read, which sees every command acknowledged earlier. */
   read(query: Query, options: AskOptions): Promise<Reply>
-  /** Members make and unmake members, one at a time; others are `DENIED`. */
+  /** Adds or removes one member. Callers that are not members get `DENIED`. */
   change(action: 'add' | 'remove', peer: PeerId, options: ChangeOptions): Promise<void>
   handOver(to: PeerId, options: AskOptions): Promise<void>
 }

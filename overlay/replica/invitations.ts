@@ -1,9 +1,9 @@
-/** Groups whose invitations are remembered; beyond it the oldest is forgotten and may be told again. */
+/** The number of groups tracked. The oldest is evicted and may then be reported again early. */
 const GROUP_COUNT_MAX = 64
-/** An invitation to one group is told once in so long. */
+/** The minimum interval between two invitation events for one group. */
 const INVITATION_MS = 1_000
 
-/** A leader calls a node that has not opened its group many times a second; the host is told now and then. */
+/** Rate-limits invitation events, because a leader contacts a new member several times per second. */
 export class InvitationLimit {
   readonly #toldMs = new Map<string, number>()
 

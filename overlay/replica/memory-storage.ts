@@ -16,7 +16,7 @@ interface Queued {
   readonly settled: (error?: RoostError) => void
 }
 
-/** How a machine's disk does its work: `after` runs something later, in the life of the daemon that asked for it. */
+/** The timing of a simulated disk. `after` schedules a callback within the current run of the daemon. */
 export interface DiskTime {
   after(delayMs: number, run: () => void): void
   /** How long the next sync or read takes. */
@@ -24,8 +24,8 @@ export interface DiskTime {
 }
 
 /**
- * A replica's disk, in memory: what is synced outlives a crash, what waits for a sync may not. It shows how a real one does its work,
- * and stands for it in the simulator. Writes queue while a sync runs, and go together with the next.
+ * In-memory replica storage, used by the simulator and as a reference implementation. Synced writes survive a crash;
+ * queued ones may not. Writes that arrive during a sync are batched into the next.
  */
 export class MemoryDisk {
   #hardState: HardState | undefined
@@ -37,7 +37,7 @@ export class MemoryDisk {
   #life = 0
   #isSyncing = false
 
-  /** What has been synced; undefined for an empty disk. */
+  /** The synced state, or undefined if the disk is empty. */
   get stored(): StoredReplica | undefined {
     if (this.#hardState === undefined) return undefined
     const staged = this.#stagedCount
@@ -49,7 +49,7 @@ export class MemoryDisk {
     }
   }
 
-  /** The disk as one life of a daemon has it. */
+  /** Opens the disk for a new run of the daemon, invalidating earlier handles. */
   storage(time: DiskTime): ReplicaStorage {
     const life = ++this.#life
     this.#isSyncing = false
@@ -64,7 +64,7 @@ export class MemoryDisk {
     }
   }
 
-  /** The power fails: of what waited for a sync, the first `landedCount` writes have reached the disk all the same. */
+  /** Simulates a power failure in which only the first `landedCount` queued writes reach the disk. */
   crash(landedCount: number): void {
     this.#life++
     for (const { write } of this.#queued.slice(0, landedCount)) this.#apply(write)
@@ -75,7 +75,7 @@ export class MemoryDisk {
     return this.#queued.length
   }
 
-  /** Another disk, with nothing on it. */
+  /** Simulates replacing the disk with an empty one. */
   erase(): void {
     this.crash(0)
     this.#hardState = undefined
@@ -122,7 +122,7 @@ export class MemoryDisk {
   #readChunk(snapshotId: string, number: number): ChunkOutcome {
     const chunk = this.#snapshot?.id === snapshotId ? this.#chunks.get(number) : undefined
     if (chunk !== undefined) return { chunk }
-    return { error: new RoostError('STORE_FAILED', `snapshot ${snapshotId} has no chunk ${number} here`) }
+    return { error: new RoostError('STORE_FAILED', `chunk ${number} of snapshot ${snapshotId} is missing`) }
   }
 
   get #stagedCount(): StagedSnapshot | undefined {

@@ -22,7 +22,7 @@ import { answerRequest } from './request-handler.ts'
 import { InvitationLimit } from './invitations.ts'
 import { Replica, type ReplicaStatus } from './raft/index.ts'
 
-/** What a replica is made of: the state that it keeps, and the disk that it keeps it on. */
+/** The state machine and storage of a replica. */
 export interface ReplicaParts {
   readonly service: AnyService
   readonly storage: ReplicaStorage
@@ -30,24 +30,25 @@ export interface ReplicaParts {
 
 export interface ReplicasDependencies {
   /**
-   * Whether a peer that the group's log does not name may send entries to it: a leader that joined while this node was behind. All may by
-   * default; the gate lets only members of the grid reach a protocol. Replicas believe each other: Raft bears crashes, not lies.
+   * Decides whether to accept messages from a peer that is not in the group's log, such as a leader that joined while
+   * this node was behind. Default: accept, since only grid members can connect. Replicas trust each other; Raft
+   * tolerates crashes but not Byzantine faults.
    */
   readonly mayTakePart?: (group: string, peer: PeerId) => boolean
-  /** Whether a peer may change a group's members or leader. The members may by default. */
+  /** Decides whether a peer may change a group's membership or leader. Default: only members may. */
   readonly mayManage?: (group: string, peer: PeerId, configuration: GroupConfiguration) => boolean
 }
 
 /**
- * All replica groups that this node takes part in, on one mounted protocol and one served conversation. A group is created once, by
- * one node, and grows from there; every other replica is opened empty, or with what its disk has of it.
+ * Hosts all of this node's replicas, multiplexed over one message protocol and one RPC service. One node creates a
+ * group; every other replica is opened either empty or from disk.
  */
 export class Replicas
   implements Protocol<ReplicaMessage, ReplicaTimer, ReplicaEvent>, Service<ReplicaRequest, ReplicaReply>
 {
   readonly #dependencies: ReplicasDependencies
   readonly #options: ReplicaOptions
-  /** A group whose first write is not on the disk yet has no replica. */
+  /** The replicas by group id. The value is undefined until the replica's first write is durable. */
   readonly #replicas = new Map<string, Replica | undefined>()
   readonly #invitations = new InvitationLimit()
   #env!: ReplicaEnv
@@ -64,8 +65,8 @@ export class Replicas
   }
 
   /**
-   * Makes a new group of this node alone, with `learners` who join as they answer. Only for a group id that was never used: a node that
-   * creates a group a second time would speak for another history. `BUSY` beyond `GROUP_COUNT_MAX` groups.
+   * Bootstraps a group with this node as its only voter. `learners` are promoted as they catch up. The id must never
+   * have been used, or two histories would share it. Throws `BUSY` beyond `GROUP_COUNT_MAX` groups.
    */
   create(group: string, parts: ReplicaParts, { learners = [] }: { readonly learners?: readonly PeerId[] } = {}): void {
     const incarnation = this.#drawIncarnation()
@@ -76,8 +77,8 @@ export class Replicas
   }
 
   /**
-   * Takes part in a group, with what this node's disk has of it. With nothing on it the replica begins empty, and counts for nothing until
-   * the group has brought it up to date and made it a voter, again where it was one before.
+   * Opens a replica from its stored state. Without one it starts empty and has no vote until the leader has caught it
+   * up and promoted it, even if this node was a voter before.
    */
   open(group: string, parts: ReplicaParts, stored: StoredReplica | undefined): void {
     if (stored === undefined)
@@ -88,18 +89,18 @@ export class Replicas
     }
   }
 
-  /** Takes part no longer. What the disk has stays. */
+  /** Stops a replica and keeps its data on disk. */
   close(group: string): void {
     this.#replicas.get(group)?.end()
     this.#replicas.delete(group)
   }
 
-  /** Undefined where this node has no replica of the group, or none yet. */
+  /** Returns a replica's status, or undefined if it is not open yet. */
   status(group: string): ReplicaStatus | undefined {
     return this.#replicas.get(group)?.status
   }
 
-  /** The replica itself, for whoever looks into it: tests, and reports to an operator. */
+  /** Returns a replica for inspection by tests and diagnostics. */
   replica(group: string): Replica | undefined {
     return this.#replicas.get(group)
   }
@@ -109,8 +110,8 @@ export class Replicas
   }
 
   /**
-   * Hands on every group that this node leads, before it is stopped: `done` is called once each has another leader, or could not be
-   * handed on within an election's time.
+   * Transfers leadership of all groups before shutdown. Calls `done` when every transfer has succeeded or reached the
+   * election timeout.
    */
   resign(done: () => void): void {
     let left = 1
@@ -143,7 +144,7 @@ export class Replicas
     }
   }
 
-  /** Answers a client, once there is an answer. */
+  /** Handles a client request. */
   answer(from: PeerId, request: ReplicaRequest): Promise<ReplicaReply> {
     return new Promise((resolve) => {
       const { group } = request
@@ -172,9 +173,9 @@ export class Replicas
   }
 
   #requireRoom(group: string): void {
-    if (this.#replicas.has(group)) throw new RoostError('CONFLICT', `group ${group} is open already`)
+    if (this.#replicas.has(group)) throw new RoostError('CONFLICT', `group ${group} is already open`)
     if (this.#replicas.size >= GROUP_COUNT_MAX)
-      throw new RoostError('BUSY', `this node takes part in ${GROUP_COUNT_MAX} groups already`)
+      throw new RoostError('BUSY', `this node has reached its limit of ${GROUP_COUNT_MAX} replica groups`)
   }
 
   #begin(group: string, { service, storage }: ReplicaParts, stored: StoredReplica): void {
@@ -213,7 +214,7 @@ export class Replicas
     for (const ack of acks) this.#replicaFor(ack.group, from, false)?.receiveAck(from, ack)
   }
 
-  /** The replica that a message is for, if its sender may speak. `leads`: only a leader sends such messages. */
+  /** Returns the replica for a message, if the sender is allowed. `leads` marks messages that only a leader sends. */
   #replicaFor(group: string, from: PeerId, leads: boolean): Replica | undefined {
     const replica = this.#replicas.get(group)
     if (replica?.knows(from)) return replica
@@ -226,7 +227,7 @@ export class Replicas
     if (this.#invitations.allows(group, this.#env.nowMs)) this.#env.emit({ type: 'invited', group, from })
   }
 
-  /** One message to each peer with the heartbeats of all groups: idle groups cost no messages of their own. */
+  /** Sends each peer one message with the heartbeats of all groups, so that idle groups add no messages. */
   #beat(): void {
     this.#isBeatTimerSet = false
     const beatsByPeer = new Map<PeerId, Beat[]>()

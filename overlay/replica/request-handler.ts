@@ -5,7 +5,7 @@ import type { ChangeEnd, Replica, Taken } from './raft/index.ts'
 
 type Reply = (reply: ReplicaReply) => void
 
-/** Answers a client's request, once there is an answer. What a client may not do, or nobody can, is `failed`. */
+/** Handles a client request and eventually calls `reply`. Denied and invalid requests get `failed`. */
 export function answerRequest(
   replica: Replica,
   from: PeerId,
@@ -26,7 +26,7 @@ export function answerRequest(
           reply(leadership.isOver ? notLeader(replica) : replica.core.machine.read(request.query, from)),
         )
       case 'change':
-        // A leader that has removed itself asks the next one whether that was done.
+        // A leader that removed itself is no longer a member, but must be able to retry that request at its successor.
         if (!mayManage && !(request.action === 'remove' && request.peer === from)) return refuse(reply)
         return leadership.change(request, (end) => reply(replyToChange(replica, end)))
       case 'hand-over':
@@ -47,7 +47,7 @@ function command(
   reply: Reply,
 ): Taken {
   const { machine, log } = replica.core
-  // What leaders before this one have committed is in the state once an entry of its own term is.
+  // Admission needs all commits of earlier leaders, so wait until an entry of this term has been applied.
   if (machine.isAdmitting && log.termAt(machine.appliedIndex) !== replica.core.term) return 'busy'
   try {
     const content = { type: 'command', peer, session, sequence, settled, command: machine.checkCommand(given) } as const
@@ -79,7 +79,9 @@ function notLeader(replica: Replica): ReplicaReply {
 }
 
 function refuse(reply: Reply): Taken {
-  const error = new RoostError('DENIED', 'this node may not change the group', { hint: 'ask a member of the group' })
+  const error = new RoostError('DENIED', 'only members of a replica group may change it', {
+    hint: 'send the request from a member of the group',
+  })
   reply({ type: 'failed', error: recordOf(error) })
   return 'taken'
 }

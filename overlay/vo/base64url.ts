@@ -1,7 +1,7 @@
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 const VALUES = new Map([...ALPHABET].map((letter, value) => [letter, value]))
 
-/** Bytes as base64url without padding (RFC 4648, section 5). */
+/** Encodes bytes as base64url without padding (RFC 4648, section 5). */
 export function toBase64url(bytes: Uint8Array): string {
   let text = ''
   let held = 0
@@ -19,8 +19,8 @@ export function toBase64url(bytes: Uint8Array): string {
 }
 
 /**
- * The bytes that `text` stands for; undefined where it is not base64url. Bits that carry nothing must be zero, so that no two
- * texts stand for the same bytes.
+ * Decodes base64url, or returns undefined if it is invalid. Unused trailing bits must be zero, so that each value has
+ * only one encoding.
  */
 export function fromBase64url(text: string): Uint8Array | undefined {
   const bytes = new Uint8Array(Math.floor((text.length * 6) / 8))

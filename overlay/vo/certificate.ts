@@ -1,9 +1,9 @@
 import type { PeerId } from '../env/index.ts'
 
 /**
- * Certificates are X.509 with ed25519 keys (RFC 8410). What a certificate makes of its holder stands in its one subject
- * alternative name, a URI: `roost:node:<peer id>`, `roost:member:<user id>` or `roost:authority:<fingerprint>`. The id is a
- * function of the public key, so a certificate that was copied beside another key gives itself away.
+ * The role of a certificate's holder. Certificates are X.509 with ed25519 keys (RFC 8410). The role is in the single
+ * subject alternative name: `roost:node:<peer id>`, `roost:member:<user id>` or `roost:authority:<fingerprint>`. The id
+ * derives from the public key, so a certificate cannot be used with another key.
  */
 export type Role = 'authority' | 'node' | 'member'
 
@@ -13,28 +13,28 @@ export function roleUri(role: Role, id: PeerId): string {
 
 const DAY_MS = 24 * 60 * 60 * 1000
 
-/** An authority outlives the machines that it began with; renewing it means that everybody joins again. */
+/** The lifetime of the authority's certificate. It is long because replacing it makes every node join again. */
 export const AUTHORITY_MS = 3_650 * DAY_MS
 
 /**
- * How long a certificate is good. Until revocations spread by gossip this is how long a lost key does harm; it also is how
- * long the authority's node may be away before members fall out.
+ * The lifetime of node and member certificates. There is no revocation, so it limits the damage from a stolen key. It
+ * also limits how long the authority can be down before members expire.
  */
 export const CERTIFICATE_MS = 30 * DAY_MS
 
-/** A certificate is renewed from this share of its life on, which leaves ten of thirty days to reach the authority. */
+/** Renewal starts after this fraction of the lifetime, which leaves 10 of 30 days to reach the authority. */
 export const RENEWAL_SHARE = 2 / 3
 
-/** How far two honest clocks may differ. Beginnings and ends of certificates are read this much more generously. */
+/** The clock skew tolerated at both ends of a certificate's validity period. */
 export const CLOCK_TOLERANCE_MS = 5 * 60 * 1000
 
-/** DER of one certificate; ours have about 350 bytes. */
+/** The maximum size of a DER certificate. Those that roost issues take about 350 bytes. */
 export const CERTIFICATE_BYTES_MAX = 4_096
 
-/** A certificate and those between it and the authority. Only the first is taken so far: nobody issues for the authority yet. */
+/** The maximum length of a certificate chain. Only the leaf is used, since there are no intermediate authorities. */
 export const CHAIN_COUNT_MAX = 3
 
-/** When to ask for a new one. */
+/** Returns the time at which to start renewing a certificate. */
 export function renewAtMs(validity: { readonly fromMs: number; readonly untilMs: number }): number {
   return validity.fromMs + (validity.untilMs - validity.fromMs) * RENEWAL_SHARE
 }

@@ -3,7 +3,9 @@ import { RateLimit } from '../sampling/index.ts'
 import { charterShape, isCharterOf, POLICY_CHARS_MAX, type Charter } from './charter.ts'
 
 const message = shape.union({
-  /** The edition that the sender holds; 0 where it has none. */
+  /**
+   * The sender's policy version, or 0 if it has none. On the wire, `charter` is the policy and `edition` its version.
+   */
   have: shape.record({ edition: shape.integer() }),
   charter: shape.record({ charter: charterShape }),
 })
@@ -24,24 +26,24 @@ export type CharterEnv = Env<CharterMessage, 'remind', CharterEvent>
 export interface CharterGossipDependencies {
   /** The peer id form of the authority's key. */
   readonly authority: PeerId
-  /** Those with whom this node speaks anyway. */
+  /** Returns the peers to which this node is already connected. */
   readonly neighbours: () => readonly PeerId[]
 }
 
-/** Between two reminders of one neighbour. They are for what was lost on the way: shorter mends that sooner. */
+/** The anti-entropy interval. A shorter one recovers from lost messages sooner. */
 export const REMIND_MS = 10_000
 
 /**
- * Brings the newest charter to every node. Who has news, or a new neighbour, says which edition it holds; who hears of a newer one than its own says
- * so too, and is given it. That is the flooding of Usenet (IHAVE: RFC 3977, section 6.3.2), with anti-entropy for what is lost. A grid without a
- * charter says nothing.
+ * Distributes the newest policy to all nodes. A node announces its version when it gets a new policy or a new
+ * neighbour. A node that is behind replies with its own version and receives the policy. This is Usenet's flooding
+ * (IHAVE, RFC 3977, section 6.3.2), plus anti-entropy for lost messages. A grid without a policy sends nothing.
  */
 export class CharterGossip implements Protocol<CharterMessage, 'remind', CharterEvent> {
   readonly #dependencies: CharterGossipDependencies
   readonly #given = new RateLimit({ intervalMs: GIVE_MS, burstCount: GIVE_BURST_COUNT })
   #charter: Charter | undefined
 
-  /** `kept` is that of an earlier life, and checked. */
+  /** `kept` is the policy stored by a previous run, already verified. */
   constructor(dependencies: CharterGossipDependencies, kept?: Charter) {
     this.#dependencies = dependencies
     this.#charter = kept
@@ -62,12 +64,12 @@ export class CharterGossip implements Protocol<CharterMessage, 'remind', Charter
     if (neighbour !== undefined) this.greet(neighbour, env)
   }
 
-  /** Somebody has become a neighbour. */
+  /** Announces this node's policy version to a neighbour. */
   greet(peer: PeerId, env: CharterEnv): void {
     this.#tell([peer], env)
   }
 
-  /** A newer one, checked, or signed on this node. */
+  /** Adopts and announces a newer policy, which must be verified or signed locally. */
   spread(charter: Charter, env: CharterEnv): void {
     this.#charter = charter
     this.#tell(this.#dependencies.neighbours(), env)
@@ -94,6 +96,6 @@ export class CharterGossip implements Protocol<CharterMessage, 'remind', Charter
   }
 }
 
-/** To ask for a charter costs a few bytes, to give it thousands: one peer gets so many at once, then one each so many milliseconds. */
+/** A request is tiny and a policy is large, so each peer gets a burst of this many, then one per `GIVE_MS`. */
 const GIVE_BURST_COUNT = 8
 const GIVE_MS = 1_000

@@ -1,6 +1,6 @@
 /**
- * CRC-32 (ISO 3309, the one of zip and Ethernet). Every change within 32 neighbouring bits changes it, so a single mistyped
- * letter of a ticket, which touches six, never passes. It guards against slips, not against people.
+ * Computes CRC-32 (ISO 3309, as in zip and Ethernet). It detects every burst error of up to 32 bits, and thus any
+ * single mistyped character in a ticket. It does not protect against tampering.
  */
 export function crc32(bytes: Uint8Array): number {
   let crc = 0xffffffff

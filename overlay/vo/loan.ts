@@ -4,12 +4,12 @@ import { exactBytes } from './shapes.ts'
 import { NONCE_BYTES, STATEMENT_CONTEXT, statementToSign, type SignedStatement } from './statement.ts'
 
 /**
- * What a member signs, with the body `{ volume }`, so that what works for them may use a volume as they do. Nobody knows yet on which nodes that
- * will be, so it names none: it is given only to those who are to have it, as jobs are to the nodes that run them.
+ * The action that a member signs, with the body `{ volume }`, to let a job use a volume on their behalf. The job's
+ * nodes are not known yet, so the grant is a bearer token: give it only to the nodes that run the job.
  */
 export const LEND_ACTION = 'fs.lend'
 
-/** Such a statement, without what everybody knows who sees it. */
+/** A volume grant ("loan" in formats): the signed request, without the fields that the verifier already knows. */
 const loan = {
   volume: shape.text(64),
   atMs: shape.integer(),
@@ -19,7 +19,7 @@ const loan = {
 export const loanShape = shape.record(loan)
 export type Loan = ShapeOf<typeof loanShape>
 
-/** What those get who work for the member: with the key to the volume, where it is encrypted. Who keeps its catalog is shown the loan alone. */
+/** A grant plus the key of an encrypted volume, as sent to workers. Catalog replicas see only the grant. */
 export const lentVolumeShape = shape.record({ ...loan, key: shape.optional(exactBytes(32)) })
 export type LentVolume = ShapeOf<typeof lentVolumeShape>
 
@@ -27,7 +27,7 @@ export function loanOf({ statement: { atMs, nonce }, signature }: SignedStatemen
   return { volume, atMs, nonce, signature }
 }
 
-/** Whether a member has signed it, for the grid of this fingerprint. */
+/** Returns whether the member signed this grant for the grid with the fingerprint `vo`. */
 export function isLoanOf(
   member: PeerId,
   { volume, signature, ...said }: Loan,

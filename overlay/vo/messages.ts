@@ -7,22 +7,22 @@ import { exactBytes, fingerprint } from './shapes.ts'
 import { TICKET_SECRET_BYTES } from './ticket.ts'
 
 /**
- * What is said before anything else. *Admission*: each side of a new connection presents its certificate, and until it is
- * taken nothing but joining is open. *Joining*: one request with a ticket's secret or an older certificate, one reply with
- * new certificates. That the peer holds the node's key the connection has shown; that it holds the user's key a signature shows.
+ * The only protocol open to a peer before admission, in which each side of a new connection presents its certificate. A
+ * join request carries a ticket's secret or an old certificate, and the reply carries new certificates. The connection
+ * proves possession of the node key, and a signature proves possession of the user key.
  */
 export const JOIN_PROTOCOL = '/roost/join/1'
 
-/** What a peer presents: its certificate first, then those that lead to the authority. */
+/** The certificate chain that a peer presents, leaf first. */
 export type Presented = ShapeOf<typeof presented>
 
 /** A request to the authority's node over `JOIN_PROTOCOL`. */
 export type JoinRequest = ShapeOf<typeof joinRequest>
 
-/** Its answer: certificates in DER; `member` where the request named a user. */
+/** The DER certificates issued for a join request. `member` is present if the request named a user. */
 export type JoinReply = ShapeOf<typeof joinReply>
 
-/** A user who asks to be certified, with the proof that the key is theirs: a signature over `possession`. */
+/** A user's certificate request. `proof` is their signature over `possession`. */
 export type UserRequest = ShapeOf<typeof userRequest>
 
 export function parsePresented(value: unknown): Presented {
@@ -41,8 +41,8 @@ export function parseJoinReply(value: unknown): JoinReply {
 export const POSSESSION_CONTEXT = 'roost/join/possession/1'
 
 /**
- * What a user's key signs to show that it is there: for this grid, through this node, for this ticket (its secret's hash) or
- * renewal (nothing), so that nobody else's node can use the proof.
+ * Returns the value that a user signs as proof of possession. It is bound to the grid, the node and the hash of the
+ * ticket's secret (absent for a renewal), so that another node cannot reuse the proof.
  */
 export function possession(of: { fingerprint: string; node: string; name: string; ticket?: Uint8Array }): Plain {
   return { fingerprint: of.fingerprint, node: of.node, name: of.name, ticket: of.ticket }
@@ -56,7 +56,7 @@ const userRequest = shape.record({
   id: shape.peerId,
   name: shape.text(NAME_CHARS_MAX),
   proof: exactBytes(64),
-  /** The certificate to renew, where it is a renewal. */
+  /** The current certificate, for a renewal. */
   certificate: shape.optional(certificate),
 })
 

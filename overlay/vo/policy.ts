@@ -1,24 +1,29 @@
 import type { PeerId } from '../env/index.ts'
 
-/** Somebody wants to do something to something: the principal, action and resource of Cedar. */
+/** An authorisation request: Cedar's principal, action and resource. */
 export interface PolicyRequest {
   readonly member: PeerId
-  /** As the plugin has declared it: `fs.write`. */
+  /** An action that the plugin has declared, such as `fs.write`. */
   readonly action: string
   readonly resource: {
-    /** The entity type, and its name: `Volume`, `home`. */
+    /** The entity type, such as `Volume`. `id` is the entity's name, such as `home`. */
     readonly type: string
     readonly id: string
-    /** Numbers are whole. */
+    /** The resource's attributes. Numbers must be integers. */
     readonly attributes: Readonly<Record<string, string | number | boolean | { readonly member: PeerId }>>
   }
 }
 
-/** What the VO forbids its members. It changes while nodes run, and reaches each in its own time: nothing that is replicated may rest on it. */
+/**
+ * The VO's access policy. Changes reach nodes at different times, so a replicated state machine must not depend on it.
+ */
 export interface Policy {
-  /** Says which actions and resources this plugin asks about, as a Cedar schema in which `Member` is known. Policies are checked against it. */
+  /**
+   * Declares the plugin's actions and resources as a Cedar schema, which may refer to `Member`. Policies are validated
+   * against it.
+   */
   declare(schema: string): void
-  /** `DENIED` where the policy that this node holds forbids it, or cannot be evaluated. */
+  /** Throws `DENIED` if this node's current policy forbids the request or cannot be evaluated. */
   authorize(request: PolicyRequest): void
   /** @deprecated Use `authorize`. */
   demand(request: PolicyRequest): void

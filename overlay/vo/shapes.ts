@@ -1,7 +1,7 @@
 import { shape } from '../env/index.ts'
 import type { Shape } from '../env/index.ts'
 
-/** Bytes of just this many. */
+/** Accepts a byte array of exactly this length. */
 export function exactBytes(byteCount: number): Shape<Uint8Array> {
   const bytes = shape.bytes(byteCount)
   return (value, path) => {

@@ -6,9 +6,8 @@ import { CERTIFICATE_BYTES_MAX } from './certificate.ts'
 import { exactBytes } from './shapes.ts'
 
 /**
- * What users say. A statement is signed by the user's key together with the fingerprint of the grid that it is meant for, so
- * that what was said in one grid means nothing in another. It is taken once and for a short time: beyond the time its age
- * refuses it, within the time a memory of nonces does.
+ * A request for a user to sign. The signature also covers the grid's fingerprint, so it is invalid in other grids.
+ * Replay is prevented by a maximum age and, within that age, by a nonce cache.
  */
 export interface Statement {
   readonly action: string
@@ -18,21 +17,21 @@ export interface Statement {
   readonly nonce: Uint8Array
 }
 
-/** `signer` is the id of the user's key, `certificate` DER, `signature` ed25519. */
+/** A signed request, with the user's key id, DER certificate and ed25519 signature. */
 export type SignedStatement = ShapeOf<typeof signedStatement>
 
-/** A statement older than this is refused. Longer forgives worse clocks, and makes every node remember more nonces. */
+/** The maximum age of a signed request. A higher one tolerates more clock skew but needs a larger nonce cache. */
 export const STATEMENT_AGE_MS_MAX = 5 * 60 * 1000
-/** How far ahead of ours the clock of an honest user may be. */
+/** How far a user's clock may be ahead of this node's. */
 export const STATEMENT_AHEAD_MS_MAX = 2 * 60 * 1000
 export const NONCE_BYTES = 16
-/** Nonces remembered in all, and of one signer: 200 and 13 statements a second. Beyond them new statements are refused with `BUSY`. */
+/** The nonce cache's limits allow about 200 requests per second in total and 13 per signer. Further ones get `BUSY`. */
 export const NONCE_COUNT_MAX = 65_536
 export const NONCE_PER_SIGNER_COUNT_MAX = 4_096
 
 export const STATEMENT_CONTEXT = 'roost/statement/1'
 
-/** What is signed, under `STATEMENT_CONTEXT`. */
+/** Returns the value to sign under `STATEMENT_CONTEXT`. */
 export function statementToSign(fingerprint: string, statement: Statement): Plain {
   const { action, body, atMs, nonce } = statement
   return { fingerprint, action, body, atMs, nonce }
@@ -48,14 +47,14 @@ export function signStatement(
   return { statement, signer: by.signer, certificate: by.certificate, signature }
 }
 
-/** The way in for a signed statement from a peer or a client. `body` stays whatever it is; who acts on it parses it. */
+/** Validates the structure of a signed request from a peer or client. The handler must validate `body`. */
 export function parseSignedStatement(value: unknown, path = 'signed statement'): SignedStatement {
   return signedStatement(value, path)
 }
 
 /**
- * Which statements have been taken. It lives in memory: statements from before `sinceMs`, when this memory began, are
- * refused, since an earlier life may have taken them.
+ * An in-memory cache that detects replayed requests. Requests signed before `sinceMs`, when the cache was created, are
+ * rejected because a previous run may have accepted them.
  */
 export class NonceMemory {
   readonly #sinceMs: number
@@ -63,7 +62,7 @@ export class NonceMemory {
   /** In the order of arrival. */
   readonly #seen = new Map<string, { readonly signer: string; readonly atMs: number }>()
   readonly #countOf = new Map<string, number>()
-  /** The latest time of a statement that was forgotten: what is not later could be a repetition. */
+  /** The newest timestamp among evicted nonces. A request that is not newer could be a replay. */
   #forgottenAtMs = Number.NEGATIVE_INFINITY
 
   constructor(sinceMs: number, limits = { countMax: NONCE_COUNT_MAX, perSignerCountMax: NONCE_PER_SIGNER_COUNT_MAX }) {
@@ -76,18 +75,19 @@ export class NonceMemory {
   }
 
   /**
-   * Takes a statement whose signature has been checked. Fails with `STATEMENT_STALE` where it is too old, too far ahead or
-   * taken before, and with `BUSY` where the memory, or the signer's part of it, is full: forgetting early would let it be repeated.
+   * Records a request whose signature has been verified. Throws `STATEMENT_STALE` if it is too old, too far in the
+   * future or a replay. Throws `BUSY` if the cache or the signer's quota is full, since evicting early would allow
+   * replays.
    */
   take(signer: string, { atMs, nonce }: Pick<Statement, 'atMs' | 'nonce'>, wallMs: number): void {
     this.#forget(wallMs)
     const ageMs = wallMs - atMs
     if (ageMs > STATEMENT_AGE_MS_MAX) throw stale(`it was signed ${Math.round(ageMs / 1000)} seconds ago`)
-    if (-ageMs > STATEMENT_AHEAD_MS_MAX) throw stale(`it is dated ${Math.round(-ageMs / 1000)} seconds from now`)
+    if (-ageMs > STATEMENT_AHEAD_MS_MAX) throw stale(`it is dated ${Math.round(-ageMs / 1000)} seconds in the future`)
     if (atMs < this.#sinceMs) throw stale('it was signed before this node started')
-    if (atMs <= this.#forgottenAtMs) throw stale('the clock of this node was set back since')
+    if (atMs <= this.#forgottenAtMs) throw stale("this node's clock was set back after it was signed")
     const key = `${signer} ${nonce.join(',')}`
-    if (this.#seen.has(key)) throw stale('it was used before')
+    if (this.#seen.has(key)) throw stale('it has already been used')
     const ofSigner = this.#countOf.get(signer) ?? 0
     if (ofSigner >= this.#limits.perSignerCountMax || this.#seen.size >= this.#limits.countMax)
       throw new RoostError('BUSY', 'too many signed requests within a few minutes')
@@ -95,7 +95,7 @@ export class NonceMemory {
     this.#countOf.set(signer, ofSigner + 1)
   }
 
-  /** Drops from the oldest on what its age refuses anyway; one that arrived early waits for those before it. */
+  /** Evicts expired nonces in arrival order, stopping at the first one that is still valid. */
   #forget(wallMs: number): void {
     for (const [key, { signer, atMs }] of this.#seen) {
       if (wallMs - atMs <= STATEMENT_AGE_MS_MAX) return
@@ -109,7 +109,7 @@ export class NonceMemory {
 }
 
 function stale(why: string): RoostError {
-  return new RoostError('STATEMENT_STALE', `this signed request is not taken: ${why}`)
+  return new RoostError('STATEMENT_STALE', `signed request rejected: ${why}`)
 }
 
 const frame = shape.record({
@@ -120,7 +120,7 @@ const frame = shape.record({
 
 const statement: Shape<Statement> = (value, path) => {
   const framed = frame(value, path)
-  // Any plain value: the codec has bounded it, and an absent body is one that is undefined.
+  // The body can be any value, or absent. The codec has already limited its size.
   return { ...framed, body: (value as { readonly body?: Plain }).body }
 }
 

@@ -6,16 +6,16 @@ import { crc32 } from './crc32.ts'
 import { isVoName } from './names.ts'
 
 /**
- * What a member hands to somebody whose machine shall join: where to knock, whose answer to believe, and the secret that
- * opens once. As text it is `roost1-` and base64url of
+ * An invitation to join a grid: the authority's addresses, its fingerprint and a single-use secret. The text form is
+ * `roost1-` followed by the base64url encoding of
  *
  *   length 2 | secret 16 | fingerprint 32 | expiry in seconds 5 | name | peer | address count 1 | addresses | CRC-32 4
  *
- * with numbers big-endian and each text as one length byte and ASCII. The length tells a cut ticket from a mistyped one, the
- * checksum catches every single wrong letter. The peer id, which ends every address, stands there once.
+ * Numbers are big-endian, and strings are a length byte followed by ASCII. The length detects truncation, and the
+ * checksum detects any single wrong character. The peer id that ends every address is stored once.
  *
- * It is written here by hand and not as CBOR since protocols import no packages, and since half the size counts for
- * something that people paste into mails.
+ * The format is not CBOR because protocol code imports no packages, and because a ticket of half the size is easier to
+ * paste into an email.
  */
 export interface Ticket {
   /** The name of the grid. */
@@ -23,7 +23,7 @@ export interface Ticket {
   /** Fingerprint of the VO's authority, 64 hexadecimal digits. */
   readonly fingerprint: string
   readonly secret: Uint8Array
-  /** Unix time in milliseconds; whole seconds, rounded down, survive the text form. */
+  /** Unix time of expiry. The text form rounds it down to seconds. */
   readonly expiresAtMs: number
   /** Multiaddrs of the authority's node, each ending in `/p2p/<its peer id>`; at least one. */
   readonly addresses: readonly string[]
@@ -31,18 +31,18 @@ export interface Ticket {
 
 export const TICKET_PREFIX = 'roost1-'
 export const TICKET_SECRET_BYTES = 16
-/** How long a ticket is good unless its issuer says otherwise. */
+/** The default lifetime of a ticket. */
 export const TICKET_MS_DEFAULT = 24 * 60 * 60 * 1000
-/** Longer invitations would outlive what people remember of them. */
+/** The maximum lifetime, so that forgotten tickets do not stay valid. */
 export const TICKET_MS_MAX = 30 * TICKET_MS_DEFAULT
-/** A node has a handful of addresses; the first ones are kept when there are more. */
+/** Addresses beyond this number are left out of the ticket. */
 export const TICKET_ADDRESS_COUNT_MAX = 8
 const ADDRESS_CHARS_MAX = 200
-/** A longer text is refused before it is looked at. */
+/** Longer input is rejected without being parsed. */
 export const TICKET_CHARS_MAX = 3_000
 
 const LENGTH_BYTES = 2
-/** Letters that hold the length: four stand for three bytes. */
+/** The leading characters that encode the length. Four characters decode to three bytes. */
 const LENGTH_LETTERS = 4
 const FINGERPRINT_BYTES = 32
 const EXPIRY_BYTES = 5
@@ -53,14 +53,14 @@ export function ticketPeer(ticket: Ticket): PeerId {
   return splitAddress(ticket.addresses[0] ?? '').peer
 }
 
-/** The text form. Fails with `USAGE` where a part is out of bounds: a bad name, no address, addresses of several nodes. */
+/** Encodes a ticket. Throws `USAGE` for an invalid name, no addresses, or addresses of several nodes. */
 export function formatTicket(ticket: Ticket): string {
   const addresses = ticket.addresses.slice(0, TICKET_ADDRESS_COUNT_MAX).map(splitAddress)
   const peer = addresses[0]?.peer
   if (peer === undefined) throw new RoostError('USAGE', 'a ticket needs an address where its grid can be reached')
   if (addresses.some((address) => address.peer !== peer))
-    throw new RoostError('USAGE', 'a ticket names the addresses of one node')
-  if (!isVoName(ticket.name)) throw new RoostError('USAGE', `a grid cannot be called ${JSON.stringify(ticket.name)}`)
+    throw new RoostError('USAGE', 'all addresses in a ticket must belong to one node')
+  if (!isVoName(ticket.name)) throw new RoostError('USAGE', `invalid grid name ${JSON.stringify(ticket.name)}`)
   const body = [
     ...ticket.secret,
     ...fromHex(ticket.fingerprint),
@@ -75,15 +75,15 @@ export function formatTicket(ticket: Ticket): string {
 }
 
 /**
- * Reads the text form; white space, as mails put it between lines, is skipped. Fails with `TICKET_MALFORMED`, which says
- * whether it is no ticket, cut, mistyped or of a later version.
+ * Parses a ticket, ignoring white space such as line breaks added by email. Throws `TICKET_MALFORMED`, saying whether
+ * the input is truncated, mistyped, from another version or not a ticket.
  */
 export function parseTicket(text: string): Ticket {
-  if (text.length > TICKET_CHARS_MAX) throw malformed(`this is too long for a ticket: ${text.length} characters`)
+  if (text.length > TICKET_CHARS_MAX) throw malformed(`the ticket is too long: ${text.length} characters`)
   const compact = text.replace(/\s+/g, '')
   if (!compact.startsWith(TICKET_PREFIX))
     throw /^roost\d+-/.test(compact)
-      ? malformed('this ticket is of another version of roost', 'use the version of roost that printed it')
+      ? malformed('this ticket was created by another version of roost', 'use the version of roost that printed it')
       : malformed(`a ticket begins with ${TICKET_PREFIX}`)
   const bytes = decodeLetters(compact.slice(TICKET_PREFIX.length))
   const checked = bytes.subarray(0, -CHECKSUM_BYTES)
@@ -92,25 +92,25 @@ export function parseTicket(text: string): Ticket {
   return readBody(new Reader(checked.subarray(LENGTH_BYTES)))
 }
 
-/** The bytes, as many as they say they are. */
+/** Decodes a ticket's characters and checks them against the embedded length. */
 function decodeLetters(letters: string): Uint8Array {
   const badIndex = letters.search(/[^A-Za-z0-9_-]/)
   if (badIndex >= 0)
     throw malformed(
-      `the ticket is mistyped: it has no ${JSON.stringify(letters[badIndex])} (character ${TICKET_PREFIX.length + badIndex + 1})`,
+      `the ticket is mistyped: unexpected ${JSON.stringify(letters[badIndex])} (character ${TICKET_PREFIX.length + badIndex + 1})`,
     )
   const head = fromBase64url(letters.slice(0, LENGTH_LETTERS))
   if (letters.length < LENGTH_LETTERS || head === undefined)
-    throw malformed('the ticket is cut: nearly all of it is missing')
+    throw malformed('the ticket is truncated: nearly all of it is missing')
   const letterCount = Math.ceil((new Reader(head).number(LENGTH_BYTES) * 8) / 6)
   if (letters.length < letterCount)
-    throw malformed(`the ticket is cut: ${letterCount - letters.length} characters are missing`)
+    throw malformed(`the ticket is truncated: ${letterCount - letters.length} characters are missing`)
   const bytes = letters.length === letterCount ? fromBase64url(letters) : undefined
   if (bytes === undefined) throw malformed('the ticket is mistyped: its length is wrong')
   return bytes
 }
 
-/** What stands between length and checksum. A right checksum says nothing about who wrote it, so every part is checked. */
+/** Parses the fields between the length and the checksum. Each is validated, since anyone can compute a checksum. */
 function readBody(reader: Reader): Ticket {
   const secret = reader.bytes(TICKET_SECRET_BYTES)
   const fingerprint = toHex(reader.bytes(FINGERPRINT_BYTES))
@@ -121,17 +121,17 @@ function readBody(reader: Reader): Ticket {
   if (!PEER.test(peer)) throw malformed('the ticket has no valid peer id')
   const addressCount = reader.number(1)
   if (addressCount === 0 || addressCount > TICKET_ADDRESS_COUNT_MAX)
-    throw malformed(`a ticket has from 1 to ${TICKET_ADDRESS_COUNT_MAX} addresses`)
+    throw malformed(`a ticket must have 1 to ${TICKET_ADDRESS_COUNT_MAX} addresses`)
   const addresses = Array.from({ length: addressCount }, () => {
     const where = reader.text()
-    if (!WHERE.test(where)) throw malformed('the ticket has an address that is none')
+    if (!WHERE.test(where)) throw malformed('the ticket contains an invalid address')
     return `${where}/p2p/${peer}`
   })
-  if (!reader.isAtEnd) throw malformed('the ticket has more than it should')
+  if (!reader.isAtEnd) throw malformed('the ticket has trailing data')
   return { name, fingerprint, secret, expiresAtMs, addresses }
 }
 
-/** Only the outer form: whether an address means something, the network finds out. */
+/** Checks only the general syntax of a multiaddr. The network layer interprets it. */
 const WHERE = /^(?:\/[A-Za-z0-9.:%_-]+)+$/
 const PEER = /^[1-9A-HJ-NP-Za-km-z]{40,64}$/
 
@@ -144,7 +144,7 @@ function splitAddress(address: string): { readonly where: string; readonly peer:
   return { where, peer: shape.peerId(peer, 'peer') }
 }
 
-/** Reads what is there and fails with `TICKET_MALFORMED` where more is asked for. */
+/** A byte reader that throws `TICKET_MALFORMED` on reading past the end. */
 class Reader {
   readonly #bytes: Uint8Array
   #position = 0
@@ -159,7 +159,7 @@ class Reader {
 
   bytes(count: number): Uint8Array {
     const end = this.#position + count
-    if (end > this.#bytes.length) throw malformed('the ticket is cut')
+    if (end > this.#bytes.length) throw malformed('the ticket is truncated')
     const taken = this.#bytes.slice(this.#position, end)
     this.#position = end
     return taken
@@ -171,7 +171,7 @@ class Reader {
 
   text(): string {
     const bytes = this.bytes(this.number(1))
-    if (bytes.length > ADDRESS_CHARS_MAX) throw malformed('the ticket has a text that is too long')
+    if (bytes.length > ADDRESS_CHARS_MAX) throw malformed('a field in the ticket is too long')
     return String.fromCharCode(...bytes)
   }
 }

@@ -2,12 +2,12 @@ import { RoostError } from '../../error/index.ts'
 import type { GroupClientOptions, GroupEnv } from './client.ts'
 import { SESSION_WINDOW } from '../state/index.ts'
 
-/** One client's session with a group, at the client: it numbers commands, and says which replies are still waited for. */
+/** The client side of a session: numbers commands and tracks which replies are outstanding. */
 export class ClientSession {
   readonly id: number
   readonly #env: Pick<GroupEnv, 'nowMs' | 'sleep'>
   readonly #options: Pick<GroupClientOptions, 'inFlightCountMax' | 'waitingCountMax'>
-  /** In the order of numbers. */
+  /** The outstanding sequence numbers, in ascending order. */
   readonly #open = new Set<number>()
   readonly #waiting: (() => void)[] = []
   #next = 1
@@ -22,12 +22,15 @@ export class ClientSession {
     this.#options = options
   }
 
-  /** The lowest number whose reply is still waited for. */
+  /** The lowest sequence number whose reply is outstanding. */
   get settled(): number {
     return this.#open.values().next().value ?? this.#next
   }
 
-  /** A number for a command, once there is room; `BUSY` where too many wait, `GROUP_UNREACHABLE` after `untilMs`. */
+  /**
+   * Waits for a free slot in the window and returns a sequence number. Throws `BUSY` if too many commands are waiting,
+   * and `GROUP_UNREACHABLE` after `untilMs`.
+   */
   async begin(untilMs: number): Promise<number> {
     while (!this.#hasRoom) await this.#wait(untilMs)
     const sequence = this.#next++
@@ -35,7 +38,7 @@ export class ClientSession {
     return sequence
   }
 
-  /** Its reply is here, or nobody waits for it any more. */
+  /** Releases a sequence number after its reply arrived or the command was abandoned. */
   end(sequence: number): void {
     this.#open.delete(sequence)
     this.#waiting.shift()?.()
@@ -47,9 +50,10 @@ export class ClientSession {
 
   async #wait(untilMs: number): Promise<void> {
     if (this.#waiting.length >= this.#options.waitingCountMax)
-      throw new RoostError('BUSY', `${this.#waiting.length} commands wait for the group already`)
+      throw new RoostError('BUSY', `${this.#waiting.length} commands are already waiting for the replica group`)
     const leftMs = untilMs - this.#env.nowMs
-    if (leftMs <= 0) throw new RoostError('GROUP_UNREACHABLE', 'the commands before it took too long')
+    if (leftMs <= 0)
+      throw new RoostError('GROUP_UNREACHABLE', 'timed out waiting for earlier commands to the replica group')
     let wake = (): void => undefined
     const woken = new Promise<void>((resolve) => {
       wake = resolve

@@ -10,23 +10,26 @@ export type GroupEnv = Pick<CallEnv<ReplicaRequest, ReplicaReply>, 'call' | 'sle
 export interface GroupClientDependencies<Reply> {
   readonly group: string
   readonly env: GroupEnv
-  /** Where members may be found: asked when none of those known leads, and answers within a second or so. */
+  /** Looks up the group's members when no known member is the leader. Should return within about a second. */
   readonly resolve: () => Promise<readonly PeerId[]>
-  /** Reads the service's replies. They are not to be changed. */
+  /** Validates the service's replies. Callers must not modify them. */
   readonly reply: Shape<Reply>
-  /** Answers on this node itself, where it may be a member: its `Replicas`. */
+  /** This node's `Replicas`, used if this node is itself a member. */
   readonly local?: { answer(from: PeerId, request: ReplicaRequest): Promise<ReplicaReply> }
 }
 
 export interface GroupClientOptions {
-  /** How long one member is waited for before another is asked. Shorter leaves a hanging leader sooner, and asks a slow one twice. */
+  /** The timeout for one attempt. A shorter one abandons a hung leader sooner but sends duplicates to a slow one. */
   readonly attemptMs: number
-  /** Between two rounds of tries: doubling from the first to the last, half of it by chance. */
+  /** The range of the exponential backoff between rounds of attempts. Jitter shortens a delay by up to half. */
   readonly backoffMsMin: number
   readonly backoffMsMax: number
-  /** Commands under way; more wait. Well below `SESSION_WINDOW`, so that one that hangs does not soon stop the others. */
+  /**
+   * The limit on commands in flight. Keep it well below `SESSION_WINDOW`, so that one stuck command does not quickly
+   * block the rest.
+   */
   readonly inFlightCountMax: number
-  /** Commands that wait; more are `BUSY`. */
+  /** The limit on queued commands. Further commands fail with `BUSY`. */
   readonly waitingCountMax: number
 }
 
@@ -44,17 +47,20 @@ export interface AskOptions {
 }
 
 export interface ChangeOptions extends AskOptions {
-  /** Nobody is removed where fewer would be left: two who have both seen one too many may have chosen different ones. 1 without it. */
+  /**
+   * Refuses a removal that would leave fewer voters, which guards against two clients each removing a different surplus
+   * member. Default: 1.
+   */
   readonly votersCountMin?: number
 }
 
 /**
- * Talks to a group as to one server. It finds the members, follows the leader, and asks again after whatever fails; a command applies
- * once however often it is asked (dissertation 6.3), so a failover is a delay and nothing else.
+ * A client that makes a group look like one server. It finds the members, follows the leader and retries after
+ * failures. Sessions make each command apply only once (dissertation 6.3), so a failover is just a delay.
  *
- * What is not answered in time fails with `GROUP_UNREACHABLE`: certain only where no member was reached at all, since what was sent may
- * arrive late, and twice. `SESSION_EXPIRED`: the group forgot this client to make room for others, and whether the command was applied is
- * not known. The service's own errors come as they are.
+ * A timeout throws `GROUP_UNREACHABLE`, which is certain only if no member was reached, because a sent request can
+ * still arrive. `SESSION_EXPIRED` means that the group evicted the session and the outcome is unknown. The service's
+ * own errors are passed through.
  */
 export class GroupClient<Command, Reply, Query = Command> {
   readonly #dependencies: GroupClientDependencies<Reply>
@@ -69,7 +75,7 @@ export class GroupClient<Command, Reply, Query = Command> {
     this.#search = new MemberSearch(dependencies)
   }
 
-  /** Has the group apply a command, once, and gives what came of it. */
+  /** Applies a command exactly once and returns its result. */
   async execute(command: Command, { timeoutMs, signal }: AskOptions): Promise<Reply> {
     const untilMs = this.#env.nowMs + timeoutMs
     const { session, opening } = await this.#sessionUntil(untilMs, signal)
@@ -89,14 +95,14 @@ export class GroupClient<Command, Reply, Query = Command> {
       )
       if (reply.type !== 'expired') return this.#read(reply)
       if (this.#session === opening) this.#session = undefined
-      const message = `group ${this.#group} no longer knows whether it did this`
+      const message = `the session with group ${this.#group} expired; the command may have been applied`
       throw new RoostError('SESSION_EXPIRED', message, { certain: false })
     } finally {
       session.end(sequence)
     }
   }
 
-  /** Answers from a state that has every command that was answered before this was asked. */
+  /** Performs a linearizable read. */
   async read(query: Query, { timeoutMs, signal }: AskOptions): Promise<Reply> {
     const untilMs = this.#env.nowMs + timeoutMs
     const reply = await this.#ask(
@@ -107,7 +113,10 @@ export class GroupClient<Command, Reply, Query = Command> {
     return this.#read(reply)
   }
 
-  /** Adds or removes a member; done once it counts, or is out. `CONFLICT` where the group has no room, or would be too small. */
+  /**
+   * Adds a voter or removes a member and waits for the commit. Throws `CONFLICT` if the group is full or would be too
+   * small.
+   */
   async change(
     action: 'add' | 'remove',
     peer: PeerId,
@@ -123,7 +132,7 @@ export class GroupClient<Command, Reply, Query = Command> {
     )
   }
 
-  /** Has another voter lead. */
+  /** Transfers leadership to another voter. */
   async handOver(to: PeerId, { timeoutMs, signal }: AskOptions): Promise<void> {
     const untilMs = this.#env.nowMs + timeoutMs
     this.#requireDone(await this.#ask((group) => ({ type: 'hand-over', group, to }), untilMs, signal))
@@ -136,7 +145,7 @@ export class GroupClient<Command, Reply, Query = Command> {
     return this.#dependencies.group
   }
 
-  /** The session; who waits for another's try to open one goes on with its own. */
+  /** Returns the session, opening one if needed. If another caller's attempt fails, tries again until `untilMs`. */
   async #sessionUntil(
     untilMs: number,
     signal: AbortSignalLike | undefined,
@@ -154,7 +163,7 @@ export class GroupClient<Command, Reply, Query = Command> {
     }
   }
 
-  /** There is none, or the group may have given it up. */
+  /** Returns whether the session is missing or may have expired, and records this use. */
   #isSessionStale(): boolean {
     const idleMs = this.#env.nowMs - this.#usedMs
     this.#usedMs = this.#env.nowMs
@@ -167,7 +176,7 @@ export class GroupClient<Command, Reply, Query = Command> {
     return new ClientSession(reply.session, this.#env, this.#options)
   }
 
-  /** Asks one member after another until one answers for the group. */
+  /** Tries members in turn until one gives a final reply. */
   async #ask(
     make: (group: string) => ReplicaRequest,
     untilMs: number,
@@ -179,7 +188,8 @@ export class GroupClient<Command, Reply, Query = Command> {
     for (;;) {
       const target = this.#search.next()
       const leftMs = untilMs - this.#env.nowMs
-      if (signal?.aborted) throw new RoostError('CANCELLED', `group ${this.#group}: given up`, { certain: isCertain })
+      if (signal?.aborted)
+        throw new RoostError('CANCELLED', `the request to group ${this.#group} was cancelled`, { certain: isCertain })
       if (leftMs <= 0) throw this.#late(isCertain)
       if (target === undefined) {
         if (this.#search.hasLooked) {
@@ -209,7 +219,9 @@ export class GroupClient<Command, Reply, Query = Command> {
   }
 
   #odd(reply: ReplicaReply): RoostError {
-    return new RoostError('MESSAGE_MALFORMED', `group ${this.#group} answered "${reply.type}"`, { certain: false })
+    return new RoostError('MESSAGE_MALFORMED', `unexpected reply "${reply.type}" from group ${this.#group}`, {
+      certain: false,
+    })
   }
 
   #late(isCertain: boolean): RoostError {
@@ -220,12 +232,12 @@ export class GroupClient<Command, Reply, Query = Command> {
   }
 }
 
-/** What the group itself has decided; all else is a matter of whom one asked, and when. */
+/** Returns whether a reply is the group's decision, as opposed to a redirect or a request to retry. */
 function isFinal({ type }: ReplicaReply): boolean {
   return type !== 'busy' && type !== 'no-member' && type !== 'not-leader'
 }
 
-/** What changes nothing has not happened, whatever became of it. */
+/** Rethrows an error as certain, for requests that have no side effects. */
 function harmless(thrown: unknown): never {
   if (!(thrown instanceof RoostError) || thrown.certain) throw thrown
   const { code, message, data, hint } = thrown

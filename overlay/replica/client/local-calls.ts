@@ -8,12 +8,12 @@ interface OpenCall {
   reject(error: RoostError): void
 }
 
-/** A node's calls to its own replicas. One timer watches over all of them: nearly every one is answered long before it is late. */
+/** Calls from a node to its own replicas. They share one timer because they almost never time out. */
 export class LocalCalls {
   readonly #env: Pick<GroupEnv, 'self' | 'nowMs' | 'sleep'>
   readonly #local: { answer(from: PeerId, request: ReplicaRequest): Promise<ReplicaReply> }
   readonly #open = new Set<OpenCall>()
-  /** When the watch wakes next. */
+  /** When the shared timer fires next. */
   #wakesMs = Infinity
 
   constructor(
@@ -24,7 +24,7 @@ export class LocalCalls {
     this.#local = local
   }
 
-  /** `CALL_TIMEOUT`, uncertain, where there is no answer in time. */
+  /** Makes a local call. On timeout, throws `CALL_TIMEOUT` with an unknown outcome. */
   ask(request: ReplicaRequest, timeoutMs: number): Promise<ReplicaReply> {
     return new Promise((resolve, reject) => {
       const call: OpenCall = { dueMs: this.#env.nowMs + timeoutMs, reject }
@@ -52,7 +52,7 @@ export class LocalCalls {
         this.#wakesMs = Infinity
         this.#endLate()
       },
-      // The node is being stopped: nobody is answered any more.
+      // The node is stopping, so fail all open calls.
       () => this.#endLate(Infinity),
     )
   }

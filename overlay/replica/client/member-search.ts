@@ -4,10 +4,10 @@ import type { GroupClientDependencies } from './client.ts'
 import { LocalCalls } from './local-calls.ts'
 import type { DefinedValue, ReplicaReply, ReplicaRequest } from '../model/index.ts'
 
-/** Members that a client keeps in mind; a group has no more at once, and old ones make room. */
+/** The number of members that a client remembers, more than any group has. The oldest are evicted first. */
 const KNOWN_COUNT_MAX = 16
 
-/** Whom a client asks next: the leader where it is known or was named, then the others, each once until it begins again. */
+/** Chooses the member that a client tries next: the leader if known, then each other member once per round. */
 export class MemberSearch {
   readonly #dependencies: Pick<GroupClientDependencies<DefinedValue>, 'group' | 'env' | 'resolve' | 'local'>
   readonly #local: LocalCalls | undefined
@@ -22,18 +22,18 @@ export class MemberSearch {
     this.#local = local && new LocalCalls(env, local)
   }
 
-  /** Undefined where all have been tried. */
+  /** Returns the next member to try, or undefined if all have been tried in this round. */
   next(): PeerId | undefined {
     if (this.#leader !== undefined) return this.#leader
     return this.#known.find((peer) => !this.#tried.has(peer))
   }
 
-  /** Whether it was ever asked where members are. */
+  /** Whether the members have been looked up at least once. */
   get hasLooked(): boolean {
     return this.#hasLooked
   }
 
-  /** All may be asked again, with those that may have come since. */
+  /** Looks up the members and starts a new round. */
   async again(): Promise<void> {
     this.#tried.clear()
     this.#hasLooked = true
@@ -41,7 +41,7 @@ export class MemberSearch {
     this.#learn(found)
   }
 
-  /** Asks one, and remembers what that says about who leads. An error is a value here: the next one is asked. */
+  /** Calls a member and updates the leader hint. Returns errors instead of throwing, so that the caller moves on. */
   async ask(
     peer: PeerId,
     request: ReplicaRequest,
@@ -64,7 +64,7 @@ export class MemberSearch {
   ): Promise<ReplicaReply> {
     const { env } = this.#dependencies
     if (peer !== env.self) return env.call(peer, request, signal ? { timeoutMs, signal } : { timeoutMs })
-    if (this.#local === undefined) throw new RoostError('PEER_UNREACHABLE', 'this node takes part in no groups')
+    if (this.#local === undefined) throw new RoostError('PEER_UNREACHABLE', 'this node hosts no replica groups')
     return this.#local.ask(request, timeoutMs)
   }
 
@@ -85,7 +85,7 @@ export class MemberSearch {
     if (this.#leader === peer) this.#leader = undefined
   }
 
-  /** What was heard last stands first. */
+  /** Moves these peers to the front of the known members. */
   #learn(peers: readonly PeerId[]): void {
     this.#known = [...new Set([...peers, ...this.#known])].slice(0, KNOWN_COUNT_MAX)
   }

@@ -1,31 +1,31 @@
 import { shape, type PeerId, type Plain } from '../../env/index.ts'
 import { COMMAND_DEPTH_MAX, plain } from './plain.ts'
 
-/** What stands in a group's log, and what a replica keeps on its disk. */
+/** Log entries and the other persistent state of a replica. */
 
 /**
- * One seat in a group. A replica draws its incarnation when it begins with nothing on its disk; who lost a disk is somebody else to
- * the group, so that nobody counts on what the former one had promised.
+ * A voting member. A replica picks a random incarnation whenever it starts with an empty disk. A node that lost its
+ * disk is thus a new member, and the group does not rely on its earlier votes or acknowledgements.
  */
 export interface Voter {
   readonly peer: PeerId
   readonly incarnation: number
 }
 
-/** Who counts for majorities, and who is being brought up to date to become a voter (dissertation 4.2.1). */
+/** The voters, and the learners that are catching up to become voters (dissertation 4.2.1). */
 export interface GroupConfiguration {
   readonly voters: readonly Voter[]
   readonly learners: readonly PeerId[]
 }
 
-/** Where an entry stands. `atMs` is the group's own time: what has passed on its leaders' monotonic clocks, one after another. */
+/** An entry's position. `atMs` is group time: the total elapsed on the monotonic clocks of successive leaders. */
 interface EntryHead {
   readonly index: number
   readonly term: number
   readonly atMs: number
 }
 
-/** A command as it came from a client: `settled` is the lowest sequence number that the client still waits for. */
+/** A client's command. `settled` is the lowest sequence number whose reply is outstanding. */
 export interface CommandContent {
   readonly type: 'command'
   readonly peer: PeerId
@@ -36,37 +36,37 @@ export interface CommandContent {
 }
 
 export type EntryContent =
-  /** The first of a leader's term (dissertation 6.4): once it is committed, the leader knows what is. */
+  /** The no-op that starts a leader's term. Committing it establishes the commit index (dissertation 6.4). */
   | { readonly type: 'begin' }
   | { readonly type: 'members'; readonly configuration: GroupConfiguration }
-  /** A client's session begins (6.3); the entry's index is its name. */
+  /** Opens a client session (dissertation 6.3). The entry's index is the session id. */
   | { readonly type: 'open'; readonly peer: PeerId }
   | CommandContent
 
 export type Entry = EntryHead & EntryContent
 
-/** What must not be forgotten beside the log (paper, figure 2), and who this replica is. */
+/** The persistent state other than the log (paper, figure 2), plus the replica's incarnation. */
 export interface HardState {
   readonly term: number
   readonly votedFor?: PeerId
   readonly incarnation: number
 }
 
-/** The state after entry `index`, which is of `term`. It lies on the disk in `chunkCount` chunks under `id`. */
+/** Describes a snapshot taken after the entry at `index` and `term`, stored under `id` in `chunkCount` chunks. */
 export interface SnapshotMeta {
   readonly id: string
   readonly index: number
   readonly term: number
   readonly configuration: GroupConfiguration
   readonly chunkCount: number
-  /** What all chunks weigh. */
+  /** The total weight (approximate encoded bytes) of the chunks. */
   readonly weight: number
 }
 
-/** Seven can lose three. More voters make every commit slower and hardly anything safer. */
+/** Seven voters tolerate three failures. More would slow every commit for little gain. */
 export const VOTERS_MAX = 7
 export const LEARNERS_MAX = 4
-/** What one command may weigh, and one reply. */
+/** The maximum weight (approximate encoded bytes) of a command or reply. */
 export const COMMAND_WEIGHT_MAX = 65_536
 export const SNAPSHOT_ID_CHARS_MAX = 128
 
@@ -106,7 +106,7 @@ export const readSnapshotMeta: shape.Shape<SnapshotMeta> = shape.record({
   weight: shape.integer(),
 })
 
-/** Two entries of one index and term are the same one (log matching, paper 5.3); this says so of their place alone. */
+/** Compares index and term. By log matching (paper 5.3), entries that agree on both are identical. */
 export function isSamePlace(one: EntryHead, other: EntryHead): boolean {
   return one.index === other.index && one.term === other.term
 }
@@ -115,7 +115,7 @@ export function isVoter({ voters }: GroupConfiguration, peer: PeerId): boolean {
   return voters.some((voter) => voter.peer === peer)
 }
 
-/** Everybody who is sent the log. */
+/** Returns all voters and learners. */
 export function peersOf({ voters, learners }: GroupConfiguration): PeerId[] {
   return [...voters.map(({ peer }) => peer), ...learners]
 }

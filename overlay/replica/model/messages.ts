@@ -3,12 +3,12 @@ import { readEntry, readSnapshotMeta, type Entry, type SnapshotMeta } from './en
 import { plain } from './plain.ts'
 
 /**
- * What replicas of a group tell each other. `round` counts a leader's calls: who echoes one was still with that leader when it got
- * it, which confirms reads (dissertation 6.4). `incarnation` is the sender's, but in `ask-vote`, where it is what the asker's
- * configuration has for the one asked.
+ * Raft messages. `round` numbers a leader's heartbeat rounds. By echoing it, a follower confirms the leadership for
+ * reads (dissertation 6.4). `incarnation` is the sender's, except in `ask-vote`, where it is the receiver's according
+ * to the candidate's configuration.
  */
 export type ReplicaMessage =
-  /** AppendEntries (paper 5.3). `commit` counts as far as the receiver's log is known to match. */
+  /** AppendEntries (paper 5.3). `commit` applies only as far as the receiver's log is known to match. */
   | {
       readonly type: 'append'
       readonly group: string
@@ -19,11 +19,11 @@ export type ReplicaMessage =
       readonly commit: number
       readonly entries: readonly Entry[]
     }
-  /** Heartbeats of all groups that the sender leads with the receiver. */
+  /** The heartbeats ("beats" on the wire) of all groups in which the sender leads the receiver. */
   | { readonly type: 'beats'; readonly beats: readonly Beat[] }
-  /** Answers to the two above, of all groups that they were for; one of a higher term ends the leader. */
+  /** Replies to appends and heartbeats, batched across groups. A higher term makes the leader step down. */
   | { readonly type: 'acks'; readonly acks: readonly Ack[] }
-  /** The log does not match at `prevIndex`. The hint is the last place of the receiver's log that might (paper, end of 5.3). */
+  /** Rejects an append at `prevIndex`. The hint is the follower's last entry that may match (paper, end of 5.3). */
   | {
       readonly type: 'mismatch'
       readonly group: string
@@ -35,8 +35,8 @@ export type ReplicaMessage =
       readonly incarnation: number
     }
   /**
-   * RequestVote (paper 5.2), or with `pre` the question whether one would be given (dissertation 9.6). `handed`: the leader itself
-   * told the sender to ask (3.10).
+   * RequestVote (paper 5.2), or PreVote if `pre` is set (dissertation 9.6). `handed` marks an election started by a
+   * leadership transfer (3.10).
    */
   | {
       readonly type: 'ask-vote'
@@ -66,7 +66,7 @@ export type ReplicaMessage =
       readonly number: number
       readonly chunk: Exclude<Plain, undefined>
     }
-  /** All chunks before `next` are on the receiver's disk; at `chunkCount` the snapshot is installed. */
+  /** Acknowledges that all chunks before `next` are on disk. At `chunkCount` the snapshot is installed. */
   | {
       readonly type: 'chunk-ack'
       readonly group: string
@@ -75,9 +75,9 @@ export type ReplicaMessage =
       readonly next: number
       readonly incarnation: number
     }
-  /** TimeoutNow (dissertation 3.10): ask for votes at once. */
+  /** TimeoutNow (dissertation 3.10): start an election immediately. */
   | { readonly type: 'take-over'; readonly group: string; readonly term: number }
-  /** The receiver is no member any more, by a committed configuration of this index. */
+  /** The committed configuration at this index no longer includes the receiver. */
   | { readonly type: 'removed'; readonly group: string; readonly configurationIndex: number }
 
 export interface Beat {
@@ -97,13 +97,13 @@ export interface Ack {
   readonly incarnation: number
 }
 
-/** Groups that one node takes part in. */
+/** The maximum number of groups per node. */
 export const GROUP_COUNT_MAX = 1_024
 export const GROUP_CHARS_MAX = 64
 export const APPEND_COUNT_MAX = 1_024
-/** What a chunk of a snapshot may weigh; a service's own may weigh `SERVICE_CHUNK_WEIGHT_MAX`. */
+/** The maximum weight of a snapshot chunk, including the envelope around the service's data. */
 export const CHUNK_WEIGHT_MAX = 262_144
-/** The codec's bound is a mebibyte and 200,000 values; weights count at least two bytes a value. */
+/** Stays within the codec's limits of 1 MiB and 200,000 values, since each value weighs at least 2. */
 const MESSAGE_BYTES_MAX = 393_216
 
 const group = shape.text(GROUP_CHARS_MAX)
@@ -161,7 +161,7 @@ export const replicaWire: Wire<ReplicaMessage> = {
   parse: (value) => readMessage(value, 'message') as ReplicaMessage,
 }
 
-/** Messages of one group alone. */
+/** A message that concerns a single group. */
 export type GroupMessage = Exclude<ReplicaMessage, { readonly type: 'beats' | 'acks' }>
 
 export type MessageTo<Type extends ReplicaMessage['type']> = ReplicaMessage & { readonly type: Type }

@@ -1,41 +1,44 @@
-/** How the replicas of a node behave. Neighbours may differ in all of it: nothing here is agreed. */
+/** Local tuning of a node's replicas. Members of a group may use different values. */
 export interface ReplicaOptions {
   /**
-   * How long a follower waits for its leader before it asks for votes, drawn anew each time. Shorter takes over sooner, and more often
-   * for nothing.
+   * The range of the randomised election timeout. A shorter timeout fails over sooner but causes more needless
+   * elections.
    */
   readonly electionMsMin: number
   readonly electionMsMax: number
-  /** Where others are slow it waits longer, up to so many times as long (`Patience`): a dead leader is missed later there. */
+  /** The largest factor by which `ElectionTimeout` grows if peers are slow. Failover is slower by the same factor. */
   readonly patienceMax: number
-  /** Between two heartbeats of a leader; they also tell what is committed. */
+  /** The heartbeat interval. Heartbeats also carry the commit index. */
   readonly heartbeatMs: number
-  /** What the entries of one message weigh together, beyond the first: at most 262,144, or the message is not taken. */
+  /** The maximum weight of an append with several entries. Must not exceed 262,144, or peers reject the message. */
   readonly appendWeightMax: number
-  /** Messages with entries that are under way to one follower. While so many are, entries gather for the next. */
+  /** The limit on appends in flight to one follower. At the limit, entries accumulate for the next append. */
   readonly windowCount: number
-  /** What a leader's uncommitted entries may weigh; beyond it clients hear `busy`. */
+  /** The maximum weight of a leader's uncommitted entries. Beyond it, clients get `busy`. */
   readonly uncommittedWeightMax: number
   /** A snapshot is taken when the log weighs as much as the last one, within these bounds (dissertation 5.1.3). */
   readonly compactWeightMin: number
   readonly compactWeightMax: number
-  /** While a follower is being sent a snapshot no newer one is taken, up to a log of this weight; then it begins anew with the newer. */
+  /**
+   * Compaction is postponed during a snapshot transfer until the log reaches this weight. The transfer then restarts
+   * with the new snapshot.
+   */
   readonly logWeightMax: number
-  /** What stays of the log in memory behind a snapshot, for followers that are a little behind. */
+  /** The weight of entries kept in memory after compaction, for followers that lag slightly. */
   readonly keepWeight: number
-  /** Entries that are applied in one go; a timer goes on with the rest, so that a long log does not stop the node. */
+  /** The number of entries applied before yielding, so that a long log does not block the event loop. */
   readonly applyCountMax: number
   /**
-   * Nobody waits for a follower to apply, while the leader waits for its disk: it leaves the commits that come with entries until they are so many, which cost little
-   * more than one. The next heartbeat tells of the rest.
+   * An append advances a follower's commit index only once this many entries can be applied; heartbeats commit the
+   * rest. Applying in batches is cheap and keeps the work away from the disk write, which the leader waits for.
    */
   readonly gatheredCount: number
 }
 
 /**
- * A killed leader is replaced within 1.6 s and three round trips, once in a few times later by a split vote; on machines that stand still
- * for seconds within 13 s. An idle group costs its leader's node ten small messages a second, shared with all groups that it leads with the
- * same peers.
+ * A crashed leader is replaced within 1.6 s plus three round trips, longer after a split vote, and within 13 s on
+ * machines that stall for seconds. An idle group costs its leader 10 small messages per second, shared among all groups
+ * with the same peers.
  */
 export const REPLICA_DEFAULTS: ReplicaOptions = {
   electionMsMin: 800,

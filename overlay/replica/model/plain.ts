@@ -2,31 +2,30 @@ import type { Plain } from '../../env/index.ts'
 import { shape, type Shape } from '../../env/index.ts'
 
 /**
- * Plain values in a replicated log. Every replica must be given the same value, wherever it got it from: the one that took it
- * from a caller in its own process, those that decoded it from CBOR, and those that read it from their disk. So a value is brought
- * into the form that CBOR gives back before it enters the log.
+ * Sizing and normalisation of log values. Every replica must see the same value, whether it came from a local caller,
+ * the network or the disk. A value is therefore normalised to the result of a CBOR round trip before it enters the log.
  */
 
-/** Lists and tables inside each other, in a chunk of a snapshot; what wraps it stays within the codec's bound. */
+/** The maximum nesting depth of a snapshot chunk. With its envelope it stays within the codec's limit. */
 export const PLAIN_DEPTH_MAX = 16
-/** The same of a command, a query and a reply: a service may keep any of them in a table, and the table in chunks. */
+/** The maximum nesting depth of a command, query or reply. It leaves headroom for storing one in a snapshot. */
 export const COMMAND_DEPTH_MAX = 10
 
-/** What a value weighs that is no plain one, or is too deep. */
+/** The weight of a value that is not serialisable or is nested too deeply. */
 export const TOO_HEAVY = Infinity
 
-/** A plain value of at most `weightMax` and `depthMax`; what is `undefined` is none. */
+/** Accepts any serialisable value except `undefined`, up to a weight and a nesting depth. */
 export function plain(weightMax: number, depthMax = PLAIN_DEPTH_MAX): Shape<NonNullable<Plain> | null> {
   return (value, path) => {
     if (value === undefined || weigh(value, depthMax) > weightMax)
-      throw shape.malformed(path, `a value of weight ${weightMax}`)
+      throw shape.malformed(path, `a value of at most ${weightMax} bytes and ${depthMax} levels of nesting`)
     return value as NonNullable<Plain> | null
   }
 }
 
 /**
- * At least how many bytes a value takes as CBOR, and at least two for each item in it: what bounds the weight of a message
- * bounds its bytes and its items.
+ * Returns a value's weight: an upper bound on its CBOR size in bytes, and at least 2 per item. A weight limit therefore
+ * bounds both the bytes and the items of a message.
  */
 export function weigh(value: unknown, depthLeft = PLAIN_DEPTH_MAX): number {
   switch (typeof value) {
@@ -53,7 +52,7 @@ export function weigh(value: unknown, depthLeft = PLAIN_DEPTH_MAX): number {
   return weight
 }
 
-/** The value as the codec would give it back: keys in its order, no fields that are undefined, no -0, well-formed text. */
+/** Returns the value as after a CBOR round trip: sorted keys, no undefined fields, no -0 and well-formed strings. */
 export function canonical(value: Plain): Plain {
   if (typeof value === 'string') return value.toWellFormed()
   if (typeof value === 'number') return value === 0 ? 0 : value
@@ -67,7 +66,7 @@ export function canonical(value: Plain): Plain {
   return copy
 }
 
-/** A key like any other, even where it is `__proto__`. */
+/** Sets an own property, even if the key is `__proto__`. */
 function define(target: Record<string, Plain>, key: string, value: Plain): void {
   if (key !== '__proto__') target[key] = value
   else Object.defineProperty(target, key, { value, enumerable: true, configurable: true, writable: true })
@@ -78,7 +77,7 @@ function byCodecOrder(one: string, other: string): number {
   return textBytes(one) - textBytes(other) || compareByCodePoints(one, other)
 }
 
-/** Of texts with equal bytes in UTF-8 the order of bytes is the order of code points. */
+/** Compares strings by code point, which is the order of their UTF-8 bytes. */
 function compareByCodePoints(one: string, other: string): number {
   for (let index = 0; index < one.length && index < other.length; index++) {
     const [a, b] = [one.codePointAt(index)!, other.codePointAt(index)!]
@@ -92,7 +91,7 @@ function textBytes(text: string): number {
   for (let index = 0; index < text.length; index++) {
     const unit = text.charCodeAt(index)
     if (unit < 0x80) continue
-    // Two bytes to U+07FF; three beyond, where each half of a pair counts two of four.
+    // UTF-8 uses 2 bytes up to U+07FF and 3 above. Each half of a surrogate pair counts as 2.
     bytes += unit < 0x800 || (unit >= 0xd800 && unit < 0xe000) ? 1 : 2
   }
   return bytes

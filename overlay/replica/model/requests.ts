@@ -5,9 +5,9 @@ import { GROUP_CHARS_MAX } from './messages.ts'
 import { COMMAND_DEPTH_MAX, plain } from './plain.ts'
 import type { DefinedValue } from './service.ts'
 
-/** What a client asks a member. All may be asked again: commands by session and sequence number, the rest by what they mean. */
+/** A client request. All are safe to retry; commands are deduplicated by session and sequence number. */
 export type ReplicaRequest =
-  /** Opens a session; asked twice, it opens two, and the unused one expires. */
+  /** Opens a session. A duplicate request opens a second one, which expires unused. */
   | { readonly type: 'open'; readonly group: string }
   /** `settled`: the lowest sequence number whose reply the client still waits for. */
   | {
@@ -19,7 +19,7 @@ export type ReplicaRequest =
       readonly command: DefinedValue
     }
   | { readonly type: 'read'; readonly group: string; readonly query: DefinedValue }
-  /** Done once the change is committed; a member is added as a learner and counts when it has caught up. */
+  /** Changes the membership and replies after the commit. A new member is a learner until it has caught up. */
   | {
       readonly type: 'change'
       readonly group: string
@@ -32,15 +32,15 @@ export type ReplicaRequest =
 export type ReplicaReply =
   | { readonly type: 'opened'; readonly session: number }
   | { readonly type: 'done'; readonly result: DefinedValue }
-  /** The service refused: certain, and the same however often it is asked. */
+  /** The service rejected the request. A retry gets the same error. */
   | { readonly type: 'failed'; readonly error: ErrorRecord }
-  /** Ask `leader`, or the others. What was asked may stand in a log all the same, and be committed yet. */
+  /** Retry at `leader` or another member. The request may already be in the log and may still commit. */
   | { readonly type: 'not-leader'; readonly leader?: PeerId; readonly members: readonly PeerId[] }
-  /** The session is unknown: what was asked did not happen now. */
+  /** The session is unknown. This attempt was not applied. */
   | { readonly type: 'expired' }
-  /** The client no longer waits for this one. */
+  /** The client has already reported that it no longer waits for this command. */
   | { readonly type: 'settled' }
-  /** A bound is reached: ask again in a moment. */
+  /** A limit was reached. Retry shortly. */
   | { readonly type: 'busy' }
   /** This node has no replica of the group. */
   | { readonly type: 'no-member' }

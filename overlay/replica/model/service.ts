@@ -1,12 +1,12 @@
 import type { PeerId, Plain, Shape } from '../../env/index.ts'
 
-/** Anything plain that is there: `undefined` is not. */
+/** Any serialisable value other than `undefined`. */
 export type DefinedValue = Exclude<Plain, undefined>
 
 /**
- * What a replica group keeps: a state that changes by commands, in the order of the log, and by nothing else. Every replica runs its own
- * and all must come to the same state, so it knows no clock, no chance, and no order of an object's keys but the one it sorts.
- * Commands, queries, replies and chunks are plain values (`DefinedValue`).
+ * The state machine that a group replicates. Its state changes only through commands, applied in log order. It must be
+ * deterministic: no clock, no randomness and no reliance on unsorted object keys. Commands, queries, replies and chunks
+ * are all `DefinedValue`s.
  *
  * ```ts
  * class Counters implements ReplicatedService<{ name: string }, number> {
@@ -25,41 +25,44 @@ export type DefinedValue = Exclude<Plain, undefined>
  * ```
  */
 export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue, Query = Command> {
-  /** Refuses what is no command, before it enters the log. */
+  /** Validates a command before it enters the log. */
   readonly command: Shape<Command>
   readonly query: Shape<Query>
   /**
-   * Asked by the leader alone, before a command enters the log; a `RoostError` refuses it. It may go by what replicas do not agree on, such as
-   * a policy that is still spreading. Commands that were admitted just before may not be in the state yet.
+   * Runs on the leader before a command enters the log; throw a `RoostError` to reject it. It may use unreplicated
+   * inputs, such as a policy that is still propagating. Recently admitted commands may not have been applied yet.
    */
   admit?(command: Command, peer: PeerId): void
   /**
-   * Changes the state. A `RoostError` that it throws is the command's outcome, told to who sent it; the state it leaves behind stays, so it
-   * is thrown first. A reply that weighs more than `COMMAND_WEIGHT_MAX` is told as `MESSAGE_TOO_LARGE`.
+   * Applies a command. A thrown `RoostError` is returned to the client. There is no rollback, so throw before changing
+   * the state. A reply above `COMMAND_WEIGHT_MAX` becomes `MESSAGE_TOO_LARGE`.
    */
   apply(command: Command, context: ApplyContext): Reply
-  /** Answers `peer` from the state and changes nothing. A `RoostError` is told to who asked. */
+  /** Answers a query without changing the state. A thrown `RoostError` is returned to the client. */
   read(query: Query, peer: PeerId): Reply
   /**
-   * The state as it is now, in chunks of a weight of at most `SERVICE_CHUNK_WEIGHT_MAX`. They are drawn one at a time, while commands
-   * go on being applied: what is drawn later is still the state of the call (`SnapshotTable` does this for tables).
+   * Returns the current state in chunks of at most `SERVICE_CHUNK_WEIGHT_MAX`. Commands are applied while the chunks
+   * are consumed, but every chunk must reflect the state at the time of this call. `SnapshotTable` implements this.
    */
   snapshot(): Iterable<DefinedValue>
-  /** Empties the state; what is returned is given the chunks of a snapshot, in order. Nothing is applied or read before the last. */
+  /**
+   * Clears the state and returns a function that loads a snapshot's chunks in order. No command or query runs until the
+   * last chunk is loaded.
+   */
   restore(): (chunk: DefinedValue) => void
 }
 
-/** Any service: what enters `apply` and `read` has passed `command` and `query`. */
+/** A service with erased types. `command` and `query` validate the inputs of `apply` and `read`. */
 export type AnyService = ReplicatedService<any, any, any>
 
 export interface ApplyContext {
-  /** Where the command stands in the log: grows by at least one from command to command. */
+  /** The command's log index. It increases strictly, possibly with gaps. */
   readonly index: number
-  /** The group's own time: what has passed while it had a leader, by monotonic clocks. Never runs back; the same at all replicas. */
+  /** Group time: how long the group has had a leader. It is monotonic and identical on all replicas. */
   readonly atMs: number
-  /** Who sent the command. */
+  /** The node that sent the command. */
   readonly peer: PeerId
 }
 
-/** A chunk of a service's state; the rest of `CHUNK_WEIGHT_MAX` is for what wraps it. */
+/** The maximum weight of a service's snapshot chunk. The rest of `CHUNK_WEIGHT_MAX` is for the envelope. */
 export const SERVICE_CHUNK_WEIGHT_MAX = 260_000

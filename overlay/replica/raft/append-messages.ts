@@ -4,15 +4,15 @@ import { APPEND_COUNT_MAX, type MessageTo } from '../model/index.ts'
 type Append = MessageTo<'append'>
 
 /**
- * A leader's messages with entries. Followers that are equally far get the same one, so that it is sliced, and encoded by whoever
- * sends it, once for all of them.
+ * Builds a leader's append messages. Followers at the same index share one message object, so the driver encodes it
+ * only once.
  */
 export class AppendMessages {
   readonly #core: ReplicaCore
   readonly #roundOf: () => number
   #last: Append | undefined
 
-  /** `roundOf` gives the number of the leader's newest call. */
+  /** `roundOf` returns the leader's current heartbeat round. */
   constructor(core: ReplicaCore, roundOf: () => number) {
     this.#core = core
     this.#roundOf = roundOf
@@ -22,7 +22,7 @@ export class AppendMessages {
     return this.#roundOf()
   }
 
-  /** What follows from the entry `next` on, as much as one message takes; undefined where the log does not reach back so far. */
+  /** Returns an append that starts at index `next`, or undefined if that part of the log has been compacted. */
   from(next: number): Append | undefined {
     const { log, options, group, term, commitIndex, shownIndex } = this.#core
     const prevTerm = log.termAt(next - 1)
@@ -44,7 +44,7 @@ export class AppendMessages {
   }
 }
 
-/** Of one leader: what stands at an index does not change while it leads. */
+/** Compares two appends from one leader. A leader never overwrites its entries, so their contents can be skipped. */
 function saysTheSame(one: Append, other: Append): boolean {
   return (
     one.prevIndex === other.prevIndex &&

@@ -23,22 +23,22 @@ export interface CoreDependencies {
   readonly env: ReplicaEnv
   readonly storage: ReplicaStorage
   readonly machine: StateMachine
-  /** Entries are to be sent when this turn is over, and then written by `saving.flush`. */
+  /** Called when entries are buffered. Send them at the end of this event-loop turn, then call `writer.flush`. */
   readonly onHeld: () => void
-  /** The disk has taken more of what was written. */
+  /** Called when a write has become durable. */
   readonly onSaved: () => void
   /** An entry was applied. */
   readonly onApplied: (entry: Entry, outcome: Outcome | undefined) => void
-  /** More is committed than before, and applied as far as could be at once. */
+  /** Called when the commit index has advanced, after the first batch of entries is applied. */
   readonly onCommitted: () => void
   readonly onFailed: (error: RoostError) => void
-  /** Committed entries are left to be applied: come back to `applyMore` soon. */
+  /** Called when committed entries remain unapplied. Schedule a call to `applyMore`. */
   readonly onMoreToApply: () => void
 }
 
 /**
- * What a replica knows and keeps whatever its role: term and vote, the log, what is committed, the state machine (paper,
- * figure 2). Roles (`Leadership`, `Following`, `Election`) work on it.
+ * The state shared by the roles `Leader`, `Follower` and `Election`: term, vote, log, commit index and state machine
+ * (paper, figure 2).
  */
 export class ReplicaCore {
   readonly group: string
@@ -57,9 +57,9 @@ export class ReplicaCore {
   #snapshot: SnapshotMeta | undefined
   #isRestoring = false
   #isApplying = false
-  /** Whom this replica believes to lead in this term. */
+  /** The leader of the current term, if known. */
   leader: PeerId | undefined
-  /** What lay on the disk of a snapshot that was not whole, as long as it lies there. */
+  /** The incomplete snapshot found on disk at start-up, until it is resumed or replaced. */
   staged: StagedSnapshot | undefined
 
   constructor(group: string, stored: StoredReplica, dependencies: CoreDependencies, options: ReplicaOptions) {
@@ -95,7 +95,7 @@ export class ReplicaCore {
   get commitIndex(): number {
     return this.#commitIndex
   }
-  /** The newest snapshot that is whole. */
+  /** The newest complete snapshot. */
   get snapshot(): SnapshotMeta | undefined {
     return this.#snapshot
   }
@@ -104,31 +104,31 @@ export class ReplicaCore {
     return this.#votedFor === undefined ? hardState : { ...hardState, votedFor: this.#votedFor }
   }
 
-  /** Counts for majorities, by its own newest configuration. */
+  /** Whether this replica is a voter in its newest configuration. */
   get isVoter(): boolean {
     return this.isVoterIn(this.log.configuration)
   }
 
   /**
-   * May stand for election. Who is out by a configuration that is not known to be committed still may: its longer log may be needed
-   * to have that committed at all (dissertation 4.2.2). After a restart less is known to be committed than is, so that whoever was a
-   * voter by any configuration since may be the one.
+   * Whether this replica may start an election. A replica whose removal is not known to be committed still may, because
+   * its longer log may be needed to commit the removal (dissertation 4.2.2). The commit index lags after a restart, so
+   * every configuration since that index counts.
    */
   get mayStand(): boolean {
     return this.log.configurationsSince(this.#commitIndex).some((configuration) => this.isVoterIn(configuration))
   }
 
-  /** One voter decides, by what is committed. */
+  /** Whether the committed configuration has a single voter. */
   get isAlone(): boolean {
     return this.log.configurationAt(this.#commitIndex).configuration.voters.length === 1
   }
 
-  /** The end of the log as followers may have it: of who decides alone, what a crash cannot take back (`MemberChanges`). */
+  /** The last index that may be sent to followers. A sole voter sends only durable entries; see `MemberChanges`. */
   get shownIndex(): number {
     return this.isAlone ? this.saving.durableIndex : this.log.lastIndex
   }
 
-  /** Moves to a term, and writes it down with the vote in it. */
+  /** Sets the term and vote, and starts persisting them. */
   enter(term: number, votedFor: PeerId | undefined): void {
     if (term !== this.#term) this.leader = undefined
     this.#term = term
@@ -136,7 +136,7 @@ export class ReplicaCore {
     this.saving.save({ hardState: this.hardState }, this.log.lastIndex)
   }
 
-  /** A leader's next entry, in memory; it goes to the disk with all that follow it until `saving.flush`. */
+  /** Appends a leader's entry in memory. It is written with the next `writer.flush`. */
   append(content: EntryContent, atMs: number): Entry {
     const entry: Entry = { index: this.log.lastIndex + 1, term: this.#term, atMs, ...content }
     this.log.append([entry])
@@ -144,7 +144,7 @@ export class ReplicaCore {
     return entry
   }
 
-  /** Entries that replace what stands in the log from the first one's index on. */
+  /** Stores a leader's entries, replacing the log from the first one's index onwards. */
   accept(entries: readonly Entry[]): void {
     const first = entries[0]!.index
     if (first <= this.log.lastIndex) this.log.truncate(first)
@@ -152,7 +152,7 @@ export class ReplicaCore {
     this.saving.save({ entries }, this.log.lastIndex)
   }
 
-  /** All up to `index` is committed. It never takes back. */
+  /** Advances the commit index. A lower index is ignored. */
   commit(index: number): void {
     if (index <= this.#commitIndex) return
     this.#commitIndex = index
@@ -160,7 +160,7 @@ export class ReplicaCore {
     this.#dependencies.onCommitted()
   }
 
-  /** Applies what is committed, some entries at a time. */
+  /** Applies up to `applyCountMax` committed entries. */
   applyMore(): void {
     if (this.#isRestoring || this.#isApplying) return
     this.#isApplying = true
@@ -173,20 +173,20 @@ export class ReplicaCore {
     if (this.machine.appliedIndex < this.#commitIndex) this.#dependencies.onMoreToApply()
   }
 
-  /** Everything that is committed is applied, and nothing is being restored. */
+  /** Whether all committed entries are applied and no snapshot is being restored. */
   get isCurrent(): boolean {
     return !this.#isRestoring && this.machine.appliedIndex >= this.#commitIndex
   }
   get isRestoring(): boolean {
     return this.#isRestoring
   }
-  /** While the machine is being restored, nothing is applied. */
+  /** Pauses or resumes applying entries around a snapshot restore. */
   setRestoring(isRestoring: boolean): void {
     this.#isRestoring = isRestoring
     if (!isRestoring) this.applyMore()
   }
 
-  /** A snapshot of this replica's own making is whole: the log behind it can go. */
+  /** Adopts a completed local snapshot and discards the entries it covers. */
   compact(snapshot: SnapshotMeta): void {
     this.#snapshot = snapshot
     this.log.compact(snapshot.index, this.options.keepWeight)
@@ -194,8 +194,8 @@ export class ReplicaCore {
   }
 
   /**
-   * A snapshot that the leader sent is whole: it replaces the log up to its index, and all of it where the log does not agree
-   * with it (paper, figure 13, 6 and 7).
+   * Installs a snapshot from the leader. It replaces the log up to its index, or the whole log if the two conflict
+   * (paper, figure 13, steps 6 and 7).
    */
   install(snapshot: SnapshotMeta): void {
     this.#snapshot = snapshot
@@ -219,7 +219,7 @@ export class ReplicaCore {
     this.env.send(to, { type: 'acks', acks: [ack] })
   }
 
-  /** Whether it has this very seat: who had its name before it lost its disk, or was removed, was another. */
+  /** Returns whether the configuration has a voter with this replica's peer id and incarnation. */
   isVoterIn({ voters }: GroupConfiguration): boolean {
     return voters.some(({ peer, incarnation }) => peer === this.self && incarnation === this.#incarnation)
   }

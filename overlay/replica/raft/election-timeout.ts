@@ -1,18 +1,18 @@
 import type { ReplicaEnv, ReplicaOptions } from '../model/index.ts'
 
-/** An election comes to nothing: the next one is given half as much time again. */
+/** The factor by which the timeout grows after a failed election. */
 const FAILED_FACTOR = 1.5
-/** A pause that a leader came back from is borne twice as long the next time. */
+/** After a pause in communication, the timeout grows to this multiple of the pause. */
 const PAUSE_FACTOR = 2
-/** In this time half of what was added is forgotten. */
+/** The half-life with which the timeout decays to its configured value. */
 const HALF_LIFE_MS = 60_000
 
 /**
- * How long a replica waits before it believes that there is no leader, or a leader that there are no followers. Raft needs elections to
- * be much slower than messages (paper 5.6), and how fast those are nobody knows: daemons on a machine that has too much to do answer
- * after a second, or stand still for two. Who waits no longer than ever then chooses leaders all the time, none of whom gets to commit
- * anything. So the time grows with every pause and every election in vain, and shrinks when all is well: some length is enough (Dwork,
- * Lynch and Stockmeyer, "Consensus in the Presence of Partial Synchrony", 1988).
+ * An adaptive election timeout, also used for the leader's quorum check. Raft needs the timeout to be much longer than
+ * a round trip (paper 5.6), but an overloaded daemon can take a second to reply or stall for two. With a fixed timeout,
+ * such a group keeps electing leaders that never commit anything. The timeout therefore grows after pauses and failed
+ * elections, until it is long enough, and decays while the group is healthy (Dwork, Lynch and Stockmeyer, "Consensus in
+ * the Presence of Partial Synchrony", 1988).
  */
 export class Patience {
   readonly #env: Pick<ReplicaEnv, 'nowMs'>
@@ -34,12 +34,12 @@ export class Patience {
     return this.#now * this.#options.electionMsMax
   }
 
-  /** Nobody was heard for this long, and then somebody was. */
+  /** Records that communication resumed after a pause of `pauseMs`. */
   bore(pauseMs: number): void {
     this.#grow((PAUSE_FACTOR * pauseMs) / this.#options.electionMsMin)
   }
 
-  /** No leader came of an election, or none that was heard of again. */
+  /** Records an election that did not produce a working leader. */
   failed(): void {
     this.#grow(FAILED_FACTOR * this.#now)
   }

@@ -3,8 +3,8 @@ import type { ReplicaCore } from './core.ts'
 import type { GroupConfiguration, MessageTo } from '../model/index.ts'
 
 /**
- * Asks for votes in one term (paper 5.2, 5.4.1). With `pre` it only asks whether votes would be given, which changes nothing
- * anywhere: a node that was cut off does not come back with a higher term and topple a leader that works (dissertation 9.6).
+ * Collects votes for one term (paper 5.2, 5.4.1). A pre-vote changes no state on any node, so a partitioned node cannot
+ * return with a higher term and depose a working leader (dissertation 9.6).
  */
 export class Election {
   readonly #core: ReplicaCore
@@ -20,7 +20,7 @@ export class Election {
     this.term = isPre ? core.term + 1 : core.term
   }
 
-  /** Our own vote counts; whoever has it on the disk may ask for others. */
+  /** Counts this node's vote and requests the others. In a real election, that vote must already be durable. */
   begin(): void {
     const { log, self, group } = this.#core
     this.#granted.add(self)
@@ -39,7 +39,7 @@ export class Election {
     }
   }
 
-  /** Counts a vote that belongs to this election, and no one's twice. */
+  /** Counts a granted vote if it belongs to this election. Duplicates are ignored. */
   count(from: PeerId, { term, pre, granted, incarnation }: MessageTo<'vote'>): void {
     if (term !== this.term || pre !== this.isPre || !granted) return
     const voter = this.#core.log.configuration.voters.find(({ peer }) => peer === from)
@@ -55,7 +55,7 @@ export function isMajority({ voters }: GroupConfiguration, peers: ReadonlySet<Pe
   return voters.filter(({ peer }) => peers.has(peer)).length > voters.length / 2
 }
 
-/** Whether a log that ends so is at least as new as ours (paper 5.4.1): then its owner may have our vote. */
+/** Returns whether a candidate's log is at least as up to date as this replica's (paper 5.4.1). */
 export function isUpToDate(
   core: ReplicaCore,
   last: { readonly lastIndex: number; readonly lastTerm: number },

@@ -4,14 +4,14 @@ import { isSamePlace, type Ack, type Beat, type Entry, type MessageTo } from '..
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 
 /**
- * What a follower does for one leader in one term (paper 5.3, 7). It tells two things apart: how far its log matches the leader's
- * (`verified`), and how much of that is on its disk (`match`). Only the second is ever counted.
+ * The follower role, for one leader and term (paper 5.3, 7). It reports both how far its log matches the leader's
+ * (`verified`) and how much of that is durable (`match`). Only `match` counts towards a commit.
  */
 export class Following {
   readonly #core: ReplicaCore
   readonly #leader: PeerId
   readonly #receiver: SnapshotReceiver
-  /** What is committed matches every later leader's log (leader completeness, 5.4.3). */
+  /** Starts at the commit index, since committed entries match every later leader's log (paper 5.4.3). */
   #verified: number
   #round = 0
   #matchTold = -1
@@ -27,14 +27,14 @@ export class Following {
     const { prevIndex, prevTerm, entries, commit, round } = message
     this.#round = Math.max(this.#round, round)
     if (entries.length > 0 && this.#core.saving.isFull) return
-    if (!areConsecutive(prevIndex, entries)) return this.#refuse('sent entries that do not follow each other')
+    if (!areConsecutive(prevIndex, entries)) return this.#refuse('sent non-consecutive entries')
     if (!this.#matches(prevIndex, prevTerm)) return this.#sendMismatch(message)
     if (this.#take(entries) === 'refused')
-      return this.#refuse('would cut what it had sent before, or what is committed')
+      return this.#refuse('tried to overwrite committed or previously matched entries')
     this.#verified = Math.max(this.#verified, prevIndex + entries.length)
     const committed = Math.min(commit, this.#verified)
     if (committed - this.#core.commitIndex >= this.#core.options.gatheredCount) this.#core.commit(committed)
-    // What was written now is acknowledged when it is on the disk.
+    // New entries are acknowledged later, by `onSaved`.
     if (this.#match === this.#verified) this.#sendAck()
   }
 
@@ -54,12 +54,12 @@ export class Following {
       })
   }
 
-  /** More is on the disk. */
+  /** Acknowledges entries that have become durable. */
   onSaved(): void {
     if (this.#match > this.#matchTold) this.#sendAck()
   }
 
-  /** A snapshot was installed, or more is committed. */
+  /** Catches up with the commit index after a commit or a snapshot install. */
   onCommitted(): void {
     this.#verified = Math.max(this.#verified, this.#core.commitIndex)
   }
@@ -73,20 +73,20 @@ export class Following {
     return { group, term, round: this.#round, verified: this.#verified, match: this.#match, incarnation }
   }
 
-  /** Not before the term is on the disk: an answer says that we are in it. */
+  /** Sends an ack, but only if the term that it reports is durable. */
   #sendAck(): void {
     if (!this.#core.saving.isHardStateDurable) return
     this.#matchTold = this.#match
     this.#core.sendAck(this.#leader, this.#ack)
   }
 
-  /** Whether our log has the entry before those that were sent. What is before our base is committed, so it does. */
+  /** Performs the AppendEntries consistency check. Compacted entries are committed, so they always match. */
   #matches(index: number, term: number): boolean {
     const { log } = this.#core
     return index < log.baseIndex || log.termAt(index) === term
   }
 
-  /** Takes the entries that are new, after cutting what contradicts them. */
+  /** Appends the new entries, truncating any conflicting ones first. */
   #take(entries: readonly Entry[]): 'taken' | 'refused' {
     const { log } = this.#core
     const start = entries.findIndex((entry) => {

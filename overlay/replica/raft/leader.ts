@@ -8,12 +8,12 @@ import { Proposals, type Settle } from './proposals.ts'
 import { READ_COUNT_MAX, ReadQueue } from './reads.ts'
 import { Replication } from './replication.ts'
 
-/** What became of something that a leader was asked to do: not taken at all, or on its way. */
+/** Whether the leader accepted a request for processing, and if not, why. */
 export type Taken = 'taken' | 'busy' | 'not-leader'
 
 /**
- * What a leader does for the term that it leads, and what it has in memory for it (paper 5.3, 5.4.2). It ends with the term, and all
- * that waits for it is told so; what had entered the log may still be committed by the next leader.
+ * The leader role and its volatile state for one term (paper 5.3, 5.4.2). When it ends, all pending requests are
+ * notified. The next leader may still commit those that reached the log.
  */
 export class Leadership {
   readonly #core: ReplicaCore
@@ -25,13 +25,13 @@ export class Leadership {
   readonly #appends: AppendMessages
   readonly #beganMs: number
   readonly #beganAtMs: number
-  /** Reads that came before this leader knew what is committed. */
+  /** Reads that arrived before the first entry of this term was committed. */
   #early: (() => void)[] = []
   #round = 0
   #handover: { readonly to: PeerId; readonly untilMs: number; readonly settle: (isDone: boolean) => void } | undefined
   #isOver = false
 
-  /** `advanceAfter` has `advance` called after some milliseconds. */
+  /** `advanceAfter` schedules a call to `advance`. */
   constructor(core: ReplicaCore, advanceAfter: (delayMs: number) => void) {
     this.#advanceAfter = advanceAfter
     this.#core = core
@@ -41,13 +41,13 @@ export class Leadership {
     this.#changes = new MemberChanges(core, (peer) => this.#followers.get(peer)?.progress)
   }
 
-  /** The first entry of the term commits whatever stands before it (5.4.2, dissertation 6.4). */
+  /** Appends the term's no-op entry, which commits all earlier entries (paper 5.4.2, dissertation 6.4). */
   begin(): void {
     this.#keepFollowers()
     this.#append({ type: 'begin' })
   }
 
-  /** Sends what the log has now: one message to each follower, for all that came in one turn. */
+  /** Sends each follower its pending entries as a batch. */
   advance(): void {
     for (const follower of this.#followers.values()) follower.advance()
   }
@@ -67,12 +67,12 @@ export class Leadership {
   get isOver(): boolean {
     return this.#isOver
   }
-  /** Somebody is being sent a snapshot. */
+  /** Whether a snapshot is being sent to any follower. */
   get isTransferring(): boolean {
     return [...this.#followers.values()].some((follower) => follower.isTransferring)
   }
 
-  /** Puts a command, or a session's beginning, into the log; `settle` is told what came of it. */
+  /** Appends a command or a new session to the log. `settle` receives the outcome. */
   propose(content: EntryContent & { readonly type: 'command' | 'open' }, settle: Settle): Taken {
     if (content.type === 'command' && this.#proposals.join(content, settle)) return 'taken'
     if (this.#handover) return 'not-leader'
@@ -82,7 +82,10 @@ export class Leadership {
     return 'taken'
   }
 
-  /** Runs `read` once this replica's state has all that was committed when this was called; ask `isOver` then. */
+  /**
+   * Runs `read` once everything committed before this call is applied. It also runs if leadership is lost, so it must
+   * check `isOver`.
+   */
   whenCurrent(read: () => void): Taken {
     if (this.#reads.isFull || this.#early.length >= READ_COUNT_MAX) return 'busy'
     if (!this.#changes.knowsCommitted()) this.#early.push(read)
@@ -99,8 +102,8 @@ export class Leadership {
   }
 
   /**
-   * Leadership goes to another (dissertation 3.10): nothing new is taken until it has the whole log, then it is told to ask for votes.
-   * Where that takes longer than an election, this leader goes on.
+   * Transfers leadership (dissertation 3.10). Refuses proposals until the transferee has the whole log, then sends it
+   * TimeoutNow. The transfer is aborted after one election timeout.
    */
   handOver(to: PeerId, settle: (isDone: boolean) => void): Taken {
     if (this.#handover) return 'busy'
@@ -111,7 +114,7 @@ export class Leadership {
     return 'taken'
   }
 
-  /** The voter whose log is the furthest. */
+  /** The best target for a leadership transfer: the voter with the highest match index. */
   get heir(): PeerId | undefined {
     let heir: PeerId | undefined
     let match = -1
@@ -124,8 +127,8 @@ export class Leadership {
   }
 
   /**
-   * A heartbeat is due: adds what goes to each follower. False where no majority was heard for an election's time (6.2), or our own disk
-   * does not keep up: then another should lead.
+   * Passes each follower's heartbeat to `add`. Returns false if the leader must step down, because no quorum has
+   * responded for an election timeout (dissertation 6.2) or its disk cannot keep up.
    */
   beat(add: (to: PeerId, beat: Beat) => void): boolean {
     const { env, saving, patience } = this.#core
@@ -169,7 +172,7 @@ export class Leadership {
     follower?.advance()
   }
 
-  /** Our own disk took more: it counts like a follower's. */
+  /** Counts the leader's newly durable entries towards the quorum. */
   onSaved(): void {
     if (this.#core.isAlone) this.advance()
     this.#advanceCommit()
@@ -179,7 +182,7 @@ export class Leadership {
     this.#proposals.settle(index, outcome)
   }
 
-  /** More is committed, and applied as far as it could be at once. */
+  /** Resumes the reads and membership changes that were waiting for a commit. */
   onCommitted(): void {
     if (this.#changes.knowsCommitted()) for (const read of this.#early.splice(0)) this.#confirm(read)
     this.#changes.settle()
@@ -187,7 +190,7 @@ export class Leadership {
     this.#runReads()
   }
 
-  /** Entries that were left to apply have been applied. */
+  /** Resumes the reads that were waiting for entries to be applied. */
   onCurrent(): void {
     this.#runReads()
   }
@@ -204,7 +207,7 @@ export class Leadership {
     if (entry.type === 'members') this.#keepFollowers()
   }
 
-  /** One for everybody in the newest configuration, which counts from when it is in the log. */
+  /** Matches the set of followers to the newest configuration, which takes effect as soon as it is in the log. */
   #keepFollowers(): void {
     const peers = peersOf(this.#core.log.configuration).filter((peer) => peer !== this.#core.self)
     for (const [peer, follower] of this.#followers)
@@ -229,7 +232,7 @@ export class Leadership {
     return follower
   }
 
-  /** Commits what a majority has on its disks (5.3), once an entry of this term is among it. */
+  /** Commits the highest index that is durable on a majority, if its entry is from this term (paper 5.3). */
   #advanceCommit(): void {
     const index = this.#agreedUpon(
       ({ match }) => match,
@@ -240,20 +243,23 @@ export class Leadership {
     this.#core.commit(index)
   }
 
-  /** Entries of earlier terms are not committed by counting, but by one of this term behind them (5.4.2, figure 8). */
+  /**
+   * Returns whether an entry can be committed by counting replicas, which is safe only in its own term (paper 5.4.2,
+   * figure 8).
+   */
   mayCommit(index: number): boolean {
     return this.#core.log.termAt(index) === this.#core.term
   }
 
   #confirm(read: () => void): void {
     const confirmed = this.#confirmedRound
-    // While a call is out, what comes waits for the next one, all together.
+    // Reads that arrive while a round is in flight share the next round.
     this.#reads.add({ round: this.#round + 1, index: this.#core.commitIndex, run: read })
     if (confirmed === this.#round) this.#call()
     this.#runReads()
   }
 
-  /** Calls all followers at once, to hear whether they are still with us. */
+  /** Starts a heartbeat round immediately to confirm leadership. */
   #call(): void {
     this.#round++
     for (const { peer } of this.#followers.values()) this.#core.env.send(peer, { type: 'beats', beats: [this.#beat] })
@@ -265,7 +271,7 @@ export class Leadership {
     if (!this.#core.isRestoring) this.#reads.run(this.#confirmedRound, this.#core.machine.appliedIndex)
   }
 
-  /** The newest call that a majority has answered. */
+  /** The newest heartbeat round acknowledged by a majority. */
   get #confirmedRound(): number {
     return this.#agreedUpon(
       ({ round }) => round,
@@ -287,13 +293,13 @@ export class Leadership {
       this.#core.send(to, { type: 'take-over', group, term })
   }
 
-  /** The greatest number that a majority of voters has reached; a voter that is somebody else by now has reached none. */
+  /** Returns the highest value reached by a majority of voters. A voter whose incarnation changed counts as 0. */
   #agreedUpon(of: (progress: Progress) => number, own: () => number): number {
     const numbers = this.#core.log.configuration.voters.map((voter) => this.#valueOf(voter, of, own) ?? 0)
     return median(numbers)
   }
 
-  /** When a majority had said something last. Who has not said yet who it is has as long for that as all others. */
+  /** When a majority was last heard from. A voter that has not replied yet gets the usual timeout to do so. */
   get #heardMs(): number {
     const { env, log, self, incarnation: own } = this.#core
     const heard = log.configuration.voters.map(({ peer, incarnation }) => {
@@ -316,9 +322,9 @@ export class Leadership {
   }
 }
 
-/** What a majority has reached. */
+/** Returns the highest value that a majority of `numbers` reaches. */
 function median(numbers: readonly number[]): number {
-  // Of so few, at each acknowledgement: to count is quicker than to sort.
+  // This runs on every ack, and for so few values counting is faster than sorting.
   let reached = 0
   for (const number of numbers) {
     let count = 0

@@ -8,8 +8,8 @@ interface Placed {
 const NOBODY: GroupConfiguration = { voters: [], learners: [] }
 
 /**
- * A replica's log in memory: the entries after a base, which is where a snapshot let it be cut. It also knows the group's
- * configuration, which is the newest in the log, committed or not (dissertation 4.1), and goes with the entry that brought it.
+ * The in-memory log, from the last compaction point (the base) onwards. It also tracks the configuration: the newest
+ * one in the log applies, committed or not (dissertation 4.1), and is reverted if its entry is truncated.
  */
 export class ReplicaLog {
   #baseIndex = 0
@@ -17,7 +17,7 @@ export class ReplicaLog {
   #entries: Entry[] = []
   #weights: number[] = []
   #weight = 0
-  /** In the order of the log; the first is what held at the base. */
+  /** The configurations in log order, starting with the one in effect at the base. */
   #configurations: Placed[] = [{ index: 0, configuration: NOBODY }]
 
   constructor(snapshot?: SnapshotMeta, entries: readonly Entry[] = []) {
@@ -25,7 +25,7 @@ export class ReplicaLog {
     this.append(entries.filter(({ index }) => index > this.#baseIndex))
   }
 
-  /** Entries up to here are gone; the place itself is still known by its term. */
+  /** The index of the last compacted entry. Only its term is still known. */
   get baseIndex(): number {
     return this.#baseIndex
   }
@@ -38,12 +38,12 @@ export class ReplicaLog {
     return this.#entries.at(-1)?.term ?? this.#baseTerm
   }
 
-  /** What all entries weigh that are kept. */
+  /** The total weight of the entries in memory. */
   get weight(): number {
     return this.#weight
   }
 
-  /** The newest configuration, and the entry that brought it. */
+  /** The newest configuration, committed or not. */
   get configuration(): GroupConfiguration {
     return this.#configurations.at(-1)!.configuration
   }
@@ -51,18 +51,18 @@ export class ReplicaLog {
     return this.#configurations.at(-1)!.index
   }
 
-  /** The configuration that held when `index` was the last entry, which is not before the base. */
+  /** Returns the configuration in effect at `index`, which must not precede the base. */
   configurationAt(index: number): Placed {
     return this.#configurations.findLast((placed) => placed.index <= index) ?? this.#configurations[0]!
   }
 
-  /** That one, and those that came after it. */
+  /** Returns the configuration in effect at `index` and all later ones. */
   configurationsSince(index: number): GroupConfiguration[] {
     const first = this.configurationAt(index).index
     return this.#configurations.filter((placed) => placed.index >= first).map(({ configuration }) => configuration)
   }
 
-  /** Everybody that any configuration in the log names. */
+  /** Returns whether any configuration in the log includes the peer. */
   knows(peer: string): boolean {
     return this.#configurations.some(({ configuration }) => peersOf(configuration).includes(peer))
   }
@@ -71,12 +71,12 @@ export class ReplicaLog {
     return this.#entries[index - this.#baseIndex - 1]
   }
 
-  /** The term of the entry at `index`; undefined where that is before the base or after the end. */
+  /** Returns the term at `index`, or undefined if that is before the base or past the end. */
   termAt(index: number): number | undefined {
     return index === this.#baseIndex ? this.#baseTerm : this.at(index)?.term
   }
 
-  /** Consecutive entries, the first of which follows the last. */
+  /** Appends consecutive entries, which must start at `lastIndex + 1`. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const weight = weigh(entry, Infinity)
@@ -96,7 +96,7 @@ export class ReplicaLog {
     while (this.configurationIndex >= index && this.#configurations.length > 1) this.#configurations.pop()
   }
 
-  /** Entries from `from` on: at least one where there is one, and more within the bounds. */
+  /** Returns entries starting at `from`, within the limits. The first entry is exempt from the weight limit. */
   slice(from: number, { weightMax, countMax }: { readonly weightMax: number; readonly countMax: number }): Entry[] {
     const start = from - this.#baseIndex - 1
     let end = start
@@ -109,19 +109,19 @@ export class ReplicaLog {
     return this.#entries.slice(start, end)
   }
 
-  /** What the entry at `index` weighs, which is one that is kept. */
+  /** Returns the weight of an entry, which must still be in memory. */
   weightAt(index: number): number {
     return this.#weights[index - this.#baseIndex - 1]!
   }
 
-  /** What the entries after `index` weigh. */
+  /** Returns the total weight of the entries after `index`. */
   weightAfter(index: number): number {
     let weight = 0
     for (let at = this.#entries.length - 1; at >= index - this.#baseIndex; at--) weight += this.#weights[at]!
     return weight
   }
 
-  /** Cuts the log behind a snapshot of `index`, but for the newest entries before it, as far as these weigh `keepWeight`. */
+  /** Discards entries up to `index`, except for the newest of them up to a total of `keepWeight`. */
   compact(index: number, keepWeight: number): void {
     let through = index
     let kept = 0
@@ -140,7 +140,7 @@ export class ReplicaLog {
     this.#configurations = [standing, ...this.#configurations.filter((placed) => placed.index > through)]
   }
 
-  /** Begins behind a snapshot, with no entries. */
+  /** Replaces the log with an empty one that starts after the snapshot. */
   reset({ index, term, configuration }: SnapshotMeta): void {
     this.#baseIndex = index
     this.#baseTerm = term
@@ -151,8 +151,8 @@ export class ReplicaLog {
   }
 
   /**
-   * The last place at or before `index` whose term is at most `term`: where two logs may still match, since terms only grow along
-   * a log. Undefined where that is before the base.
+   * Returns the last index at or before `index` whose term is at most `term`, or undefined if it precedes the base.
+   * Terms never decrease along a log, so this is the last point at which two logs can match.
    */
   lastAtMost(index: number, term: number): number | undefined {
     let at = Math.min(index, this.lastIndex)

@@ -9,27 +9,29 @@ export interface MemberChange {
   readonly votersCountMin?: number
 }
 
-/** Committed; refused where the group has no room or would be too small; abandoned where this replica leads no longer. */
+/**
+ * The outcome of a change: `refused` if the group is full or would be too small, `abandoned` if leadership was lost.
+ */
 export type ChangeEnd = 'done' | 'refused' | 'abandoned'
 
 interface Waiting extends MemberChange {
   readonly settle: (end: ChangeEnd) => void
 }
 
-/** Changes that wait for those before them; more are refused. */
+/** The limit on queued membership changes. Further ones get `busy`. */
 export const CHANGE_COUNT_MAX = 16
 
 /**
- * Changes who is in the group, one member at a time (dissertation 4.1), so that majorities before and after a change overlap. The
- * next change waits until the one before is committed, and the first until an entry of the leader's own term is: without that, two
- * leaders' changes may overlap (Ongaro's correction of 2015 on raft-dev).
+ * Changes the membership one server at a time, so that the old and new majorities overlap (dissertation 4.1). Each
+ * change waits for the previous one to commit. The first waits for an entry of the leader's own term, or changes by two
+ * leaders could conflict (Ongaro's 2015 correction on raft-dev).
  *
- * A leader that is the only voter takes all who join in at once: a second voter that is slow, or dies at that moment, would stop it, and a
- * third one could not come in to help. That is safe since it alone is every majority before the change, as long as it does not forget
- * the change itself: others hear of it when it is on its disk (`shownIndex`).
+ * A sole voter promotes all learners at once. Otherwise a slow or failed second voter would block the group before a
+ * third could be added. This is safe because the leader alone forms every earlier majority, provided that it cannot
+ * lose the change in a crash. It therefore sends only durable entries (`sendableIndex`).
  *
- * Who joins is a learner first (4.2.1): it is sent the log and counts for nothing, until it has caught up. A voter that came back without
- * what it had is made a learner, and so somebody new.
+ * A new member is a non-voting learner until it has caught up (4.2.1). A voter that lost its disk is demoted to a
+ * learner and rejoins with its new incarnation.
  */
 export class MemberChanges {
   readonly #core: ReplicaCore
@@ -49,14 +51,14 @@ export class MemberChanges {
     this.#waiting.push({ ...change, settle })
   }
 
-  /** The configuration to go to now; undefined where there is nothing to do. */
+  /** Returns the next configuration to append, or undefined if there is none yet. */
   next(): GroupConfiguration | undefined {
     if (!this.mayChange()) return undefined
     const { configuration } = this.#core.log
     return this.#withoutTheForgetful(configuration) ?? this.#asRequested(configuration) ?? this.#promoted(configuration)
   }
 
-  /** Only one change at a time, and none before this leader knows what is committed. */
+  /** Returns whether no change is in progress and an entry of this term has been committed. */
   mayChange(): boolean {
     return !this.isUnderWay() && this.knowsCommitted()
   }
@@ -65,13 +67,13 @@ export class MemberChanges {
     return this.#core.log.configurationIndex > this.#core.commitIndex
   }
 
-  /** An entry of this leader's term is committed, and so all before it. */
+  /** Returns whether an entry of this term, and hence every earlier entry, is committed. */
   knowsCommitted(): boolean {
     const { log, commitIndex, term } = this.#core
     return log.termAt(commitIndex) === term
   }
 
-  /** Tells those whose change is committed. */
+  /** Completes the requests that the committed configuration satisfies. */
   settle(): void {
     const { log, commitIndex } = this.#core
     const { configuration } = log.configurationAt(commitIndex)
@@ -105,7 +107,7 @@ export class MemberChanges {
           return { voters, learners: [...learners, peer] }
         this.#refuse(change)
       } else if (action === 'remove' && isMember) {
-        // The last voter would take the group with it.
+        // Never go below the minimum: removing the last voter would destroy the group.
         if (voters.length > votersCountMin || !isVoter(configuration, peer)) return without(configuration, peer)
         this.#refuse(change)
       }
@@ -130,14 +132,14 @@ export class MemberChanges {
     }
   }
 
-  /** Who has not been heard for so long that any leader would be missed is not waited for. */
+  /** Returns whether a learner is worth waiting for: it responded within the longest possible election timeout. */
   #isAwaited(peer: PeerId): boolean {
     const { env, options } = this.#core
     const heardMs = this.#progressOf(peer)?.heardMs ?? -Infinity
     return env.nowMs - heardMs < options.patienceMax * options.electionMsMax
   }
 
-  /** In rounds: once it takes no longer than the shortest election to get what came in during the round before, it keeps up. */
+  /** Tracks catch-up in rounds. A learner has caught up when a round takes less than the minimum election timeout. */
   #hasCaughtUp(progress: Progress): boolean {
     const { log, env, patience } = this.#core
     const { catchUp } = progress

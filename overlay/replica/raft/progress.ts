@@ -1,44 +1,46 @@
 import type { SnapshotMeta } from '../model/index.ts'
 
-/** A message with entries that is under way. */
+/** An append in flight. */
 interface UnderWay {
   readonly lastIndex: number
   readonly sentMs: number
 }
 
-/** How far a follower is with a snapshot: chunks are sent a few ahead of what it has on its disk. */
+/** The progress of a snapshot transfer. Chunks are sent in a sliding window. */
 export interface Transfer {
   readonly snapshot: SnapshotMeta
-  /** All chunks before this one are on the follower's disk, by the best that it has said. */
+  /** The highest number of durable chunks that the follower has reported. */
   acknowledged: number
-  /** And by the last: less where it had to make room on its disk for another snapshot in between. */
+  /** The number in the latest report. It is lower if the follower has staged another snapshot in between. */
   told: number
-  /** The next one to be sent. */
+  /** The next chunk to send. */
   next: number
-  /** When the follower last got further, or was sent all again. */
+  /** The time of the last progress or retransmission. */
   movedMs: number
-  /** Chunks that are being read from our disk. */
+  /** The number of chunks being read from the leader's disk. */
   reading: number
 }
 
-/** What a leader knows of one follower (paper, figure 2: nextIndex and matchIndex; the window is the dissertation's 10.2.1). */
+/**
+ * The leader's view of a follower: nextIndex and matchIndex (paper, figure 2) and the pipeline (dissertation 10.2.1).
+ */
 export class Progress {
-  /** Its log matches ours up to here and is on its disk. */
+  /** The last index known to match and to be durable on the follower. */
   match = 0
-  /** Its log matches ours up to here, as far as it has said. */
+  /** The last index known to match, durable or not. */
   verified = 0
   /** The next entry to send. */
   next: number
-  /** Until it has said where our logs match, one message at a time goes out. */
+  /** Whether the match point is unknown. While probing, only one append is in flight. */
   isProbing = true
-  /** The newest of our calls that it answered. */
+  /** The newest heartbeat round that the follower acknowledged. */
   round = 0
-  /** When it last said anything, by our clock. */
+  /** The local time of the follower's last message. */
   heardMs: number
-  /** Who it is: undefined until it has said so. */
+  /** The follower's incarnation, or undefined before its first reply. */
   incarnation: number | undefined
   transfer: Transfer | undefined
-  /** Catching up goes in rounds (dissertation 4.2.1): the end of the log as this one began, and when. */
+  /** The target index and start time of the current catch-up round (dissertation 4.2.1). */
   catchUp: { readonly index: number; readonly beganMs: number } | undefined
   #underWay: UnderWay[] = []
 
@@ -51,16 +53,16 @@ export class Progress {
     return this.#underWay.length
   }
 
-  /** Entries up to `lastIndex` went out. */
+  /** Records that entries up to `lastIndex` were sent. */
   sent(lastIndex: number, nowMs: number): void {
     this.#underWay.push({ lastIndex, sentMs: nowMs })
     this.next = lastIndex + 1
   }
 
-  /** It says how far its log matches, and how far that is on its disk, answering our call `round`. */
+  /** Applies an ack from the follower. */
   acknowledge(ack: { readonly verified: number; readonly match: number; readonly round: number }): void {
     this.match = Math.max(this.match, ack.match)
-    // Restarted, it has forgotten what it had not written; that went out once, and goes out again.
+    // A restarted follower has lost the entries that were not yet durable, so send them again.
     const hasForgotten = ack.round > this.round && ack.verified < this.verified
     this.round = Math.max(this.round, ack.round)
     if (hasForgotten) {
@@ -74,20 +76,20 @@ export class Progress {
     if (this.verified >= this.next || (this.#underWay.length === 0 && !this.isProbing)) this.next = this.verified + 1
   }
 
-  /** Whether what is under way should have been answered long ago. */
+  /** Returns whether the oldest append in flight has timed out. */
   isLost(nowMs: number, patienceMs: number): boolean {
     const oldest = this.#underWay[0]
     return oldest !== undefined && nowMs - oldest.sentMs >= patienceMs
   }
 
-  /** Looks for where our logs match, from `next` on. */
+  /** Returns to probing for the match point, starting at `next`. */
   probe(next: number): void {
     this.next = next
     this.isProbing = true
     this.#underWay = []
   }
 
-  /** It begins again with nothing: all that it had promised was another's promise. */
+  /** Discards all progress because the follower has a new incarnation and an empty disk. */
   forget(incarnation: number, next: number): void {
     this.incarnation = incarnation
     this.match = 0

@@ -1,10 +1,10 @@
 import type { CommandContent, Entry } from '../model/index.ts'
 import type { Outcome } from '../state/index.ts'
 
-/** Commands that wait to be applied; more are refused. */
+/** The limit on proposals waiting to be applied. Further ones get `busy`. */
 export const PROPOSAL_COUNT_MAX = 4_096
 
-/** What is told to who sent a command: its outcome, or that this replica stopped leading before it knew. */
+/** Receives a command's outcome, or undefined if leadership was lost first. */
 export type Settle = (outcome: Outcome | undefined) => void
 
 interface Proposal {
@@ -13,7 +13,7 @@ interface Proposal {
   readonly settles: Settle[]
 }
 
-/** A leader's entries that somebody waits for. */
+/** The log entries for which clients are waiting at the leader. */
 export class Proposals {
   readonly #byIndex = new Map<number, Proposal>()
   readonly #indexByKey = new Map<string, number>()
@@ -26,7 +26,7 @@ export class Proposals {
     return this.#byIndex.size >= PROPOSAL_COUNT_MAX
   }
 
-  /** The same command was sent before and is in the log: both wait for one entry. */
+  /** Attaches a retried command to its pending entry. Returns false if there is none. */
   join(content: CommandContent, settle: Settle): boolean {
     const index = this.#indexByKey.get(keyOf(content))
     if (index === undefined) return false
@@ -41,7 +41,7 @@ export class Proposals {
     this.#weight += weight
   }
 
-  /** The entry was applied. */
+  /** Reports an entry's outcome to the waiting clients. */
   settle(index: number, outcome: Outcome | undefined): void {
     const proposal = this.#byIndex.get(index)
     if (proposal === undefined) return
@@ -51,7 +51,7 @@ export class Proposals {
     for (const settle of proposal.settles) settle(outcome)
   }
 
-  /** Nobody leads here any more: what comes of the rest is for the next leader to tell. */
+  /** Releases all waiting clients after leadership is lost. They learn the outcome from the next leader. */
   abandon(): void {
     for (const index of [...this.#byIndex.keys()]) this.settle(index, undefined)
   }

@@ -1,20 +1,20 @@
-/** Reads that wait for a leader to be confirmed; more are refused. */
+/** The limit on reads waiting for leadership to be confirmed. Further ones get `busy`. */
 export const READ_COUNT_MAX = 4_096
 
 interface WaitingRead {
-  /** The call that has to be answered by a majority. */
+  /** The heartbeat round that a majority must acknowledge. */
   readonly round: number
-  /** What was committed when the read came. */
+  /** The commit index when the read arrived. */
   readonly index: number
   readonly run: () => void
 }
 
 /**
- * Linearizable reads without a log entry (dissertation 6.4): the leader notes what is committed, makes sure with a call that began
- * after the read came that it still leads, waits until that much is applied, and answers from its state.
+ * Linearizable reads without a log entry (ReadIndex, dissertation 6.4). The leader records its commit index, confirms
+ * its leadership with a heartbeat round started after the read arrived, and answers once that index is applied.
  */
 export class ReadQueue {
-  /** In the order of arrival, so of round and index. */
+  /** In arrival order, and therefore sorted by round and index. */
   readonly #waiting: WaitingRead[] = []
 
   get isEmpty(): boolean {
@@ -25,7 +25,7 @@ export class ReadQueue {
     return this.#waiting.length >= READ_COUNT_MAX
   }
 
-  /** The newest call that somebody waits for; 0 where nobody waits. */
+  /** The newest round that a read is waiting for, or 0 if the queue is empty. */
   get roundWanted(): number {
     return this.#waiting.at(-1)?.round ?? 0
   }
@@ -34,7 +34,7 @@ export class ReadQueue {
     this.#waiting.push(read)
   }
 
-  /** Runs those whose call was answered by a majority and whose index is applied. */
+  /** Runs the reads whose round is confirmed and whose index is applied. */
   run(confirmedRound: number, appliedIndex: number): void {
     while (this.isReady(this.#waiting[0], confirmedRound, appliedIndex)) this.#waiting.shift()!.run()
   }

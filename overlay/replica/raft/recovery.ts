@@ -2,10 +2,10 @@ import { asRoostError, RoostError } from '../../error/index.ts'
 import type { ReplicaCore } from './core.ts'
 import type { DefinedValue, SnapshotMeta } from '../model/index.ts'
 
-/** Chunks that are read before it is their turn: a disk that takes long for each is not waited for each time. */
+/** The number of chunks read ahead, to hide disk latency. */
 const READ_AHEAD_COUNT = 8
 
-/** Brings the state machine to a snapshot on this replica's disk, a few chunks at a time. A newer one takes its place. */
+/** Loads a snapshot from disk into the state machine, a few chunks at a time. A new restore cancels the current one. */
 export class Restoring {
   readonly #core: ReplicaCore
   readonly #onDamaged: (error: RoostError) => void
@@ -47,11 +47,11 @@ export class Restoring {
       this.#current = undefined
       this.#core.setRestoring(false)
     }
-    // A snapshot that was received just now is the disk's when all that was written is.
+    // A snapshot that has just been received is readable only after the pending writes finish.
     this.#core.saving.whenSaved(() => ask())
   }
 
-  /** What is still being read is not wanted any more. */
+  /** Cancels the restore and ignores any reads in flight. */
   cancel(): void {
     this.#current = undefined
   }

@@ -28,11 +28,11 @@ export interface ReplicaDependencies {
   readonly storage: ReplicaStorage
   readonly service: AnyService
   readonly stored: StoredReplica
-  /** Tells this replica's timers from those of one that was closed. */
+  /** Distinguishes this replica's timers from those of a closed replica of the same group. */
   readonly life: number
-  /** Its disk failed: it has to end. */
+  /** Called when storage fails. The replica must then be closed. */
   readonly onFailed: (error: RoostError) => void
-  /** It leads, and wants to be told when it is time for heartbeats. */
+  /** Called when the replica becomes leader, to start the heartbeat timer. */
   readonly onLeading: () => void
 }
 
@@ -47,11 +47,11 @@ export interface ReplicaStatus {
 }
 
 /**
- * One replica of one group: Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014, "the paper"
- * here; Ongaro, "Consensus: Bridging Theory and Practice", 2014, "the dissertation"). Here the roles meet: a replica follows, stands for
- * election, or leads, and each role is an object that lives as long as it is played.
+ * One Raft replica. Comments in this folder cite "the paper" (Ongaro and Ousterhout, "In Search of an Understandable
+ * Consensus Algorithm", 2014) and "the dissertation" (Ongaro, "Consensus: Bridging Theory and Practice", 2014).
  *
- * Timers only decide when somebody tries something. Whether it may is decided by terms, logs and majorities.
+ * This class handles the transitions between follower, candidate and leader. Each role is an object that exists only
+ * while the replica has that role. Timers affect only liveness; safety depends on terms, logs and majorities.
  */
 export class Replica {
   readonly core: ReplicaCore
@@ -63,11 +63,11 @@ export class Replica {
   #leadership: Leadership | undefined
   #following: Following | undefined
   #election: Election | undefined
-  /** When a follower stops waiting for its leader; the timer may ring before, and is then set anew. */
+  /** The election deadline. If the timer fires earlier, it is rescheduled. */
   #electionDueMs = 0
   #isTimerSet = false
   #heardMs = -Infinity
-  /** Who said anything since the last election's time was over. */
+  /** The peers heard from since the last election timeout. */
   readonly #heard = new Set<PeerId>()
   #isRemoved = false
   #committedConfigurationIndex: number
@@ -120,7 +120,7 @@ export class Replica {
     }
   }
 
-  /** Whether the log names this peer: who it does not name has no part in the group, as far as this replica knows. */
+  /** Returns whether any configuration in the log includes the peer. */
   knows(peer: PeerId): boolean {
     return this.core.log.knows(peer)
   }
@@ -128,12 +128,12 @@ export class Replica {
   begin(): void {
     if (this.core.snapshot) this.#restoring.begin(this.core.snapshot)
     this.#waitForLeader()
-    // Who is alone has nobody to wait for.
+    // A sole voter does not need to wait for an election timeout.
     const { voters } = this.core.log.configuration
     if (voters.length === 1 && this.core.isVoter) this.#stand({ isPre: false, isHanded: false })
   }
 
-  /** Nothing more is heard of it. */
+  /** Stops the replica and ignores any pending I/O. */
   end(): void {
     this.core.saving.close()
     this.#restoring.cancel()
@@ -167,7 +167,7 @@ export class Replica {
     }
   }
 
-  /** A heartbeat, and what to answer. */
+  /** Handles a heartbeat and returns the ack to send, if any. */
   receiveBeat(from: PeerId, beat: Beat): Ack | undefined {
     return this.#follow(from, beat.term)?.receiveBeat(beat)
   }
@@ -178,7 +178,7 @@ export class Replica {
 
   wake(timer: ReplicaTimer): void {
     if (timer.type === 'send') {
-      // Followers first (dissertation 10.2.1): the way to their disks and back is the longer one.
+      // Send before writing locally (dissertation 10.2.1), because the round trip to the followers' disks is slower.
       this.#leadership?.advance()
       this.core.env.wakeAfter(0, { ...timer, type: 'flush' })
     } else if (timer.type === 'flush') {
@@ -198,12 +198,12 @@ export class Replica {
     }
   }
 
-  /** It is time for heartbeats. */
+  /** If this replica is the leader, collects its heartbeats, or steps down if it can no longer lead. */
   beat(add: (to: PeerId, beat: Beat) => void): void {
     if (this.#leadership && !this.#leadership.beat(add)) this.#stepDown()
   }
 
-  /** The leader of this term speaks to us; undefined where it is none. */
+  /** Accepts `from` as the leader of `term`. Returns undefined if the term is stale or has another leader. */
   #follow(from: PeerId, term: number): Following | undefined {
     const { core } = this
     if (term < core.term) {
@@ -227,13 +227,13 @@ export class Replica {
     return this.#following
   }
 
-  /** Whoever leads in an older term learns that there is a newer one. */
+  /** Sends the current term to a stale leader. */
   #tellTerm(to: PeerId): void {
     const { group, term, incarnation, saving } = this.core
     if (saving.isHardStateDurable) this.core.sendAck(to, { group, term, round: 0, verified: 0, match: 0, incarnation })
   }
 
-  /** An answer is of this term; one of a newer term ends ours. */
+  /** Returns whether a reply belongs to the current term, after stepping down if its term is newer. */
   #isCurrent(term: number): boolean {
     if (term > this.core.term) this.#enter(term)
     return term === this.core.term
@@ -245,7 +245,7 @@ export class Replica {
     this.#waitForLeader()
   }
 
-  /** A leader or candidate is a follower of nobody again, in the same term. */
+  /** Becomes a follower with no known leader, in the same term. */
   #stepDown(): void {
     this.#leave()
     this.core.leader = undefined
@@ -264,9 +264,9 @@ export class Replica {
   }
 
   /**
-   * Votes once a term, for a log that is at least as new (5.2, 5.4.1), and tells so when the vote is on the disk. While a leader is heard it
-   * does not listen to others (dissertation 4.2.3), unless that leader sent them. A question to who we were before we lost a disk
-   * is not for us.
+   * Handles RequestVote and PreVote. Grants one vote per term, to a candidate with an up-to-date log (paper 5.2,
+   * 5.4.1), and replies once the vote is durable. Refuses candidates while a leader is active (dissertation 4.2.3),
+   * except in a leadership transfer. Ignores requests addressed to an earlier incarnation.
    */
   #answerVote(from: PeerId, message: MessageTo<'ask-vote'>): void {
     const { core } = this
@@ -310,7 +310,7 @@ export class Replica {
     this.#maybeWin(election)
   }
 
-  /** No leader was heard for an election's time. */
+  /** Starts a pre-vote if the election deadline has passed. */
   #maybeStand(): void {
     if (this.#leadership) return
     if (this.core.env.nowMs < this.#electionDueMs) return this.#setTimer()
@@ -320,7 +320,7 @@ export class Replica {
     else this.#waitForLeader()
   }
 
-  /** With most of the group away no election succeeds, however long it takes. */
+  /** Returns whether a majority is reachable. If not, a longer election timeout would not help. */
   #mightHaveElected(): boolean {
     return isMajority(this.core.log.configuration, new Set([...this.#heard, this.core.self]))
   }
@@ -369,7 +369,10 @@ export class Replica {
     if (!this.#receiver.isReceiving) this.#taker.maybeTake({ isNeeded: this.#leadership?.isTransferring ?? false })
   }
 
-  /** A configuration became committed: those who are out are told, and a leader that is out leaves (dissertation 4.2.2). */
+  /**
+   * Handles a newly committed configuration. Notifies removed members; a removed leader steps down (dissertation
+   * 4.2.2).
+   */
   #noteConfiguration(): void {
     const { core } = this
     const { index, configuration } = core.log.configurationAt(core.commitIndex)
@@ -382,7 +385,7 @@ export class Replica {
       for (const peer of peersOf(before))
         if (!members.includes(peer) && peer !== core.self)
           core.send(peer, { type: 'removed', group: core.group, configurationIndex: index })
-    // Who was a member earlier and is one again reads of the former removal in the log.
+    // Compare incarnations: a node that has rejoined replays its own earlier removal from the log.
     if (core.isVoterIn(before) && !members.includes(core.self)) this.#beRemoved()
   }
 
@@ -395,7 +398,7 @@ export class Replica {
     core.env.emit({ type: 'removed', group: core.group })
   }
 
-  /** Who asks for our vote and is no member any more does not know it yet. */
+  /** Notifies a candidate that has missed its own removal. */
   #tellRemoved(peer: PeerId): void {
     const { log, commitIndex, group } = this.core
     const { index, configuration } = log.configurationAt(commitIndex)

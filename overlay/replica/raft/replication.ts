@@ -4,28 +4,29 @@ import type { AppendMessages } from './append-messages.ts'
 import type { MessageTo } from '../model/index.ts'
 import { Progress, type Transfer } from './progress.ts'
 
-/** While so many messages are under way, one that is not full waits for more entries: a message costs more than an entry. */
+/** With this many appends in flight, a partial batch waits for more entries, since messages cost more than entries. */
 const PARTIAL_WINDOW = 2
 /**
- * A follower that the last commit did without is sent a few entries only this often (a thrifty leader: Moraru et al., "There Is More Consensus in
- * Egalitarian Parliaments", 2013). Longer saves more messages and syncs, and holds up one commit for longer when a quicker follower fails.
+ * The minimum interval between small appends to a follower that the last commit did not need (a thrifty leader: Moraru
+ * et al., "There Is More Consensus in Egalitarian Parliaments", 2013). A longer interval saves messages and syncs, but
+ * delays one commit more when a faster follower fails.
  */
 export const SPARE_GAP_MS = 25
-/** More are worth a message at once, which is then mostly the one that the others get. */
+/** A larger backlog is sent immediately, usually in the same message that the other followers get. */
 const SPARE_COUNT_MAX = 12
-/** Chunks of a snapshot that are under way to one follower: at most two mebibytes of memory at either end. */
+/** The limit on snapshot chunks in flight to one follower: at most 2 MiB of memory on each side. */
 export const CHUNK_WINDOW = 8
-/** A follower that gets no further is sent chunks again after this many heartbeats, twice as many the next time, and half when it does. */
+/** The initial chunk retransmission timeout, in heartbeats. It doubles after a timeout and halves after progress. */
 const TRANSFER_PATIENCE_BEATS = 4
 const TRANSFER_PATIENCE_MS_MAX = 60_000
-/** Entries that are not answered for this many heartbeats are sent again. */
+/** Unacknowledged entries are retransmitted after this many heartbeats. */
 const LOST_BEATS = 3
 
-/** Brings one follower's log to where the leader's is: entries, or a snapshot where they are gone (paper 5.3, 7). */
+/** Replicates the log to one follower, falling back to a snapshot if the entries were compacted (paper 5.3, 7). */
 export class Replication {
   readonly peer: PeerId
   readonly progress: Progress
-  /** Whether the last commit did without it. */
+  /** Whether the last commit reached its quorum without this follower. */
   isSpare = false
   readonly #core: ReplicaCore
   readonly #appends: AppendMessages
@@ -47,18 +48,18 @@ export class Replication {
     return TRANSFER_PATIENCE_BEATS * this.#core.options.heartbeatMs
   }
 
-  /** The leader is none any more, or the follower no member: what is still read from the disk is not sent. */
+  /** Stops replicating, after losing leadership or removing the follower. Chunks still being read are dropped. */
   end(): void {
     this.#isOver = true
   }
 
-  /** It is being sent a snapshot, and was heard of not long ago. */
+  /** Whether a snapshot transfer is in progress and the follower has responded recently. */
   get isTransferring(): boolean {
     const { transfer, heardMs } = this.progress
     return transfer !== undefined && this.#core.env.nowMs - heardMs < TRANSFER_PATIENCE_MS_MAX
   }
 
-  /** Sends what may be sent now. Who has been silent for long gets heartbeats alone, until it answers one. */
+  /** Sends as much as the window allows. An unresponsive follower gets only heartbeats until it answers one. */
   advance(): void {
     const { progress } = this
     const { shownIndex, options, env } = this.#core
@@ -78,7 +79,7 @@ export class Replication {
     }
   }
 
-  /** How long what it lacks is still left to gather. */
+  /** How much longer to accumulate entries for a spare follower. */
   get #restMs(): number {
     const { isProbing, next } = this.progress
     const { shownIndex, env } = this.#core
@@ -86,7 +87,7 @@ export class Replication {
     return Math.floor(this.#sentMs + SPARE_GAP_MS - env.nowMs)
   }
 
-  /** Once in a while: sends again what seems lost. */
+  /** Schedules a retransmission of anything that has timed out. Called on every heartbeat. */
   retry(): void {
     const { progress } = this
     const { nowMs } = this.#core.env
@@ -94,7 +95,7 @@ export class Replication {
     else if (progress.isLost(nowMs, LOST_BEATS * this.#core.options.heartbeatMs)) progress.probe(progress.verified + 1)
   }
 
-  /** The logs do not match where we thought. What was verified in this term stays so: an old answer says nothing new. */
+  /** Moves `next` back after a rejected append. A rejection at or below the verified index is stale and ignored. */
   receiveMismatch({ prevIndex, hintIndex, hintTerm }: MessageTo<'mismatch'>): void {
     const { progress } = this
     if (prevIndex <= progress.verified || progress.transfer) return
@@ -135,7 +136,7 @@ export class Replication {
       this.#core.storage.readChunk(snapshot.id, number, (outcome) => {
         transfer.reading--
         if (this.#isOver || this.progress.transfer !== transfer) return
-        // Gone since a newer snapshot took its place, or damaged: whoever asks again finds out.
+        // The snapshot was replaced or is corrupt. The next attempt starts a new transfer.
         if ('error' in outcome) this.progress.transfer = undefined
         else this.#sendChunk(transfer, number, outcome.chunk)
       })

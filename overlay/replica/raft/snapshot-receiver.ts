@@ -6,14 +6,14 @@ interface Incoming {
   readonly snapshot: SnapshotMeta
   /** All chunks before this one are on the disk. */
   next: number
-  /** Chunks beyond it that are, and those that are being written: never more than the window. */
+  /** Durable chunks beyond `next`. Together with `writing`, they never exceed the window. */
   readonly ahead: Set<number>
   readonly writing: Set<number>
 }
 
 /**
- * Takes a snapshot from a leader, chunk by chunk, onto the disk: no more than a window of it is ever in memory, and a restart
- * goes on where the disk left off. Once it is whole it replaces the log, and the state machine is restored from it.
+ * Streams a leader's snapshot to disk. At most one window of chunks is in memory, and the transfer resumes after a
+ * restart. The complete snapshot replaces the log, and the state machine is restored from it.
  */
 export class SnapshotReceiver {
   readonly #core: ReplicaCore
@@ -21,7 +21,7 @@ export class SnapshotReceiver {
   readonly #onInstalled: (snapshot: SnapshotMeta) => void
   #incoming: Incoming | undefined
 
-  /** `onBegin`: the disk stages one snapshot at a time, and from now on that is this one. */
+  /** `onBegin` must cancel any local snapshot in progress, because storage stages only one at a time. */
   constructor(
     core: ReplicaCore,
     { onBegin, onInstalled }: { readonly onBegin: () => void; readonly onInstalled: (snapshot: SnapshotMeta) => void },
@@ -31,12 +31,12 @@ export class SnapshotReceiver {
     this.#onInstalled = onInstalled
   }
 
-  /** A snapshot is on its way that this replica still needs. */
+  /** Whether a snapshot that is ahead of the commit index is being received. */
   get isReceiving(): boolean {
     return this.#incoming !== undefined && this.#incoming.snapshot.index > this.#core.commitIndex
   }
 
-  /** `acknowledge` is told how many chunks, from the first, are on the disk: now, and again when this one is. */
+  /** Stores a chunk and passes the number of contiguous durable chunks to `acknowledge`. */
   receive({ snapshot, number, chunk }: MessageTo<'chunk'>, acknowledge: (next: number) => void): void {
     const incoming = this.#incomingOf(snapshot)
     const isWanted = number >= incoming.next && number < Math.min(incoming.next + CHUNK_WINDOW, snapshot.chunkCount)
@@ -59,7 +59,7 @@ export class SnapshotReceiver {
       const { staged } = this.#core
       this.#onBegin()
       this.#core.staged = undefined
-      // The last chunk is asked for again even where all are there: with it the snapshot is installed.
+      // Request the last chunk even if it is already stored, because its arrival triggers the install.
       const next = Math.min(staged?.snapshotId === snapshot.id ? staged.chunkCount : 0, snapshot.chunkCount - 1)
       this.#incoming = { snapshot, next, ahead: new Set(), writing: new Set() }
     }

@@ -3,7 +3,7 @@ import type { ReplicaCore } from './core.ts'
 import { weigh, type GroupConfiguration } from '../model/index.ts'
 import type { SnapshotChunk } from '../state/index.ts'
 
-/** Chunks that are being written at once: enough that they share syncs, little enough for memory. */
+/** The limit on concurrent chunk writes. More writes share a sync but use more memory. */
 const WRITING_COUNT_MAX = 4
 
 interface Taking {
@@ -18,7 +18,7 @@ interface Taking {
   isDrawn: boolean
 }
 
-/** Writes the state to the disk while the group goes on, so that the log behind it can be cut (paper 7, dissertation 5.1). */
+/** Writes a snapshot in the background so that the log can be compacted (paper 7, dissertation 5.1). */
 export class SnapshotTaker {
   readonly #core: ReplicaCore
   #taking: Taking | undefined
@@ -27,7 +27,9 @@ export class SnapshotTaker {
     this.#core = core
   }
 
-  /** Begins to take one if it is time, and none is being taken. `isNeeded`: a follower is still being sent the last one. */
+  /**
+   * Starts a snapshot if one is due and none is running. `isNeeded` means that the previous one is still being sent.
+   */
   maybeTake({ isNeeded }: { readonly isNeeded: boolean }): void {
     const { machine, log, snapshot, options, isRestoring } = this.#core
     if (this.#taking || isRestoring || machine.appliedIndex <= (snapshot?.index ?? 0)) return
@@ -37,7 +39,7 @@ export class SnapshotTaker {
     this.#begin()
   }
 
-  /** Gives up the one that is being taken: another takes its place. */
+  /** Aborts the snapshot in progress. */
   cancel(): void {
     this.#taking?.chunks.return?.()
     this.#taking = undefined
@@ -70,10 +72,10 @@ export class SnapshotTaker {
         else this.#write(taking, drawn.value)
       }
     } catch (thrown) {
-      // The log grows until somebody mends the service; nothing is lost by it.
+      // No data is lost, but the log grows until the service is fixed.
       this.cancel()
       const { group, env } = this.#core
-      env.emit({ type: 'refused', group, peer: env.self, reason: `no snapshot: ${asRoostError(thrown).message}` })
+      env.emit({ type: 'refused', group, peer: env.self, reason: `snapshot failed: ${asRoostError(thrown).message}` })
     }
   }
 

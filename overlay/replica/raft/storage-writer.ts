@@ -1,11 +1,11 @@
 import type { RoostError } from '../../error/index.ts'
 import type { Entry, ReplicaStorage, StorageWrite } from '../model/index.ts'
 
-/** Writes that wait for the disk. A follower with so many takes no more entries, a leader leads no longer. */
+/** The limit on pending writes. At the limit, a follower drops appends and a leader steps down. */
 export const WRITES_PENDING_MAX = 4_096
 
 interface Pending {
-  /** The end of the log, as it will be on the disk with this write, if nothing has cut it since. */
+  /** The durable index once this write completes. Truncating the log lowers it. */
   lastIndex: number
   readonly keepsHardState: boolean
   readonly then: (() => void)[]
@@ -13,18 +13,18 @@ interface Pending {
 
 export interface SavingDependencies {
   readonly storage: ReplicaStorage
-  /** Entries are held back: come back to `flush` once they are sent. */
+  /** Called when entries are buffered. Call `flush` after sending them. */
   readonly onHeld: () => void
-  /** The disk has taken more. */
+  /** Called when a write has become durable. */
   readonly onSaved: () => void
   readonly onFailed: (error: RoostError) => void
 }
 
-/** What of a replica is on its disk by now, and what waits for more of it to be. */
+/** Issues a replica's writes, tracks what is durable and runs the callbacks that wait for it. */
 export class Saving {
   readonly #dependencies: SavingDependencies
   readonly #pending: Pending[] = []
-  /** A leader's entries since the last `flush`: they go to the disk in one write. */
+  /** The leader's entries since the last `flush`, to be written as one batch. */
   #held: Entry[] = []
   #durableIndex: number
   #isClosed = false
@@ -34,12 +34,12 @@ export class Saving {
     this.#dependencies = dependencies
   }
 
-  /** The log is on the disk up to here, as it stands in memory. */
+  /** The index up to which the log on disk matches the log in memory. */
   get durableIndex(): number {
     return this.#durableIndex
   }
 
-  /** Term and vote are on the disk as they stand in memory. */
+  /** Whether the current term and vote are on disk. */
   get isHardStateDurable(): boolean {
     return !this.#pending.some(({ keepsHardState }) => keepsHardState)
   }
@@ -48,13 +48,13 @@ export class Saving {
     return this.#pending.length >= WRITES_PENDING_MAX
   }
 
-  /** The next entry of the log is written with whatever follows it until `flush`. */
+  /** Buffers an entry until the next `flush`. */
   hold(entry: Entry): void {
     if (this.#held.length === 0) this.#dependencies.onHeld()
     this.#held.push(entry)
   }
 
-  /** Writes what is held back. */
+  /** Writes the buffered entries. */
   flush(): void {
     const last = this.#held.at(-1)
     if (last === undefined) return
@@ -63,7 +63,7 @@ export class Saving {
     this.#write({ entries }, last.index)
   }
 
-  /** Writes, with `lastIndex` where the log then ends, behind what is held back. */
+  /** Flushes, then issues a write. `lastIndex` is the end of the log after this write. */
   save(write: StorageWrite, lastIndex: number, then?: () => void): void {
     const first = write.entries?.[0]?.index
     if (first !== undefined) this.cut(first - 1)
@@ -76,7 +76,7 @@ export class Saving {
     this.#dependencies.storage.persist(write, (error) => this.#settle(error))
   }
 
-  /** Runs once all that was written so far is on the disk: now, where it is. */
+  /** Calls `run` once all earlier writes are durable, or synchronously if none is pending. */
   whenSaved(run: () => void): void {
     this.flush()
     const last = this.#pending.at(-1)
@@ -84,7 +84,7 @@ export class Saving {
     else run()
   }
 
-  /** The log was cut after `index`: what is on the disk beyond it, or on its way there, is not the log any more. */
+  /** Records that the log was truncated after `index`, so later entries on disk or in flight no longer count. */
   cut(index: number): void {
     this.#durableIndex = Math.min(this.#durableIndex, index)
     for (const pending of this.#pending) pending.lastIndex = Math.min(pending.lastIndex, index)

@@ -1,17 +1,17 @@
 import { shape } from '../../env/index.ts'
 import { plain, SERVICE_CHUNK_WEIGHT_MAX, type DefinedValue } from '../model/index.ts'
 
-/** What the rows of one chunk weigh, beyond the first; and how many they are. */
+/** The maximum weight of a chunk with more than one row. */
 export const ROWS_WEIGHT_MAX = 131_072
 export const ROWS_COUNT_MAX = 4_096
 
-/** A row with its key; what wraps it in a chunk has the rest. */
+/** The maximum weight of a row and its key, leaving space for the chunk's envelope. */
 export const ROW_WEIGHT_MAX = SERVICE_CHUNK_WEIGHT_MAX - 1_024
 
 const readRows = shape.list(shape.list(plain(SERVICE_CHUNK_WEIGHT_MAX), 2), ROWS_COUNT_MAX)
 const readKey = shape.text(ROW_WEIGHT_MAX)
 
-/** Takes the chunks of a table's snapshot apart again. */
+/** Returns a function that validates a snapshot chunk and passes each row to `set`. */
 export function rowTaker<Value>(
   readValue: shape.Shape<Value>,
   set: (key: string, value: Value) => void,
@@ -21,7 +21,7 @@ export function rowTaker<Value>(
   }
 }
 
-/** The same of changes: a row that is its key alone goes. */
+/** Returns a function that applies a chunk of changes to a table. A key without a value is a deletion. */
 export function changeTaker<Value>(
   readValue: shape.Shape<Value>,
   table: { set(key: string, value: Value): void; delete(key: string): boolean },

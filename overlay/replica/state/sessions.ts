@@ -2,16 +2,16 @@ import type { ErrorRecord } from '../../error/index.ts'
 import type { PeerId } from '../../env/index.ts'
 import { weigh, type CommandContent, type DefinedValue } from '../model/index.ts'
 
-/** What came of a command that was applied. */
+/** The result of an applied command. */
 export type Result =
   | { readonly type: 'done'; readonly result: DefinedValue }
   | { readonly type: 'failed'; readonly error: ErrorRecord }
 
-/** Why a command was not applied, now or ever. */
+/** The reason why a command was not applied and never will be. */
 export type Refusal =
-  /** The session is not known (any more): whether an earlier copy of this command was applied cannot be said. */
+  /** The session is unknown. An earlier attempt at this command may have been applied. */
   | { readonly type: 'expired' }
-  /** The client has said that it no longer waits for this one. */
+  /** The client has reported that it no longer waits for this command. */
   | { readonly type: 'settled' }
 
 export type Outcome =
@@ -28,7 +28,7 @@ interface Session {
   weight: number
 }
 
-/** One session as it stands in a snapshot, but for its results. */
+/** A session in a snapshot, without its results. */
 export interface SessionRow {
   readonly session: number
   readonly peer: PeerId
@@ -36,36 +36,39 @@ export interface SessionRow {
   readonly settled: number
 }
 
-/** One result of a session, as it stands in a snapshot. */
+/** A cached result in a snapshot. */
 export interface ResultRow {
   readonly session: number
   readonly sequence: number
   readonly result: Result
 }
 
-/** All of these are agreed: another number at one replica and the states part. They belong to the version of the protocol. */
+/**
+ * The maximum number of sessions. The session limits are part of the protocol version: replicas that use different
+ * values diverge.
+ */
 export const SESSION_COUNT_MAX = 1_024
-/** Sessions of one peer; with one more its own least used goes. */
+/** The maximum number of sessions per peer. Its least recently used session is evicted. */
 export const SESSION_PER_PEER_MAX = 64
-/** Commands of one session whose replies are kept; clients keep no more in flight. */
+/** The number of results cached per session, and thus the limit on a client's commands in flight. */
 export const SESSION_WINDOW = 256
-/** What is kept of replies in all. Beyond it the session that was not used for longest goes. */
+/** The maximum weight of all cached results. Beyond it, the least recently used session is evicted. */
 export const RESULT_WEIGHT_MAX = 33_554_432
-/** A session that is not used for so long, of the group's time, is over. */
+/** A session expires after being idle for this long, in group time. */
 export const SESSION_MS = 3_600_000
-/** A full table makes room by a session that was idle for so long; without one, new clients wait. */
+/** A full table evicts a session that has been idle for this long. If there is none, new clients must wait. */
 export const SESSION_IDLE_MS = 60_000
 
 /**
- * What makes a command that was sent twice apply once (dissertation 6.3): each client's session keeps the results of the commands
- * that it still waits for. It is part of the replicated state, changed by entries alone, and in snapshots. A session's name is the
- * index of the entry that opened it, so that a late copy of that entry opens another and no session comes back from the dead.
+ * Deduplicates retried commands (dissertation 6.3). Each session caches the results that its client may still be
+ * waiting for. Sessions are replicated state: only log entries change them, and snapshots include them. A session's id
+ * is the index of the entry that opened it, so a delayed duplicate cannot revive an expired session.
  *
- * Unlike there, a client may have several commands in flight, which may enter the log in any order: results are kept
- * by sequence number, from the lowest that the client waits for.
+ * A client may have several commands in flight, which can enter the log in any order. Results are therefore kept by
+ * sequence number, starting at the lowest outstanding one.
  */
 export class Sessions {
-  /** In the order of last use. */
+  /** Least recently used first. */
   readonly #sessions = new Map<number, Session>()
   #weight = 0
 
@@ -78,7 +81,7 @@ export class Sessions {
     return { type: 'opened', session }
   }
 
-  /** Applies a command unless it was, or must not be. */
+  /** Applies a command, unless it is a duplicate or falls outside its session's window. */
   run(entry: CommandContent, atMs: number, apply: () => Result): Outcome {
     const session = this.#use(entry, atMs)
     if (session === undefined) return { type: 'expired' }
@@ -101,7 +104,7 @@ export class Sessions {
     return results.get(sequence)
   }
 
-  /** What a snapshot has of it: at most `SESSION_COUNT_MAX` sessions of `SESSION_WINDOW` results each. */
+  /** Copies the state for a snapshot: at most `SESSION_COUNT_MAX` sessions with `SESSION_WINDOW` results each. */
   copy(): { readonly rows: SessionRow[]; readonly results: ResultRow[] } {
     const rows: SessionRow[] = []
     const results: ResultRow[] = []
@@ -117,7 +120,7 @@ export class Sessions {
     this.#weight = 0
   }
 
-  /** Rows come in the order of `copy`. */
+  /** Restores a session. Rows must be passed in the order that `copy` returned. */
   restore({ session, peer, usedMs, settled }: SessionRow): void {
     this.#sessions.set(session, { peer, usedMs, settled, results: new Map(), weight: 0 })
   }

@@ -4,8 +4,8 @@ import { plain, SERVICE_CHUNK_WEIGHT_MAX, weigh, type DefinedValue } from '../mo
 import type { ResultRow, SessionRow } from './sessions.ts'
 
 /**
- * What a snapshot consists of: the group's time, the clients' sessions, their kept results, then what the service gives. Kept results may
- * be many megabytes, so they travel apart from their sessions, as many at a time as a chunk takes.
+ * A snapshot holds the group time, the sessions, their cached results and the service's state, in that order. The
+ * results can take many megabytes, so they are chunked separately from their sessions.
  */
 export type SnapshotChunk =
   | { readonly type: 'time'; readonly atMs: number }
@@ -13,7 +13,7 @@ export type SnapshotChunk =
   | { readonly type: 'results'; readonly results: readonly ResultRow[] }
   | { readonly type: 'service'; readonly chunk: DefinedValue }
 
-/** What sessions or results in one chunk weigh, beyond the first. */
+/** The maximum weight of a chunk with more than one session or result. */
 const ROWS_WEIGHT_MAX = 131_072
 const ROWS_COUNT_MAX = 4_096
 
@@ -34,7 +34,7 @@ export const readSnapshotChunk = shape.union({
   service: shape.record({ chunk: given }),
 }) as shape.Shape<SnapshotChunk>
 
-/** Draws a snapshot, one chunk at a time. A service's chunk that is too heavy is a mistake of its author. */
+/** Yields the chunks of a snapshot. An oversized chunk is a bug in the service and throws `INTERNAL`. */
 export function* snapshotChunks(
   atMs: number,
   rows: readonly SessionRow[],
@@ -46,7 +46,7 @@ export function* snapshotChunks(
   for (const some of packed(results)) yield { type: 'results', results: some }
   for (const chunk of service) {
     if (weigh(chunk) > SERVICE_CHUNK_WEIGHT_MAX)
-      throw new RoostError('INTERNAL', `a chunk of a snapshot weighs more than ${SERVICE_CHUNK_WEIGHT_MAX}`)
+      throw new RoostError('INTERNAL', `a snapshot chunk exceeds the limit of ${SERVICE_CHUNK_WEIGHT_MAX} bytes`)
     yield { type: 'service', chunk }
   }
 }

@@ -3,19 +3,19 @@ import { weigh, type DefinedValue } from '../model/index.ts'
 import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowTaker } from './row-chunks.ts'
 
 /**
- * A table whose snapshot is drawn while it goes on changing: a service that keeps its state in one has `snapshot` and `restore` from it.
- * While a snapshot is drawn, a row that changes is set aside as it was, until it has been drawn. So values are replaced, never
- * changed. A row weighs at most `ROW_WEIGHT_MAX`.
+ * A map with copy-on-write snapshots, from which a service can take its `snapshot` and `restore`. If a row changes
+ * during a snapshot, its old value is kept until it has been read. Values must therefore be replaced, never mutated. A
+ * row weighs at most `ROW_WEIGHT_MAX`.
  *
- * A service with several tables begins all their snapshots in its own `snapshot`, before it gives the first chunk of one. To begin one takes
- * as long as there are keys: for a million and more of them there is `SortedTable`.
+ * A service with several tables must start all their snapshots before it yields the first chunk. Starting one takes
+ * linear time, so use `SortedTable` for a million keys or more.
  */
 export class SnapshotTable<Value extends DefinedValue> {
   readonly #value: Shape<Value>
   readonly #rows = new Map<string, Value>()
   readonly #drawings = new Set<Drawing<Value>>()
 
-  /** `value` reads what a snapshot has of a row. */
+  /** `value` validates the values in a snapshot. */
   constructor(value: Shape<Value>) {
     this.#value = value
   }
@@ -27,7 +27,7 @@ export class SnapshotTable<Value extends DefinedValue> {
     return this.#rows.get(key)
   }
 
-  /** In the order in which keys came: the same at every replica, one that was restored too. */
+  /** Returns the rows in insertion order, which is the same on every replica, even after a restore. */
   entries(): IterableIterator<[string, Value]> {
     return this.#rows.entries()
   }
@@ -42,14 +42,14 @@ export class SnapshotTable<Value extends DefinedValue> {
     return this.#rows.delete(key)
   }
 
-  /** The table as it is now, some rows at a time. */
+  /** Returns the current contents in chunks. Later changes do not affect them. */
   snapshot(): IterableIterator<DefinedValue> {
     const drawing = new Drawing(this.#rows, () => this.#drawings.delete(drawing))
     this.#drawings.add(drawing)
     return drawing
   }
 
-  /** Empties the table; what is returned takes the chunks of a snapshot. */
+  /** Clears the table and returns a function that loads snapshot chunks. */
   restore(): (chunk: DefinedValue) => void {
     this.#rows.clear()
     return rowTaker(this.#value, (key, value) => this.#rows.set(key, value))
@@ -60,13 +60,13 @@ export class SnapshotTable<Value extends DefinedValue> {
   }
 }
 
-/** One snapshot that is being drawn. */
+/** An iterator over one snapshot. */
 class Drawing<Value extends DefinedValue> implements IterableIterator<DefinedValue> {
   readonly #rows: ReadonlyMap<string, Value>
   readonly #onOver: () => void
-  /** The keys as they were, those that are drawn taken out. */
+  /** The snapshot's keys that have not been read yet. */
   readonly #left: Set<string>
-  /** Rows that have changed since, as they were. */
+  /** The original values of unread rows that have changed. */
   readonly #aside = new Map<string, Value>()
 
   constructor(rows: ReadonlyMap<string, Value>, onOver: () => void) {
@@ -98,7 +98,7 @@ class Drawing<Value extends DefinedValue> implements IterableIterator<DefinedVal
     return this.return()
   }
 
-  /** It is not wanted to its end. */
+  /** Releases the snapshot, possibly before it has been read completely. */
   return(): IteratorResult<DefinedValue> {
     this.#left.clear()
     this.#aside.clear()

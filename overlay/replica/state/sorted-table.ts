@@ -2,17 +2,16 @@ import type { Shape } from '../../env/index.ts'
 import { weigh, type DefinedValue } from '../model/index.ts'
 import { changeTaker, ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowTaker } from './row-chunks.ts'
 
-/** Rows of a leaf, and children of a branch. More make searches shorter, and what is copied while a snapshot is drawn longer. */
+/** The tree's fan-out. A larger one shortens lookups but copies more after a snapshot. */
 const NODE_COUNT_MAX = 64
 
 /**
- * A table of plain values like `SnapshotTable`, for large states: its rows stand in the order of their keys, so that a part of them can be read from any key on, and
- * a snapshot begins at once, however many there are.
+ * An ordered alternative to `SnapshotTable` for large states, with range scans and constant-time snapshots and clones.
  *
- * It is a B+ tree whose nodes carry the snapshot before which they were made. A change writes into nodes that are younger than the last snapshot,
- * and copies the others first, a path from the root (shadowing: Rodeh, "B-trees, Shadowing, and Clones", 2008). What a snapshot holds is so
- * never changed. Nodes are not joined again but go when they are empty (Sen and Tarjan, "Deletion Without Rebalancing in Multiway
- * Search Trees", 2009). A clone is begun in the same way, and shares with the table what neither has changed since.
+ * It is a copy-on-write B+ tree (Rodeh, "B-trees, Shadowing, and Clones", 2008). Each node records the generation
+ * (`age`) in which it was created, and each snapshot or clone starts a new generation. A write modifies current nodes
+ * in place and copies older ones along the path from the root. Nodes are never merged, only removed when empty (Sen and
+ * Tarjan, "Deletion Without Rebalancing in Multiway Search Trees", 2009).
  */
 export class SortedTable<Value> {
   readonly #value: Shape<Value>
@@ -20,7 +19,7 @@ export class SortedTable<Value> {
   #age = 0
   #size = 0
 
-  /** `value` reads what a snapshot has of a row. */
+  /** `value` validates the values in a snapshot. */
   constructor(value: Shape<Value>) {
     this.#value = value
   }
@@ -50,19 +49,19 @@ export class SortedTable<Value> {
     return true
   }
 
-  /** Rows from this key on, in order. The table must not change while they are drawn: for that there is `snapshot`. */
+  /** Yields the rows from `key` onwards, in order. Do not modify the table while iterating; use `snapshot` for that. */
   entriesFrom(key: string): Generator<[string, Value], void, void> {
     return entriesOf(this.#root, key)
   }
 
-  /** The table as it is now, some rows at a time; it may change meanwhile. */
+  /** Returns the current contents in chunks. Later changes do not affect them. */
   snapshot(): Generator<DefinedValue, void, void> {
-    // From now on no node is changed that is there now.
+    // Freeze all existing nodes.
     this.#age++
     return chunksOf(entriesOf(this.#root, ''))
   }
 
-  /** Another table with the same rows, at once, however many there are. What one of them is told later the other does not hear. */
+  /** Returns an independent copy in constant time. */
   clone(): SortedTable<Value> {
     this.#age++
     const clone = new SortedTable(this.#value)
@@ -73,31 +72,31 @@ export class SortedTable<Value> {
   }
 
   /**
-   * What makes this table of another one, some rows at a time; a row that goes is its key alone. Where one is a clone of the other, or both are of a third, this takes as long as
-   * they differ. Neither must change while it is drawn.
+   * Yields, in chunks, the changes that turn `other` into this table. A key without a value is a deletion. For tables
+   * related by `clone`, the cost is proportional to the difference. Do not modify either table while iterating.
    */
   changesFrom(other: SortedTable<Value>): Generator<DefinedValue, void, void> {
     return chunksOf(changesOf(other.#root, this.#root))
   }
 
-  /** Takes such changes. */
+  /** Returns a function that applies chunks from `changesFrom`. */
   change(): (chunk: DefinedValue) => void {
     return changeTaker(this.#value, this)
   }
 
-  /** At once, however many rows there are. */
+  /** Removes all rows in constant time. */
   clear(): void {
     this.#root = leafOf<Value>(this.#age, [], [])
     this.#size = 0
   }
 
-  /** Empties the table; what is returned takes the chunks of a snapshot. */
+  /** Clears the table and returns a function that loads snapshot chunks. */
   restore(): (chunk: DefinedValue) => void {
     this.clear()
     return rowTaker(this.#value, (key, value) => this.set(key, value))
   }
 
-  /** The node, or a copy of it where a snapshot may hold it. */
+  /** Returns a writable version of a node, copying it if a snapshot may share it. */
   #own(node: Node<Value>): Node<Value> {
     if (node.age === this.#age) return node
     return node.children
@@ -105,7 +104,7 @@ export class SortedTable<Value> {
       : leafOf(this.#age, node.keys.slice(), node.values.slice())
   }
 
-  /** Into a node of this age; gives what was split off its right side. */
+  /** Inserts into a writable node. Returns the new right sibling if the node split. */
   #insert(node: Node<Value>, key: string, value: Value): Node<Value> | undefined {
     if (node.children) {
       const at = childOf(node, key)
@@ -128,7 +127,10 @@ export class SortedTable<Value> {
     return this.#split(node, at)
   }
 
-  /** A node that is too full gives half of it away; only what came last where that is at its end, so that nodes stay full when keys come in order. */
+  /**
+   * Splits an overfull node in half. After an append it splits off only the new key, so that sequential inserts leave
+   * nodes full.
+   */
   #split(node: Node<Value>, came: number): Node<Value> | undefined {
     const last = node.keys.length - 1
     if (last < NODE_COUNT_MAX) return undefined
@@ -139,7 +141,7 @@ export class SortedTable<Value> {
       : leafOf(this.#age, keys, node.values.splice(at))
   }
 
-  /** From a node of this age, in which it is. */
+  /** Removes an existing key from a writable node. */
   #remove(node: Node<Value>, key: string): void {
     if (!node.children) {
       const at = placeOf(node.keys, key)
@@ -156,7 +158,10 @@ export class SortedTable<Value> {
   }
 }
 
-/** A leaf has a value for each key, a branch a child for each: with keys from there on, but for the first, which has all before it too. */
+/**
+ * A leaf has one value per key. A branch has one child per key, which holds the keys from that one onwards; the first
+ * child also holds all smaller keys.
+ */
 interface Leaf<Value> {
   readonly age: number
   readonly keys: string[]
@@ -178,7 +183,7 @@ function branchOf<Value>(age: number, keys: string[], children: Node<Value>[]): 
   return { age, keys, children }
 }
 
-/** Where a key stands among others, or would. */
+/** Returns the index of the first key that is not less than `key`. */
 function placeOf(keys: readonly string[], key: string): number {
   let [low, high] = [0, keys.length]
   while (low < high) {
@@ -189,7 +194,7 @@ function placeOf(keys: readonly string[], key: string): number {
   return low
 }
 
-/** The child that has a key, or would. */
+/** Returns the index of the child whose range includes `key`. */
 function childOf({ keys }: Branch<unknown>, key: string): number {
   const place = placeOf(keys, key)
   return keys[place] === key ? place : Math.max(0, place - 1)
@@ -228,7 +233,7 @@ function* changesOf<Value>(before: Node<Value>, after: Node<Value>): Generator<[
     for (const [at, key] of keys.entries()) if (valueIn(before, key) !== values[at]) yield [key, values[at]!]
 }
 
-/** Leaves of a tree that another one does not share. */
+/** Yields the leaves under `node` that the tree `other` does not share. */
 function* leavesApart<Value>(node: Node<Value>, other: Node<Value>): Generator<Leaf<Value>, void> {
   let same = other
   while (same !== node && same.children) same = same.children[childOf(same, node.keys[0]!)]!

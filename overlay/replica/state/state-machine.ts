@@ -13,10 +13,7 @@ import {
 import { Sessions, type Outcome, type Result } from './sessions.ts'
 import { readSnapshotChunk, snapshotChunks, type SnapshotChunk } from './snapshot-chunks.ts'
 
-/**
- * All that the log decides at one replica: the service's state, the sessions of its clients, and the group's time. A snapshot holds
- * all three.
- */
+/** A replica's replicated state: the service, the client sessions and the group time. Snapshots include all three. */
 export class StateMachine {
   readonly #service: AnyService
   readonly #sessions = new Sessions()
@@ -36,25 +33,25 @@ export class StateMachine {
     return this.#atMs
   }
 
-  /** The command as it enters the log; `MESSAGE_MALFORMED` where the service does not know it as one. */
+  /** Validates and normalises a command for the log. Throws `MESSAGE_MALFORMED` or `MESSAGE_TOO_LARGE`. */
   checkCommand(command: unknown): DefinedValue {
     const known: DefinedValue = this.#service.command(command, 'command')
     if (weigh(known, COMMAND_DEPTH_MAX) > COMMAND_WEIGHT_MAX)
-      throw new RoostError('MESSAGE_TOO_LARGE', `a command weighs more than ${COMMAND_WEIGHT_MAX}`)
+      throw new RoostError('MESSAGE_TOO_LARGE', `the command exceeds the limit of ${COMMAND_WEIGHT_MAX} bytes`)
     return canonical(known) as DefinedValue
   }
 
-  /** Whether the service has a say in what enters the log. */
+  /** Whether the service has an admission check. */
   get isAdmitting(): boolean {
     return this.#service.admit !== undefined
   }
 
-  /** Throws what the service refuses a checked command with. One that was applied and comes again gets its result, whatever has changed since. */
+  /** Runs the service's admission check, except for a retry of an applied command, which must get its cached result. */
   admit(content: CommandContent): void {
     if (!this.#sessions.hasRun(content)) this.#service.admit?.(content.command, content.peer)
   }
 
-  /** Applies the entry after the last one applied; undefined where nobody waits for what comes of it. */
+  /** Applies the next entry. Returns undefined for entries that did not come from a client. */
   apply(entry: Entry): Outcome | undefined {
     this.#appliedIndex = entry.index
     this.#atMs = Math.max(this.#atMs, entry.atMs)
@@ -68,13 +65,16 @@ export class StateMachine {
     return resultOf(() => this.#service.read(this.#service.query(query, 'query'), peer))
   }
 
-  /** The state as it is now, drawn one chunk at a time while entries go on being applied. Draw it to its end, or `return` it. */
+  /** Returns the current state in chunks, unaffected by later entries. Exhaust the iterator or call its `return`. */
   snapshot(): Iterator<SnapshotChunk, void> {
     const { rows, results } = this.#sessions.copy()
     return snapshotChunks(this.#atMs, rows, results, begun(this.#service.snapshot()))
   }
 
-  /** Begins anew from a snapshot of `index`: give it every chunk, then `finish`. A chunk that is none is `MESSAGE_MALFORMED`. */
+  /**
+   * Starts restoring a snapshot taken at `index`. Pass every chunk to `take`, then call `finish`. An invalid chunk
+   * throws `MESSAGE_MALFORMED`.
+   */
   restore(index: number): { take(chunk: unknown): void; finish(): void } {
     this.#sessions.clear()
     const takeServiceChunk = this.#service.restore()
@@ -99,7 +99,7 @@ export class StateMachine {
   }
 }
 
-/** Draws the first chunk at once, so that a service may write its snapshot as a generator: these begin only when they are drawn from. */
+/** Reads the first chunk eagerly. Otherwise a snapshot written as a generator would capture the state too late. */
 function begun(chunks: Iterable<DefinedValue>): Iterable<DefinedValue> {
   const iterator = chunks[Symbol.iterator]()
   let first: IteratorResult<DefinedValue> | undefined = iterator.next()
@@ -112,12 +112,14 @@ function begun(chunks: Iterable<DefinedValue>): Iterable<DefinedValue> {
   return { [Symbol.iterator]: () => ({ next, return: end }) }
 }
 
-/** An error is the outcome that the service gives, and kept like any other: it has to be the same at every replica, and it is certain. */
+/** Captures a service's reply or error as a result. Errors are cached too, so they must be deterministic. */
 function resultOf(run: () => DefinedValue): Result {
   try {
     const result = canonical(run()) as DefinedValue
     if (weigh(result, COMMAND_DEPTH_MAX) <= COMMAND_WEIGHT_MAX) return { type: 'done', result }
-    throw new RoostError('MESSAGE_TOO_LARGE', `the reply weighs more than ${COMMAND_WEIGHT_MAX}`, { certain: false })
+    throw new RoostError('MESSAGE_TOO_LARGE', `the reply exceeds the limit of ${COMMAND_WEIGHT_MAX} bytes`, {
+      certain: false,
+    })
   } catch (thrown) {
     const { code, message, hint, certain } = asRoostError(thrown)
     return { type: 'failed', error: { code, message: message.slice(0, MESSAGE_CHARS_MAX), hint, certain } }

@@ -110,14 +110,14 @@ describe('what is no ticket', () => {
     for (let length = 0; length < text.length; length++)
       expect(refusal(text.slice(0, length)).code).toBe('TICKET_MALFORMED')
     for (let length = TICKET_PREFIX.length + 4; length < text.length; length++)
-      expect(refusal(text.slice(0, length)).message).toContain(`cut: ${text.length - length} characters are missing`)
+      expect(refusal(text.slice(0, length)).message).toContain(`truncated: ${text.length - length} characters are missing`)
   })
 
   test('a mistyped one says so, with the place where a letter cannot be', () => {
     const text = formatTicket(ticket)
     const changed = text.slice(0, 30) + (text[30] === 'A' ? 'B' : 'A') + text.slice(31)
     expect(refusal(changed).message).toMatch(/mistyped/)
-    expect(refusal(`${text.slice(0, 30)}?${text.slice(31)}`).message).toMatch(/it has no "\?" \(character 31\)/)
+    expect(refusal(`${text.slice(0, 30)}?${text.slice(31)}`).message).toMatch(/unexpected "\?" \(character 31\)/)
   })
 
   test('one that goes on is refused', () => {
