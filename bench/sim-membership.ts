@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { DescriptorChecker } from '../overlay/descriptor/index.ts'
 import type { PeerId } from '../overlay/env/index.ts'
-import { DAEMON_PATIENCE, membershipWire, type MembershipEvent } from '../overlay/membership/index.ts'
+import { DAEMON_PROBE_TIMEOUTS, membershipWire, type MembershipEvent } from '../overlay/membership/index.ts'
 import { Simulation, type LatencyByName } from '../sim/engine/index.ts'
 import { addGroup } from '../test/overlay/membership/group.ts'
 import { header, quick } from './support/report.ts'
@@ -63,7 +63,7 @@ class Grid {
     for (let first = 0; first < nodesCount; first += groupSize) {
       const group = { ids: [] as readonly PeerId[], upCount: Math.min(groupSize, nodesCount - first) }
       const onEvent = (_: PeerId, event: MembershipEvent): void => this.#hear(event, group)
-      group.ids = addGroup(this.simulation, group.upCount, onEvent, { checker, membership: DAEMON_PATIENCE }).ids
+      group.ids = addGroup(this.simulation, group.upCount, onEvent, { checker, membership: DAEMON_PROBE_TIMEOUTS }).ids
       this.#groups.push(group)
     }
   }

@@ -1,6 +1,6 @@
 // Many short lives of a replica group under faults: node scripts/replica-seeds.ts --seeds N --from S
 import { parseArgs } from 'node:util'
-import { turmoil } from '../test/overlay/replica/turmoil.ts'
+import { turmoil } from '../test/overlay/replica/fault-run.ts'
 
 const { values } = parseArgs({ options: { seeds: { type: 'string' }, from: { type: 'string' } } })
 const count = Number(values.seeds ?? 1_000)

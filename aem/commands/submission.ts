@@ -1,7 +1,13 @@
 import { createHash } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { LEND_ACTION, loanOf, RoostError, type LentVolume, type Plain } from '../../overlay/index.ts'
+import {
+  VOLUME_GRANT_ACTION,
+  volumeGrantOf,
+  RoostError,
+  type KeyedVolumeGrant,
+  type Plain,
+} from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { readDescription, SUBMIT_ACTION, volumesOf, type JobDescription } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
@@ -72,11 +78,11 @@ function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput
 function lend(
   { sign, keys }: Pick<CommandContext, 'sign' | 'keys'>,
   volumes: readonly string[],
-): Promise<LentVolume[]> {
+): Promise<KeyedVolumeGrant[]> {
   return Promise.all(
     volumes.map(async (volume) => {
       const key = await keys.get(volume)
-      return { ...loanOf(await sign(LEND_ACTION, { volume }), volume), ...(key && { key }) }
+      return { ...volumeGrantOf(await sign(VOLUME_GRANT_ACTION, { volume }), volume), ...(key && { key }) }
     }),
   )
 }

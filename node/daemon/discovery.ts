@@ -1,4 +1,4 @@
-import { createDiscovery, DAEMON_PATIENCE, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
+import { createDiscovery, DAEMON_PROBE_TIMEOUTS, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { InGrid } from './grid.ts'
@@ -35,7 +35,7 @@ export async function startDiscovery(parts: {
       seeds: contacts.filter(({ peer }) => peer !== network.self),
       kept: await keepsakes.discovery(),
       sampling: { cycleMs: SHUFFLE_MS },
-      membership: DAEMON_PATIENCE,
+      membership: DAEMON_PROBE_TIMEOUTS,
     },
   )
   // A connection that breaks is the first sign of a daemon that was killed; a silent daemon, that its connection may be dead.

@@ -1,4 +1,4 @@
-import type { AttributeValue, Charter, Plain } from '../../overlay/index.ts'
+import type { AttributeValue, SignedPolicy, Plain } from '../../overlay/index.ts'
 import type { Log, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/index.ts'
@@ -58,7 +58,7 @@ export class Keepsakes {
   }
 
   /** Fails as `keepLabels` does. */
-  keepCharter(charter: Charter): Promise<void> {
+  keepCharter(charter: SignedPolicy): Promise<void> {
     return this.#write('charter', charter)
   }
 

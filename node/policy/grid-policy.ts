@@ -1,14 +1,14 @@
 import {
   asRoostError,
-  CharterGossip,
-  charterShape,
-  charterWire,
-  isCharterOf,
+  PolicyGossip,
+  signedPolicyShape,
+  policyWire,
+  verifyPolicy,
   Mutex,
   RoostError,
-  type Charter,
-  type CharterEnv,
-  type CharterEvent,
+  type SignedPolicy,
+  type PolicyGossipEnv,
+  type PolicyGossipEvent,
   type Log,
   type Policy,
   type PolicyRequest,
@@ -22,20 +22,20 @@ import { CedarPolicy } from './cedar.ts'
 const DECIDED_COUNT_MAX = 1_024
 
 export interface GridPolicyDependencies {
-  readonly vo: Pick<Vo, 'authorityId' | 'signCharter'>
+  readonly vo: Pick<Vo, 'authorityId' | 'signPolicy'>
   readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'blame'>
   /** On disk when it resolves. */
-  readonly keep: (charter: Charter) => Promise<void>
+  readonly keep: (charter: SignedPolicy) => Promise<void>
   readonly log: Log
 }
 
 /** The VO's policy on this node: heard of from others or set here, kept for the next start, and asked by plugins. */
 export class GridPolicy implements Omit<Policy, 'demand'> {
   readonly #dependencies: GridPolicyDependencies
-  readonly #gossip: CharterGossip
-  readonly #env: CharterEnv
+  readonly #gossip: PolicyGossip
+  readonly #env: PolicyGossipEnv
   readonly #schemas = new Set(['entity Member;'])
-  #charter: Charter | undefined
+  #charter: SignedPolicy | undefined
   /** Absent where nothing is forbidden. */
   #objection: ((request: PolicyRequest) => string | undefined) | undefined
   readonly #mutex = new Mutex()
@@ -43,13 +43,10 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   /** `kept` is what an earlier life has kept; that of a grid which this node has left is passed over. */
   constructor(dependencies: GridPolicyDependencies, kept: unknown) {
     const { vo, network } = (this.#dependencies = dependencies)
-    const charter = kept === undefined ? undefined : charterShape(kept, 'charter')
-    if (charter && isCharterOf(vo.authorityId, charter, network.runtime.crypto)) this.#obey(charter)
-    this.#gossip = new CharterGossip(
-      { authority: vo.authorityId, neighbours: () => network.connected() },
-      this.#charter,
-    )
-    this.#env = network.mount(charterWire, this.#gossip, (event) => this.#hear(event))
+    const charter = kept === undefined ? undefined : signedPolicyShape(kept, 'charter')
+    if (charter && verifyPolicy(vo.authorityId, charter, network.runtime.crypto)) this.#obey(charter)
+    this.#gossip = new PolicyGossip({ authority: vo.authorityId, neighbours: () => network.connected() }, this.#charter)
+    this.#env = network.mount(policyWire, this.#gossip, (event) => this.#hear(event))
     network.onAdmitted((peer) => this.#gossip.greet(peer, this.#env))
   }
 
@@ -78,7 +75,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
       const { vo, network, keep } = this.#dependencies
       // By the clock too: an authority whose disk is from a backup has forgotten editions that others hold.
       const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.runtime.wallMs))
-      const charter = vo.signCharter({ edition, policy })
+      const charter = vo.signPolicy({ edition, policy })
       if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
       await keep(charter)
       this.#obey(charter)
@@ -90,7 +87,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     return [...this.#schemas].join('\n\n')
   }
 
-  #hear(event: CharterEvent): void {
+  #hear(event: PolicyGossipEvent): void {
     const { network, keep, log } = this.#dependencies
     if (event.type === 'refused') return network.blame(event.peer, { protocol: 'charter', reason: event.reason })
     this.#obey(event.charter)
@@ -99,7 +96,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
       .catch((error: unknown) => log.error({ error }, 'the policy of the grid could not be kept on disk'))
   }
 
-  #obey(charter: Charter): void {
+  #obey(charter: SignedPolicy): void {
     this.#charter = charter
     this.#objection = charter.policy === '' ? undefined : objectionsOf(charter.policy)
     this.#dependencies.log.info({ edition: charter.edition }, 'going by a policy of the grid')

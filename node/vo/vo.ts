@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import {
   CLOCK_TOLERANCE_MS,
-  NonceMemory,
+  NonceCache,
   POSSESSION_CONTEXT,
   RoostError,
   STATEMENT_CONTEXT,
@@ -14,10 +14,10 @@ import {
   parseSignedStatement,
   possession,
   renewAtMs,
-  signCharter,
+  signPolicy,
   statementToSign,
 } from '../../overlay/index.ts'
-import type { Charter, Crypto, JoinReply, JoinRequest, PeerId, Plain, UserRequest } from '../../overlay/index.ts'
+import type { SignedPolicy, Crypto, JoinReply, JoinRequest, PeerId, Plain, UserRequest } from '../../overlay/index.ts'
 import type { Member, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import { createCrypto, loadMemberCertificate, removeMemberCertificate, storeMemberCertificate } from '../keys/index.ts'
@@ -76,7 +76,7 @@ export class Vo {
   readonly #files: CredentialFiles
   readonly #crypto: Crypto
   readonly #checker: CertificateChecker
-  readonly #nonces: NonceMemory
+  readonly #nonces: NonceCache
   readonly #authority: Authority | undefined
   readonly #tickets: TicketStore
   /** Statements whose signatures are good: a request is checked several times on its way, and nobody writes into one. */
@@ -93,7 +93,7 @@ export class Vo {
     this.#files = new CredentialFiles(parts.data)
     this.#crypto = createCrypto(parts.nodeKey)
     this.#checker = state.checker
-    this.#nonces = new NonceMemory(wallMs())
+    this.#nonces = new NonceCache(wallMs())
     this.#authority = state.authority
     this.#tickets = new TicketStore(parts.data.store(TICKETS))
     this.#nodeCertificate = state.credentials.node
@@ -169,8 +169,8 @@ export class Vo {
   }
 
   /** `DENIED` where the authority is elsewhere. */
-  signCharter(charter: Omit<Charter, 'signature'>): Charter {
-    if (this.#authority !== undefined) return signCharter(charter, this.#authority.crypto)
+  signPolicy(charter: Omit<SignedPolicy, 'signature'>): SignedPolicy {
+    if (this.#authority !== undefined) return signPolicy(charter, this.#authority.crypto)
     throw new RoostError('DENIED', `the policy of ${this.name} is set where its authority is`, {
       hint: `run the command on the machine that made the grid: \`roost node show ${this.authorityPeer}\``,
     })

@@ -1,10 +1,10 @@
 import type { PeerId } from '../env/index.ts'
-import type { LentVolume } from '../vo/index.ts'
+import type { KeyedVolumeGrant } from '../vo/index.ts'
 
 /** The `files` service, which lets plugins access volumes on behalf of members. */
 export interface GridFiles {
   /** Opens a volume with a member's grant. The member's permissions apply, and errors use POSIX codes. */
-  borrow(member: PeerId, lent: LentVolume): BorrowedVolume
+  borrow(member: PeerId, lent: KeyedVolumeGrant): BorrowedVolume
 }
 
 export interface BorrowedVolume {

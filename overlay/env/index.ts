@@ -1,5 +1,5 @@
 export { Abort } from './abort.ts'
-export type { Crowd, CrowdEnv, CrowdMember } from './crowd.ts'
+export type { BatchedProtocol, BatchEnv, BatchMember } from './batched-protocol.ts'
 export type {
   AbortSignalLike,
   CallEnv,

@@ -74,7 +74,7 @@ export class MemberTable {
   }
 
   /** Returns whether the descriptor is newer than anything known about its node. */
-  isNews(descriptor: Descriptor): boolean {
+  isNewer(descriptor: Descriptor): boolean {
     const row = this.#rowOf(descriptor)
     return row < 0 || descriptor.sequence > this.#sequenceAt(row)
   }
@@ -102,8 +102,8 @@ export class MemberTable {
     if (state === 'dead') this.#deadCount++
     if (sequence !== descriptor.sequence) (this.#laterSequences ??= new Map()).set(descriptor.peer, sequence)
     else this.#laterSequences?.delete(descriptor.peer)
-    if (isGone(state) && row < this.#livingCount) row = this.#lower(row)
-    else if (!isGone(state) && row >= this.#livingCount) row = this.#raise(row)
+    if (isGone(state) && row < this.#livingCount) row = this.#moveToTombstones(row)
+    else if (!isGone(state) && row >= this.#livingCount) row = this.#moveToLive(row)
     return { member: this.#memberAt(row), before }
   }
 
@@ -113,7 +113,7 @@ export class MemberTable {
     if (row < 0) return false
     if (stateOf(this.#rows.noteAt(row)) === 'dead') this.#deadCount--
     this.#laterSequences?.delete(peer)
-    if (row < this.#livingCount) row = this.#lower(row)
+    if (row < this.#livingCount) row = this.#moveToTombstones(row)
     const last = this.#count - 1
     this.#swap(row, last)
     this.#index.remove(last, this.#rows)
@@ -169,7 +169,7 @@ export class MemberTable {
   }
 
   /** Returns the member with the oldest tombstone. */
-  longestGone(): PeerId | undefined {
+  oldestTombstone(): PeerId | undefined {
     let longest = this.#livingCount
     for (let row = longest + 1; row < this.#count; row++)
       if (sinceMsOf(this.#rows.noteAt(row)) < sinceMsOf(this.#rows.noteAt(longest))) longest = row
@@ -221,7 +221,7 @@ export class MemberTable {
   }
 
   /** Moves a live row to the tombstone range, keeping the ranges contiguous. Returns its new index. */
-  #lower(row: number): number {
+  #moveToTombstones(row: number): number {
     if (row < this.#probedCount) {
       this.#swap(row, --this.#probedCount)
       row = this.#probedCount
@@ -231,7 +231,7 @@ export class MemberTable {
   }
 
   /** Moves a tombstone row to the live range. Returns its new index. */
-  #raise(row: number): number {
+  #moveToLive(row: number): number {
     this.#swap(row, this.#livingCount)
     return this.#livingCount++
   }

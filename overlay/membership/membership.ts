@@ -1,13 +1,13 @@
 import type { Columns, Descriptor, DescriptorChecker } from '../descriptor/index.ts'
 import type { PeerId, Protocol } from '../env/index.ts'
 import type { MembershipEnv, MembershipEvent, MembershipTimer } from './env.ts'
-import { Graveyard } from './graveyard.ts'
+import { Tombstones } from './tombstones.ts'
 import { isGone, type Member, type MemberState } from './member.ts'
 import { MemberTable } from './member-table.ts'
 import type { MembershipMessage, Update } from './messages.ts'
 import { MEMBERSHIP_DEFAULTS, type MembershipOptions } from './options.ts'
-import { Probing } from './probing.ts'
-import { Spreading } from './spreading.ts'
+import { Prober } from './prober.ts'
+import { Disseminator } from './disseminator.ts'
 import { Suspicions } from './suspicions.ts'
 
 /**
@@ -38,9 +38,9 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   readonly #options: MembershipOptions
   readonly #table: MemberTable
   readonly #suspicions: Suspicions
-  readonly #spreading: Spreading
-  readonly #probing: Probing
-  readonly #graveyard: Graveyard
+  readonly #disseminator: Disseminator
+  readonly #prober: Prober
+  readonly #tombstones: Tombstones
   #left = false
   #tickDueMs = 0
 
@@ -49,9 +49,9 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     this.#options = options === undefined ? MEMBERSHIP_DEFAULTS : { ...MEMBERSHIP_DEFAULTS, ...options }
     this.#table = new MemberTable({ countMax: this.#options.memberCountMax }, dependencies.columns)
     this.#suspicions = new Suspicions(this.#options)
-    this.#spreading = new Spreading(this.#table, this.#suspicions, this.#options)
-    this.#probing = new Probing(this.#table, this.#spreading, dependencies.own, this.#options)
-    this.#graveyard = new Graveyard(this.#table, this.#options)
+    this.#disseminator = new Disseminator(this.#table, this.#suspicions, this.#options)
+    this.#prober = new Prober(this.#table, this.#disseminator, dependencies.own, this.#options)
+    this.#tombstones = new Tombstones(this.#table, this.#options)
   }
 
   /**
@@ -85,8 +85,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   learn(descriptor: Descriptor, env: MembershipEnv): boolean {
     const { peer } = descriptor
     if (peer === env.self) return this.#correctSelf(descriptor, env)
-    if (!this.#table.isNews(descriptor)) return false
-    if (!this.#table.has(descriptor) && (!this.#mayWatch(peer) || !this.#makeRoom(env))) return false
+    if (!this.#table.isNewer(descriptor)) return false
+    if (!this.#table.has(descriptor) && (!this.#mayWatch(peer) || !this.#evictIfFull(env))) return false
     this.#dependencies.onAddress(peer, descriptor.addresses)
     this.#set(descriptor, 'alive', env)
     return true
@@ -114,7 +114,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
   /** Probes a peer immediately, for example after a failed request or a lost connection. */
   doubt(peer: PeerId, env: MembershipEnv): void {
-    if (this.#left || !this.#table.isLiving(peer) || this.#probing.isProbed(peer)) return
+    if (this.#left || !this.#table.isLiving(peer) || this.#prober.isProbed(peer)) return
     env.wakeAfter(0, { type: 'doubted', peer })
   }
 
@@ -123,8 +123,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (this.#left) return
     const { peer, sequence } = this.#dependencies.own()
     const update: Update = { type: 'left', peer, sequence, signature: env.crypto.sign(LEAVE, { peer, sequence }) }
-    for (const hearer of this.#table.draw(LEAVE_FANOUT, env.rng))
-      env.send(hearer, { type: 'gossip', updates: [update] })
+    for (const recipient of this.#table.draw(LEAVE_FANOUT, env.rng))
+      env.send(recipient, { type: 'gossip', updates: [update] })
     this.#left = true
   }
 
@@ -136,10 +136,10 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (this.#left) return
     if (timer.type === 'tick') this.#tick(env)
     else if (timer.type === 'doubted') this.#probe(timer.peer, env)
-    else if (timer.type === 'gossip') this.#spreading.gossip(env)
+    else if (timer.type === 'gossip') this.#disseminator.gossip(env)
     // A timeout that expired while this process was stalled proves nothing. Defer it until the next tick has run.
-    else if (this.#isOverslept(env)) env.wakeAfter(this.#options.probeMs, timer)
-    else if (timer.type === 'unanswered') this.#probing.goOn(timer.probe, env)
+    else if (this.#hasStalled(env)) env.wakeAfter(this.#options.probeMs, timer)
+    else if (timer.type === 'unanswered') this.#prober.onPingTimeout(timer.probe, env)
     else if (timer.type === 'probe-over') this.#concludeProbe(timer.probe, env)
     else this.#checkSuspicion(timer.peer, env)
   }
@@ -147,20 +147,20 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   receive(from: PeerId, message: MembershipMessage, env: MembershipEnv): void {
     if (this.#left) return
     if ('updates' in message) {
-      for (const update of message.updates) this.#take(update, from, env)
-      this.#setRight(from, message.updates, env)
+      for (const update of message.updates) this.#applyUpdate(update, from, env)
+      this.#forwardRefutation(from, message.updates, env)
     }
     if (message.type === 'ping') {
-      this.#compare(from, message.sequence, env)
+      this.#reconcileSequence(from, message.sequence, env)
       const { sequence } = this.#dependencies.own()
-      env.send(from, { type: 'ack', probe: message.probe, sequence, updates: this.#spreading.newsFor(from) })
+      env.send(from, { type: 'ack', probe: message.probe, sequence, updates: this.#disseminator.updatesFor(from) })
     } else if (message.type === 'ack') {
-      this.#compare(from, message.sequence, env)
-      this.#probing.acknowledge(from, message, env)
+      this.#reconcileSequence(from, message.sequence, env)
+      this.#prober.acknowledge(from, message, env)
     } else if (message.type === 'nack') {
-      this.#probing.nack(from, message.probe)
+      this.#prober.nack(from, message.probe)
     } else if (message.type === 'ping-for-me') {
-      this.#probing.pingFor(from, message, env)
+      this.#prober.handlePingRequest(from, message, env)
     } else if (message.type === 'introduce') {
       env.send(from, { type: 'gossip', updates: [{ type: 'alive', descriptor: this.#dependencies.own() }] })
     }
@@ -170,18 +170,18 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
   #tick(env: MembershipEnv): void {
     const lateMs = env.nowMs - this.#tickDueMs
-    if (this.#isOverslept(env)) {
+    if (this.#hasStalled(env)) {
       // After a local stall every peer looks late, so extend their deadlines by the length of the stall.
       this.#suspicions.extend(lateMs)
-      this.#probing.abandon()
-      this.#probing.worsen()
+      this.#prober.abandon()
+      this.#prober.degradeHealth()
     }
-    this.#scheduleTick(this.#probing.periodMs, env)
+    this.#scheduleTick(this.#prober.periodMs, env)
     const next = this.#table.nextToProbe(env.rng)
-    if (next !== undefined) this.#probing.ping(next, env)
-    const dead = this.#graveyard.whomToCall(env.nowMs, env.rng)
-    if (dead !== undefined) this.#probing.call(dead, env)
-    for (const peer of this.#graveyard.whomToForget(env.nowMs)) this.unwatch(peer, env)
+    if (next !== undefined) this.#prober.ping(next, env)
+    const dead = this.#tombstones.nextToReconnect(env.nowMs, env.rng)
+    if (dead !== undefined) this.#prober.pingDead(dead, env)
+    for (const peer of this.#tombstones.expired(env.nowMs)) this.unwatch(peer, env)
   }
 
   #scheduleTick(delayMs: number, env: MembershipEnv): void {
@@ -189,41 +189,41 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     env.wakeAfter(delayMs, TICK)
   }
 
-  #isOverslept(env: MembershipEnv): boolean {
+  #hasStalled(env: MembershipEnv): boolean {
     return env.nowMs - this.#tickDueMs > this.#options.probeMs
   }
 
   #probe(peer: PeerId, env: MembershipEnv): void {
-    if (this.#table.isLiving(peer) && !this.#probing.isProbed(peer)) this.#probing.ping(peer, env)
+    if (this.#table.isLiving(peer) && !this.#prober.isProbed(peer)) this.#prober.ping(peer, env)
   }
 
   #concludeProbe(id: number, env: MembershipEnv): void {
-    const silent = this.#probing.conclude(id)
+    const silent = this.#prober.conclude(id)
     const member = silent === undefined ? undefined : this.#table.get(silent)
-    if (member !== undefined && !isGone(member.state)) this.#suspect(member, env.self, env)
+    if (member !== undefined && !isGone(member.state)) this.#markSuspect(member, env.self, env)
   }
 
   #checkSuspicion(peer: PeerId, env: MembershipEnv): void {
     const leftMs = this.#suspicions.leftMs(peer, env.nowMs)
     if (leftMs === undefined) return
     if (leftMs > 0) env.wakeAfter(leftMs, { type: 'suspicion', peer })
-    else this.#bury(this.#table.get(peer)!, env.self, env)
+    else this.#markDead(this.#table.get(peer)!, env.self, env)
   }
 
   // Updates
 
-  #take(update: Update, from: PeerId, env: MembershipEnv): void {
-    if (update.type === 'alive') return this.#takeAlive(update.descriptor, from, env)
+  #applyUpdate(update: Update, from: PeerId, env: MembershipEnv): void {
+    if (update.type === 'alive') return this.#handleAlive(update.descriptor, from, env)
     if (update.peer === env.self) return this.#refute(update, from, env)
     const member = this.#table.get(update.peer)
     if (member === undefined || update.sequence < member.sequence) return
     // Ignore a claim about a sequence number that the node itself has not been seen to sign.
     if (update.sequence > member.sequence && update.type !== 'left') return
-    if (update.type === 'left') this.#takeLeft(member, update, from, env)
+    if (update.type === 'left') this.#handleLeft(member, update, from, env)
     else if (isGone(member.state)) return
-    else if (update.type === 'dead') this.#bury(member, update.from, env)
+    else if (update.type === 'dead') this.#markDead(member, update.from, env)
     // Ignore echoes of this node's own suspicion.
-    else if (update.from !== env.self) this.#suspect(member, update.from, env)
+    else if (update.from !== env.self) this.#markSuspect(member, update.from, env)
   }
 
   /**
@@ -231,7 +231,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
    * otherwise declare the suspect dead without probing it. Sends at most one per message to limit amplification, since
    * a descriptor is much larger than a claim.
    */
-  #setRight(from: PeerId, updates: readonly Update[], env: MembershipEnv): void {
+  #forwardRefutation(from: PeerId, updates: readonly Update[], env: MembershipEnv): void {
     for (const update of updates) {
       if (update.type !== 'suspect') continue
       const member = this.#table.get(update.peer)
@@ -240,28 +240,28 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     }
   }
 
-  #takeAlive(descriptor: Descriptor, from: PeerId, env: MembershipEnv): void {
+  #handleAlive(descriptor: Descriptor, from: PeerId, env: MembershipEnv): void {
     const isOwn = descriptor.peer === env.self
-    if (!isOwn && !this.#table.isNews(descriptor)) return
+    if (!isOwn && !this.#table.isNewer(descriptor)) return
     if (!isOwn && !this.#table.has(descriptor) && !this.#mayWatch(descriptor.peer)) return
     const checked = this.#dependencies.checker.check(descriptor, env)
     if (!checked.ok) return env.emit({ type: 'refused', peer: from, reason: checked.fault })
     const isNewcomer = !this.#table.has(descriptor)
     if (!this.learn(checked.descriptor, env) || isOwn) return
     if (isNewcomer && !this.#options.spreadsNewcomers) return
-    this.#spreading.tell({ type: 'alive', descriptor: checked.descriptor }, env)
+    this.#disseminator.broadcast({ type: 'alive', descriptor: checked.descriptor }, env)
   }
 
-  #takeLeft(member: Member, update: Update & { type: 'left' }, from: PeerId, env: MembershipEnv): void {
+  #handleLeft(member: Member, update: Update & { type: 'left' }, from: PeerId, env: MembershipEnv): void {
     const { peer, sequence, signature } = update
     if (member.state === 'left' && sequence === member.sequence) return
     if (!env.crypto.verify(peer, LEAVE, { peer, sequence }, signature))
       return env.emit({ type: 'refused', peer: from, reason: 'forged' })
     this.#set(member.descriptor, 'left', env, sequence)
-    this.#spreading.tell(update, env)
+    this.#disseminator.broadcast(update, env)
   }
 
-  #suspect({ peer, state, descriptor, sequence }: Member, from: PeerId, env: MembershipEnv): void {
+  #markSuspect({ peer, state, descriptor, sequence }: Member, from: PeerId, env: MembershipEnv): void {
     const { nowMs } = env
     const { livingCount } = this.#table
     const suspicion = this.#suspicions.raise({ peer, from }, { nowMs, livingCount })
@@ -273,12 +273,12 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     env.wakeAfter(Math.max(0, suspicion.deadlineMs - nowMs), { type: 'suspicion', peer })
     const update: Update = { type: 'suspect', peer, sequence, from }
     if (from === env.self) env.send(peer, { type: 'gossip', updates: [update] })
-    this.#spreading.tell(update, env)
+    this.#disseminator.broadcast(update, env)
   }
 
-  #bury({ peer, descriptor, sequence }: Member, from: PeerId, env: MembershipEnv): void {
+  #markDead({ peer, descriptor, sequence }: Member, from: PeerId, env: MembershipEnv): void {
     this.#set(descriptor, 'dead', env)
-    this.#spreading.tell({ type: 'dead', peer, sequence, from }, env)
+    this.#disseminator.broadcast({ type: 'dead', peer, sequence, from }, env)
   }
 
   /** Refutes a claim that this node is suspect, dead or has left. */
@@ -287,12 +287,12 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     // A higher sequence number is either forged or from a previous run. `#correctSelf` handles the latter when the
     // signed descriptor arrives.
     if (claim.sequence > own.sequence) return
-    if (claim.sequence === own.sequence && claim.type === 'suspect') this.#probing.worsen()
+    if (claim.sequence === own.sequence && claim.type === 'suspect') this.#prober.degradeHealth()
     const descriptor = claim.sequence === own.sequence ? this.#dependencies.renewAbove(claim.sequence) : own
     const update: Update = { type: 'alive', descriptor }
     // Reply directly, because gossip may skip the sender: after a partition each side believes the other is dead.
     env.send(from, { type: 'gossip', updates: [update] })
-    this.#spreading.tell(update, env)
+    this.#disseminator.broadcast(update, env)
   }
 
   /**
@@ -307,7 +307,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   }
 
   /** Reconciles the sequence number in a peer's ping or ack with the table, updating whichever side is behind. */
-  #compare(peer: PeerId, sequence: number, env: MembershipEnv): void {
+  #reconcileSequence(peer: PeerId, sequence: number, env: MembershipEnv): void {
     if (this.#table.isLivingAs(peer, sequence)) return
     const member = this.#table.get(peer)
     // The peer may watch this node without being watched in return. It gets an ack and nothing else.
@@ -328,9 +328,9 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   /**
    * If the table is full, evicts the oldest tombstone. Live members are never evicted. Returns whether a row is free.
    */
-  #makeRoom(env: MembershipEnv): boolean {
+  #evictIfFull(env: MembershipEnv): boolean {
     if (!this.#table.isFull) return true
-    const peer = this.#table.longestGone()
+    const peer = this.#table.oldestTombstone()
     return peer !== undefined && this.unwatch(peer, env)
   }
 
@@ -338,10 +338,10 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     const { member, before } = this.#table.set(descriptor, state, sequence, env.nowMs)
     if (before === 'suspect' && state !== 'suspect') this.#suspicions.end(member.peer)
     env.emit({ type: 'changed', member, before })
-    if (before === 'dead' && state === 'alive') this.#graveyard.noteBack(env.nowMs)
+    if (before === 'dead' && state === 'alive') this.#tombstones.recordRevival(env.nowMs)
     if (state !== 'dead' && state !== 'left') return
-    this.#graveyard.noteGone(state, env.nowMs)
-    if (this.#table.goneCount > this.#options.goneCountMax) this.unwatch(this.#table.longestGone()!, env)
+    this.#tombstones.recordGone(state, env.nowMs)
+    if (this.#table.goneCount > this.#options.goneCountMax) this.unwatch(this.#table.oldestTombstone()!, env)
   }
 }
 

@@ -61,7 +61,7 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = {
  * two busy cores declare each other dead, and the resulting gossip sustains the overload. A killed daemon's connections
  * close, so its peers probe it immediately; among 40 nodes it is declared dead after about 8 s.
  */
-export const DAEMON_PATIENCE = { probeMs: 2_000, probeTimeoutMs: 1_000, suspicionMs: 2_500 } as const
+export const DAEMON_PROBE_TIMEOUTS = { probeMs: 2_000, probeTimeoutMs: 1_000, suspicionMs: 2_500 } as const
 
 /**
  * Returns the factor by which timeouts grow with group size. In a larger group, false positives are both more likely

@@ -22,7 +22,7 @@ export class PeerIndex {
   rowOf(peer: PeerId, key: number, rows: Column): number {
     const slots = this.#slots
     if (slots.length === 0) return -1
-    for (let slot = this.#home(key); slots[slot] !== 0; slot = this.#after(slot)) {
+    for (let slot = this.#firstSlot(key); slots[slot] !== 0; slot = this.#after(slot)) {
       const row = slots[slot]! - 1
       const held = rows.at(row)!
       if (keyOf(held) === key && held.peer === peer) return row
@@ -31,7 +31,7 @@ export class PeerIndex {
   }
 
   add(descriptor: Descriptor, row: number): void {
-    let slot = this.#home(keyOf(descriptor))
+    let slot = this.#firstSlot(keyOf(descriptor))
     while (this.#slots[slot] !== 0) slot = this.#after(slot)
     this.#slots[slot] = row + 1
   }
@@ -50,7 +50,7 @@ export class PeerIndex {
     let hole = this.#slotOf(rows.at(row)!, row)
     // Shift displaced entries back into the hole, because a lookup stops at the first empty slot.
     for (let slot = this.#after(hole); slots[slot] !== 0; slot = this.#after(slot)) {
-      const home = this.#home(keyOf(rows.at(slots[slot]! - 1)!))
+      const home = this.#firstSlot(keyOf(rows.at(slots[slot]! - 1)!))
       if (this.#distance(home, slot) < this.#distance(hole, slot)) continue
       slots[hole] = slots[slot]!
       hole = slot
@@ -59,13 +59,13 @@ export class PeerIndex {
   }
 
   #slotOf(descriptor: Descriptor, row: number): number {
-    let slot = this.#home(keyOf(descriptor))
+    let slot = this.#firstSlot(keyOf(descriptor))
     while (this.#slots[slot] !== row + 1) slot = this.#after(slot)
     return slot
   }
 
   /** Returns the first slot to try. Keys in a cell share a prefix, so Fibonacci hashing spreads them out. */
-  #home(key: number): number {
+  #firstSlot(key: number): number {
     return Math.floor(((Math.imul(key, 0x9e3779b1) >>> 0) / 0x1_0000_0000) * this.#slots.length)
   }
 

@@ -26,7 +26,7 @@ export class Suspicions {
   }
 
   /** Returns the node that first suspected the peer. */
-  firstVoice(peer: PeerId): PeerId | undefined {
+  firstAccuser(peer: PeerId): PeerId | undefined {
     return this.#suspicions?.get(peer)?.from[0]
   }
 

@@ -8,7 +8,7 @@ import { DESCRIPTOR_COUNT_MAX, UPDATE_COUNT_MAX, type Update } from './messages.
 export class UpdateQueue {
   readonly #countMax: number
   /** Sorted by transmission count; ties are in FIFO order. */
-  #waiting: Waiting[] = NOTHING
+  #waiting: Waiting[] = EMPTY_QUEUE
 
   constructor(options: { readonly countMax: number }) {
     this.#countMax = options.countMax
@@ -19,8 +19,8 @@ export class UpdateQueue {
   }
 
   put(update: Update): void {
-    const peer = aboutWhom(update)
-    const waiting = this.#waiting === NOTHING ? (this.#waiting = []) : this.#waiting
+    const peer = subjectOf(update)
+    const waiting = this.#waiting === EMPTY_QUEUE ? (this.#waiting = []) : this.#waiting
     const earlier = waiting.findIndex((one) => one.peer === peer)
     if (earlier >= 0) waiting.splice(earlier, 1)
     else if (waiting.length >= this.#countMax) waiting.splice(firstOf(waiting, waiting.at(-1)!.repeats), 1)
@@ -43,14 +43,14 @@ export class UpdateQueue {
       taken.push(update)
       if (++waiting.repeats < repeatsMax) again.push(waiting)
     }
-    this.#waiting = rest.length + again.length === 0 ? NOTHING : merge(rest, again)
+    this.#waiting = rest.length + again.length === 0 ? EMPTY_QUEUE : merge(rest, again)
     return taken
   }
 }
 
 export const NO_UPDATES: readonly Update[] = Object.freeze([])
 
-export function aboutWhom(update: Update): PeerId {
+export function subjectOf(update: Update): PeerId {
   return update.type === 'alive' ? update.descriptor.peer : update.peer
 }
 
@@ -62,7 +62,7 @@ interface Waiting {
 }
 
 /** A shared empty queue, which saves memory in large simulations. It must never be modified. */
-const NOTHING: Waiting[] = []
+const EMPTY_QUEUE: Waiting[] = []
 
 /** Returns the index of the first update sent at least `repeats` times. */
 function firstOf(waiting: readonly Waiting[], repeats: number): number {

@@ -5,13 +5,13 @@ const INVITATION_MS = 1_000
 
 /** Rate-limits invitation events, because a leader contacts a new member several times per second. */
 export class InvitationLimit {
-  readonly #toldMs = new Map<string, number>()
+  readonly #reportedMs = new Map<string, number>()
 
   allows(group: string, nowMs: number): boolean {
-    if (nowMs - (this.#toldMs.get(group) ?? -Infinity) < INVITATION_MS) return false
-    this.#toldMs.delete(group)
-    if (this.#toldMs.size >= GROUP_COUNT_MAX) this.#toldMs.delete(this.#toldMs.keys().next().value!)
-    this.#toldMs.set(group, nowMs)
+    if (nowMs - (this.#reportedMs.get(group) ?? -Infinity) < INVITATION_MS) return false
+    this.#reportedMs.delete(group)
+    if (this.#reportedMs.size >= GROUP_COUNT_MAX) this.#reportedMs.delete(this.#reportedMs.keys().next().value!)
+    this.#reportedMs.set(group, nowMs)
     return true
   }
 }

@@ -34,7 +34,7 @@ export class MemoryDisk {
   #staged: { readonly snapshotId: string; readonly chunks: Map<number, DefinedValue> } | undefined
   #chunks = new Map<number, DefinedValue>()
   #queued: Queued[] = []
-  #life = 0
+  #generation = 0
   #isSyncing = false
 
   /** The synced state, or undefined if the disk is empty. */
@@ -51,13 +51,13 @@ export class MemoryDisk {
 
   /** Opens the disk for a new run of the daemon, invalidating earlier handles. */
   storage(time: DiskTime): ReplicaStorage {
-    const life = ++this.#life
+    const generation = ++this.#generation
     this.#isSyncing = false
     return {
       persist: (write, settled) => {
-        if (this.#life !== life) return
+        if (this.#generation !== generation) return
         this.#queued.push({ write, settled })
-        this.#sync(life, time)
+        this.#sync(generation, time)
       },
       readChunk: (snapshotId, number, got) =>
         time.after(time.delayMs('read'), () => got(this.#readChunk(snapshotId, number))),
@@ -66,7 +66,7 @@ export class MemoryDisk {
 
   /** Simulates a power failure in which only the first `landedCount` queued writes reach the disk. */
   crash(landedCount: number): void {
-    this.#life++
+    this.#generation++
     for (const { write } of this.#queued.slice(0, landedCount)) this.#apply(write)
     this.#queued = []
   }
@@ -85,17 +85,17 @@ export class MemoryDisk {
     this.#chunks.clear()
   }
 
-  #sync(life: number, time: DiskTime): void {
+  #sync(generation: number, time: DiskTime): void {
     if (this.#isSyncing) return
     this.#isSyncing = true
     const count = this.#queued.length
     time.after(time.delayMs('sync'), () => {
-      if (this.#life !== life) return
+      if (this.#generation !== generation) return
       const group = this.#queued.splice(0, count)
       for (const { write } of group) this.#apply(write)
       this.#isSyncing = false
-      for (const { settled } of group) if (this.#life === life) settled()
-      if (this.#queued.length > 0) this.#sync(life, time)
+      for (const { settled } of group) if (this.#generation === generation) settled()
+      if (this.#queued.length > 0) this.#sync(generation, time)
     })
   }
 

@@ -5,7 +5,7 @@ import {
   REPLICA_DEFAULTS,
   type Ack,
   type AnyService,
-  type Beat,
+  type Heartbeat,
   type GroupConfiguration,
   type ReplicaEnv,
   type ReplicaEvent,
@@ -52,8 +52,8 @@ export class Replicas
   readonly #replicas = new Map<string, Replica | undefined>()
   readonly #invitations = new InvitationLimit()
   #env!: ReplicaEnv
-  #life = 0
-  #isBeatTimerSet = false
+  #generation = 0
+  #isHeartbeatTimerSet = false
 
   constructor(dependencies: ReplicasDependencies = {}, options: Partial<ReplicaOptions> = {}) {
     this.#dependencies = dependencies
@@ -84,7 +84,7 @@ export class Replicas
     if (stored === undefined)
       this.#openNew(group, parts, { hardState: { term: 0, incarnation: this.#drawIncarnation() }, entries: [] })
     else {
-      this.#requireRoom(group)
+      this.#requireCapacity(group)
       this.#begin(group, parts, stored)
     }
   }
@@ -119,16 +119,16 @@ export class Replicas
       if (--left === 0) done()
     }
     for (const replica of this.#replicas.values()) {
-      const heir = replica?.leadership?.heir
-      if (heir === undefined) continue
+      const transferee = replica?.leadership?.transferee
+      if (transferee === undefined) continue
       left++
-      if (replica!.leadership!.handOver(heir, settle) !== 'taken') settle()
+      if (replica!.leadership!.handOver(transferee, settle) !== 'taken') settle()
     }
     settle()
   }
 
   receive(from: PeerId, message: ReplicaMessage): void {
-    if (message.type === 'beats') this.#receiveBeats(from, message.beats)
+    if (message.type === 'beats') this.#receiveHeartbeats(from, message.beats)
     else if (message.type === 'acks') this.#receiveAcks(from, message.acks)
     else {
       const replica = this.#replicaFor(message.group, from, message.type === 'append' || message.type === 'chunk')
@@ -137,10 +137,10 @@ export class Replicas
   }
 
   wake(timer: ReplicaTimer): void {
-    if (timer.type === 'beat') this.#beat()
+    if (timer.type === 'beat') this.#heartbeat()
     else {
       const replica = this.#replicas.get(timer.group)
-      if (replica?.life === timer.life) replica.wake(timer)
+      if (replica?.generation === timer.generation) replica.wake(timer)
     }
   }
 
@@ -161,7 +161,7 @@ export class Replicas
   }
 
   #openNew(group: string, parts: ReplicaParts, stored: StoredReplica): void {
-    this.#requireRoom(group)
+    this.#requireCapacity(group)
     this.#replicas.set(group, undefined)
     const { hardState, entries } = stored
     const write: StorageWrite = entries.length > 0 ? { hardState, entries } : { hardState }
@@ -172,7 +172,7 @@ export class Replicas
     })
   }
 
-  #requireRoom(group: string): void {
+  #requireCapacity(group: string): void {
     if (this.#replicas.has(group)) throw new RoostError('CONFLICT', `group ${group} is already open`)
     if (this.#replicas.size >= GROUP_COUNT_MAX)
       throw new RoostError('BUSY', `this node has reached its limit of ${GROUP_COUNT_MAX} replica groups`)
@@ -186,9 +186,9 @@ export class Replicas
         storage,
         service,
         stored,
-        life: ++this.#life,
+        generation: ++this.#generation,
         onFailed: (error) => this.#fail(group, error),
-        onLeading: () => this.#setBeatTimer(),
+        onLeading: () => this.#setHeartbeatTimer(),
       },
       this.#options,
     )
@@ -201,10 +201,10 @@ export class Replicas
     this.#env.emit({ type: 'failed', group, error })
   }
 
-  #receiveBeats(from: PeerId, beats: readonly Beat[]): void {
+  #receiveHeartbeats(from: PeerId, beats: readonly Heartbeat[]): void {
     const acks: Ack[] = []
-    for (const beat of beats) {
-      const ack = this.#replicaFor(beat.group, from, true)?.receiveBeat(from, beat)
+    for (const heartbeat of beats) {
+      const ack = this.#replicaFor(heartbeat.group, from, true)?.receiveHeartbeat(from, heartbeat)
       if (ack) acks.push(ack)
     }
     if (acks.length > 0) this.#env.send(from, { type: 'acks', acks })
@@ -228,22 +228,22 @@ export class Replicas
   }
 
   /** Sends each peer one message with the heartbeats of all groups, so that idle groups add no messages. */
-  #beat(): void {
-    this.#isBeatTimerSet = false
-    const beatsByPeer = new Map<PeerId, Beat[]>()
-    const add = (to: PeerId, beat: Beat): void => {
-      const beats = beatsByPeer.get(to)
-      if (beats) beats.push(beat)
-      else beatsByPeer.set(to, [beat])
+  #heartbeat(): void {
+    this.#isHeartbeatTimerSet = false
+    const heartbeatsByPeer = new Map<PeerId, Heartbeat[]>()
+    const add = (to: PeerId, heartbeat: Heartbeat): void => {
+      const beats = heartbeatsByPeer.get(to)
+      if (beats) beats.push(heartbeat)
+      else heartbeatsByPeer.set(to, [heartbeat])
     }
-    for (const replica of this.#replicas.values()) replica?.beat(add)
-    for (const [peer, beats] of beatsByPeer) this.#env.send(peer, { type: 'beats', beats })
-    if ([...this.#replicas.values()].some((replica) => replica?.leadership)) this.#setBeatTimer()
+    for (const replica of this.#replicas.values()) replica?.heartbeat(add)
+    for (const [peer, beats] of heartbeatsByPeer) this.#env.send(peer, { type: 'beats', beats })
+    if ([...this.#replicas.values()].some((replica) => replica?.leadership)) this.#setHeartbeatTimer()
   }
 
-  #setBeatTimer(): void {
-    if (this.#isBeatTimerSet) return
-    this.#isBeatTimerSet = true
+  #setHeartbeatTimer(): void {
+    if (this.#isHeartbeatTimerSet) return
+    this.#isHeartbeatTimerSet = true
     this.#env.wakeAfter(this.#options.heartbeatMs, { type: 'beat' })
   }
 

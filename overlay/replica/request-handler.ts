@@ -1,7 +1,7 @@
 import type { PeerId } from '../env/index.ts'
 import { asRoostError, RoostError, type ErrorRecord } from '../error/index.ts'
 import type { EntryContent, ReplicaReply, ReplicaRequest } from './model/index.ts'
-import type { ChangeEnd, Replica, Taken } from './raft/index.ts'
+import type { ChangeOutcome, Replica, Acceptance } from './raft/index.ts'
 
 type Reply = (reply: ReplicaReply) => void
 
@@ -15,7 +15,7 @@ export function answerRequest(
 ): void {
   const { leadership } = replica
   if (leadership === undefined) return reply(notLeader(replica))
-  const taken = ((): Taken => {
+  const taken = ((): Acceptance => {
     switch (request.type) {
       case 'open':
         return propose(replica, { type: 'open', peer: from }, reply)
@@ -23,7 +23,7 @@ export function answerRequest(
         return command(replica, from, request, reply)
       case 'read':
         return leadership.whenCurrent(() =>
-          reply(leadership.isOver ? notLeader(replica) : replica.core.machine.read(request.query, from)),
+          reply(leadership.isStopped ? notLeader(replica) : replica.core.machine.read(request.query, from)),
         )
       case 'change':
         // A leader that removed itself is no longer a member, but must be able to retry that request at its successor.
@@ -45,7 +45,7 @@ function command(
   peer: PeerId,
   { session, sequence, settled, command: given }: ReplicaRequest & { readonly type: 'command' },
   reply: Reply,
-): Taken {
+): Acceptance {
   const { machine, log } = replica.core
   // Admission needs all commits of earlier leaders, so wait until an entry of this term has been applied.
   if (machine.isAdmitting && log.termAt(machine.appliedIndex) !== replica.core.term) return 'busy'
@@ -59,11 +59,15 @@ function command(
   }
 }
 
-function propose(replica: Replica, content: EntryContent & { readonly type: 'command' | 'open' }, reply: Reply): Taken {
+function propose(
+  replica: Replica,
+  content: EntryContent & { readonly type: 'command' | 'open' },
+  reply: Reply,
+): Acceptance {
   return replica.leadership!.propose(content, (outcome) => reply(outcome ?? notLeader(replica)))
 }
 
-function replyToChange(replica: Replica, end: ChangeEnd): ReplicaReply {
+function replyToChange(replica: Replica, end: ChangeOutcome): ReplicaReply {
   if (end === 'done') return DONE
   if (end === 'abandoned') return notLeader(replica)
   const error = new RoostError('CONFLICT', 'the group is full, or would have too few voters')
@@ -78,7 +82,7 @@ function notLeader(replica: Replica): ReplicaReply {
     : { type: 'not-leader', leader, members }
 }
 
-function refuse(reply: Reply): Taken {
+function refuse(reply: Reply): Acceptance {
   const error = new RoostError('DENIED', 'only members of a replica group may change it', {
     hint: 'send the request from a member of the group',
   })

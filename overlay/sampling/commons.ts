@@ -1,5 +1,5 @@
 import { keyOf, type Descriptor } from '../descriptor/index.ts'
-import type { Crowd, PeerId } from '../env/index.ts'
+import type { BatchedProtocol, PeerId } from '../env/index.ts'
 import { Book } from './book.ts'
 import { CYCLE, type PlaceEnv, type SamplingEvent, type SamplingTimer } from './events.ts'
 import { ENTRY_COUNT_MAX, type SamplingMessage } from './messages.ts'
@@ -35,7 +35,7 @@ const { ageIn, entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NOBODY, NUMBER_MASK,
  * All of it is done on whole numbers: a node is a row of them, a peer a number in a book, a message a few (see words.ts). So one of these
  * runs all nodes of a simulation, or the one of a daemon. Names, descriptors and who is to be believed are the matter of `Sampling`.
  */
-export class SamplingCommons implements Crowd<SamplingMessage, SamplingTimer, SamplingEvent> {
+export class SamplingCommons implements BatchedProtocol<SamplingMessage, SamplingTimer, SamplingEvent> {
   readonly types = ['shuffle', 'shuffle-reply'] as const
   readonly wordCountMax: number
   readonly options: SamplingOptions

@@ -1,5 +1,5 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import type { CrowdEnv, Env, PeerId } from '../env/index.ts'
+import type { BatchEnv, Env, PeerId } from '../env/index.ts'
 import type { SamplingMessage } from './messages.ts'
 
 export const CYCLE = 'cycle'
@@ -21,4 +21,4 @@ export type SamplingEvent =
 /** The world of a node that is reached by its name, */
 export type SamplingEnv = Env<SamplingMessage, SamplingTimer, SamplingEvent>
 /** and of one that is told by its place. */
-export type PlaceEnv = CrowdEnv<SamplingTimer, SamplingEvent>
+export type PlaceEnv = BatchEnv<SamplingTimer, SamplingEvent>

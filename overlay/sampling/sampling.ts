@@ -1,5 +1,5 @@
 import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
-import type { CrowdMember, PeerId, Plain } from '../env/index.ts'
+import type { BatchMember, PeerId, Plain } from '../env/index.ts'
 import { Border } from './border.ts'
 import { SamplingCommons } from './commons.ts'
 import type { Contact } from './contact.ts'
@@ -14,7 +14,7 @@ import { entryOf, MESSAGE, NOBODY, REPLY, ROW } from './words.ts'
  * Random live nodes for one node: how that works, `SamplingCommons` says. Here is who may be believed. Whatever a network brings is
  * checked and becomes numbers, and what leaves becomes a message again.
  */
-export class Sampling implements CrowdMember<SamplingMessage, SamplingTimer, SamplingEvent> {
+export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, SamplingEvent> {
   readonly place: number
   readonly #commons: SamplingCommons
   readonly #checker: DescriptorChecker

@@ -9,12 +9,18 @@ export {
   roleUri,
 } from './certificate.ts'
 export type { Role } from './certificate.ts'
-export { charterShape, isCharterOf, POLICY_CHARS_MAX, signCharter } from './charter.ts'
-export type { Charter } from './charter.ts'
-export { CharterGossip, charterWire } from './charter-gossip.ts'
-export type { CharterEnv, CharterEvent } from './charter-gossip.ts'
-export { isLoanOf, LEND_ACTION, lentVolumeShape, loanOf, loanShape } from './loan.ts'
-export type { LentVolume, Loan } from './loan.ts'
+export { signedPolicyShape, verifyPolicy, POLICY_CHARS_MAX, signPolicy } from './signed-policy.ts'
+export type { SignedPolicy } from './signed-policy.ts'
+export { PolicyGossip, policyWire } from './policy-gossip.ts'
+export type { PolicyGossipEnv, PolicyGossipEvent } from './policy-gossip.ts'
+export {
+  verifyVolumeGrant,
+  VOLUME_GRANT_ACTION,
+  keyedVolumeGrantShape,
+  volumeGrantOf,
+  volumeGrantShape,
+} from './volume-grant.ts'
+export type { KeyedVolumeGrant, VolumeGrant } from './volume-grant.ts'
 export {
   JOIN_PROTOCOL,
   POSSESSION_CONTEXT,
@@ -30,7 +36,7 @@ export {
   NONCE_BYTES,
   NONCE_COUNT_MAX,
   NONCE_PER_SIGNER_COUNT_MAX,
-  NonceMemory,
+  NonceCache,
   STATEMENT_AGE_MS_MAX,
   STATEMENT_AHEAD_MS_MAX,
   STATEMENT_CONTEXT,

@@ -56,7 +56,7 @@ export function parseSignedStatement(value: unknown, path = 'signed statement'):
  * An in-memory cache that detects replayed requests. Requests signed before `sinceMs`, when the cache was created, are
  * rejected because a previous run may have accepted them.
  */
-export class NonceMemory {
+export class NonceCache {
   readonly #sinceMs: number
   readonly #limits: { readonly countMax: number; readonly perSignerCountMax: number }
   /** In the order of arrival. */

@@ -1,4 +1,4 @@
-import type { Crowd } from '../../overlay/env/index.ts'
+import type { BatchedProtocol } from '../../overlay/env/index.ts'
 import type { Channel } from './channel.ts'
 import { FORECAST_COUNT_MAX, type Forecast } from './forecast.ts'
 import type { Kernel } from './kernel.ts'
@@ -11,12 +11,12 @@ import { typeWord } from './trace.ts'
 const { KIND } = layout
 
 /**
- * Where a crowd (see overlay/env/crowd.ts) is driven: nodes that one state machine speaks for. What the engine has of such a node is a
+ * Where a crowd (see overlay/env/batched-protocol.ts) is driven: nodes that one state machine speaks for. What the engine has of such a node is a
  * row of numbers, its seat, and what they say to each other are letters. A node whose events nobody hears has no env of its own
  * either: there is one for all of them, turned to who is at hand.
  */
 export class CrowdDesk {
-  readonly crowd: Crowd<unknown, unknown, unknown>
+  readonly crowd: BatchedProtocol<unknown, unknown, unknown>
   readonly #kernel: Kernel
   readonly #channel: Channel
   readonly #env: ProtocolEnv
@@ -31,7 +31,7 @@ export class CrowdDesk {
   #hostAt = 0
 
   /** `first` is the env of any of its nodes. */
-  constructor(kernel: Kernel, channel: Channel, crowd: Crowd<unknown, unknown, unknown>, first: ProtocolEnv) {
+  constructor(kernel: Kernel, channel: Channel, crowd: BatchedProtocol<unknown, unknown, unknown>, first: ProtocolEnv) {
     this.#kernel = kernel
     this.#channel = channel
     this.crowd = crowd

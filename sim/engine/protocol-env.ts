@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import type { Crypto, CrowdEnv, Env, PeerId, Rng, Wire } from '../../overlay/env/index.ts'
+import type { Crypto, BatchEnv, Env, PeerId, Rng, Wire } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 import { RngStream } from './rng.ts'
 import type { Channel } from './channel.ts'
@@ -15,7 +15,7 @@ const { KIND } = layout
  * The world of one protocol on one node, for one of its lives. It is its own source of chance, which with many nodes is one
  * thing less to be fetched from memory for each message. Of a crowd's nodes many share one, turned to the node at hand.
  */
-export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unknown>, CrowdEnv<unknown, unknown> {
+export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unknown>, BatchEnv<unknown, unknown> {
   // What every message needs stands first, as in one line of memory.
   readonly #kernel: Kernel
   #index: number

@@ -4,7 +4,7 @@ import { createDiscovery, type Discovery } from '../../overlay/discovery/index.t
 import { Interning, type Runtime } from '../../overlay/env/index.ts'
 import type { Slice } from '../../overlay/guests/index.ts'
 import { ExpressionCache } from '../../overlay/live/index.ts'
-import { DAEMON_PATIENCE } from '../../overlay/membership/index.ts'
+import { DAEMON_PROBE_TIMEOUTS } from '../../overlay/membership/index.ts'
 import { LayoutChecker } from '../../overlay/placement/index.ts'
 import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
 import { PlanCache, type Block } from '../../overlay/selection/index.ts'
@@ -127,7 +127,7 @@ export class DiscoveryGrid extends GridNodes {
         attributes,
         seeds: kept === undefined ? drawSeeds() : [],
         kept,
-        membership: DAEMON_PATIENCE,
+        membership: DAEMON_PROBE_TIMEOUTS,
         ...this.#shared,
         ...(this.#commons && { commons: this.#commons }),
       },

@@ -5,7 +5,7 @@ import {
   guestsWire,
   Live,
   applicationsWire,
-  charterWire,
+  policyWire,
   liveWire,
   membershipWire,
   parseTicket,
@@ -78,7 +78,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   replicaCallWire,
   jobWire,
   dialBackWire,
-  charterWire,
+  policyWire,
 ]
 
 /** Protocols of ours that have no wire, and what stands for them here. */

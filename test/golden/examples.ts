@@ -1,7 +1,7 @@
 import {
   applicationsWire,
   guestsWire,
-  charterWire,
+  policyWire,
   liveWire,
   membershipWire,
   parseJoinReply,
@@ -687,7 +687,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'dial-back-1-reply', parse: dialBackWire.parseReply, examples: { reply: dialBackReply } },
   {
     name: 'charter-1',
-    parse: charterWire.parse,
+    parse: policyWire.parse,
     examples: {
       have: { type: 'have', edition: 1_795_000_000_000 },
       charter: {

@@ -86,7 +86,7 @@ export async function crowd(options: CrowdOptions): Promise<CrowdReport> {
   const machines: Machine[] = []
   try {
     const grid = await patientGrid(options, machines)
-    return await new Crowd(grid, options).run()
+    return await new BatchedProtocol(grid, options).run()
   } finally {
     await Promise.all(machines.map((machine) => machine.end()))
   }
@@ -128,7 +128,7 @@ const TICKET_MS_MAX = 60_000
 const START_TRIES_COUNT = 5
 const KNOWN_MS_MAX = 300_000
 
-class Crowd {
+class BatchedProtocol {
   readonly #grid: readonly Member[]
   readonly #options: CrowdOptions
   readonly #rng: Rng

@@ -1,9 +1,9 @@
 import {
-  LEND_ACTION,
-  lentVolumeShape,
+  VOLUME_GRANT_ACTION,
+  keyedVolumeGrantShape,
   RoostError,
   shape,
-  type LentVolume,
+  type KeyedVolumeGrant,
   type PeerId,
   type Plain,
 } from '../../../overlay/index.ts'
@@ -51,7 +51,7 @@ export interface Submission {
   /** By which its owner's program knows it: what is submitted again under it is this job. */
   readonly key?: string
   /** One for each volume that the job uses. */
-  readonly loans?: readonly LentVolume[]
+  readonly loans?: readonly KeyedVolumeGrant[]
 }
 
 export const KEY_CHARS_MAX = 200
@@ -61,7 +61,7 @@ const submissionBody = shape.record({
   description: (value: unknown) => value,
   inputs: inputFiles,
   key: shape.optional(shape.text(KEY_CHARS_MAX)),
-  loans: shape.optional(shape.list(lentVolumeShape, VOLUMES_COUNT_MAX)),
+  loans: shape.optional(shape.list(keyedVolumeGrantShape, VOLUMES_COUNT_MAX)),
 })
 
 /**
@@ -86,7 +86,7 @@ export function readSubmission(value: unknown): Submission {
     throw malformedJob(['stage', 'in'], 'the files that come with the job are not the ones that it names')
   const unlent = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
   if (unlent !== undefined)
-    throw malformedJob(['stage'], `its owner has not lent volume ${unlent} (\`${LEND_ACTION}\`) to the job`)
+    throw malformedJob(['stage'], `its owner has not lent volume ${unlent} (\`${VOLUME_GRANT_ACTION}\`) to the job`)
   return { controller, description, inputs, ...(key !== undefined && { key }), ...(loans && { loans }) }
 }
 

@@ -1,4 +1,11 @@
-import { lentVolumeShape, shape, type LentVolume, type PeerId, type Plain, type Shape } from '../../../overlay/index.ts'
+import {
+  keyedVolumeGrantShape,
+  shape,
+  type KeyedVolumeGrant,
+  type PeerId,
+  type Plain,
+  type Shape,
+} from '../../../overlay/index.ts'
 import {
   attemptNumber,
   ELEMENT_INDEX_MAX,
@@ -78,7 +85,7 @@ export interface UnitOrder {
   /** The directory of a volume in which they appear once it has exited with 0. Absent: nowhere. */
   readonly publishTo?: string
   /** Volumes that its owner has lent to whoever runs it. */
-  readonly loans?: readonly LentVolume[]
+  readonly loans?: readonly KeyedVolumeGrant[]
   /** Where in the sandbox it starts; the sandbox itself where absent. */
   readonly workdir?: string
   /** The home of the job: the node that it was submitted at. */
@@ -167,7 +174,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   statement: shape.optional(statement),
   outputs: shape.list(path, STAGE_COUNT_MAX),
   publishTo: shape.optional(publishedTo),
-  loans: shape.optional(shape.list(lentVolumeShape, VOLUMES_COUNT_MAX)),
+  loans: shape.optional(shape.list(keyedVolumeGrantShape, VOLUMES_COUNT_MAX)),
   workdir: shape.optional(path),
   controller: shape.peerId,
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),

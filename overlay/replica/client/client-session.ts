@@ -32,7 +32,7 @@ export class ClientSession {
    * and `GROUP_UNREACHABLE` after `untilMs`.
    */
   async begin(untilMs: number): Promise<number> {
-    while (!this.#hasRoom) await this.#wait(untilMs)
+    while (!this.#hasCapacity) await this.#wait(untilMs)
     const sequence = this.#next++
     this.#open.add(sequence)
     return sequence
@@ -44,7 +44,7 @@ export class ClientSession {
     this.#waiting.shift()?.()
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#open.size < this.#options.inFlightCountMax && this.#next < this.settled + SESSION_WINDOW
   }
 

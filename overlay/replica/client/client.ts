@@ -109,7 +109,7 @@ export class GroupClient<Command, Reply, Query = Command> {
       (group) => ({ type: 'read', group, query: query as DefinedValue }),
       untilMs,
       signal,
-    ).catch(harmless)
+    ).catch(rethrowAsCertain)
     return this.#read(reply)
   }
 
@@ -171,8 +171,8 @@ export class GroupClient<Command, Reply, Query = Command> {
   }
 
   async #openSession(untilMs: number, signal: AbortSignalLike | undefined): Promise<ClientSession> {
-    const reply = await this.#ask((group) => ({ type: 'open', group }), untilMs, signal).catch(harmless)
-    if (reply.type !== 'opened') throw this.#odd(reply)
+    const reply = await this.#ask((group) => ({ type: 'open', group }), untilMs, signal).catch(rethrowAsCertain)
+    if (reply.type !== 'opened') throw this.#unexpectedReplyError(reply)
     return new ClientSession(reply.session, this.#env, this.#options)
   }
 
@@ -190,13 +190,13 @@ export class GroupClient<Command, Reply, Query = Command> {
       const leftMs = untilMs - this.#env.nowMs
       if (signal?.aborted)
         throw new RoostError('CANCELLED', `the request to group ${this.#group} was cancelled`, { certain: isCertain })
-      if (leftMs <= 0) throw this.#late(isCertain)
+      if (leftMs <= 0) throw this.#timeoutError(isCertain)
       if (target === undefined) {
-        if (this.#search.hasLooked) {
+        if (this.#search.hasResolved) {
           await this.#env.sleep(Math.min(leftMs, backoffMs * (0.5 + 0.5 * this.#env.rng.real())))
           backoffMs = Math.min(2 * backoffMs, backoffMsMax)
         }
-        await this.#search.again()
+        await this.#search.startRound()
         continue
       }
       const reply = await this.#search.ask(target, make(this.#group), {
@@ -211,20 +211,21 @@ export class GroupClient<Command, Reply, Query = Command> {
 
   #read(reply: ReplicaReply): Reply {
     if (reply.type === 'done') return this.#dependencies.reply(reply.result, 'reply')
-    throw reply.type === 'failed' ? errorFromRecord(reply.error) : this.#odd(reply)
+    throw reply.type === 'failed' ? errorFromRecord(reply.error) : this.#unexpectedReplyError(reply)
   }
 
   #requireDone(reply: ReplicaReply): void {
-    if (reply.type !== 'done') throw reply.type === 'failed' ? errorFromRecord(reply.error) : this.#odd(reply)
+    if (reply.type !== 'done')
+      throw reply.type === 'failed' ? errorFromRecord(reply.error) : this.#unexpectedReplyError(reply)
   }
 
-  #odd(reply: ReplicaReply): RoostError {
+  #unexpectedReplyError(reply: ReplicaReply): RoostError {
     return new RoostError('MESSAGE_MALFORMED', `unexpected reply "${reply.type}" from group ${this.#group}`, {
       certain: false,
     })
   }
 
-  #late(isCertain: boolean): RoostError {
+  #timeoutError(isCertain: boolean): RoostError {
     return new RoostError('GROUP_UNREACHABLE', `group ${this.#group} did not answer in time`, {
       certain: isCertain,
       data: { group: this.#group },
@@ -238,7 +239,7 @@ function isFinal({ type }: ReplicaReply): boolean {
 }
 
 /** Rethrows an error as certain, for requests that have no side effects. */
-function harmless(thrown: unknown): never {
+function rethrowAsCertain(thrown: unknown): never {
   if (!(thrown instanceof RoostError) || thrown.certain) throw thrown
   const { code, message, data, hint } = thrown
   throw new RoostError(code, message, { cause: thrown, certain: true, hint, ...(data && { data }) })

@@ -50,14 +50,14 @@ export class LocalCalls {
       () => {
         if (this.#wakesMs !== dueMs) return
         this.#wakesMs = Infinity
-        this.#endLate()
+        this.#expireCalls()
       },
       // The node is stopping, so fail all open calls.
-      () => this.#endLate(Infinity),
+      () => this.#expireCalls(Infinity),
     )
   }
 
-  #endLate(nowMs = this.#env.nowMs): void {
+  #expireCalls(nowMs = this.#env.nowMs): void {
     let nextMs = Infinity
     for (const call of this.#open) {
       if (call.dueMs > nowMs) nextMs = Math.min(nextMs, call.dueMs)

@@ -14,7 +14,7 @@ export class MemberSearch {
   #known: PeerId[] = []
   #leader: PeerId | undefined
   readonly #tried = new Set<PeerId>()
-  #hasLooked = false
+  #hasResolved = false
 
   constructor(dependencies: Pick<GroupClientDependencies<DefinedValue>, 'group' | 'env' | 'resolve' | 'local'>) {
     this.#dependencies = dependencies
@@ -29,14 +29,14 @@ export class MemberSearch {
   }
 
   /** Whether the members have been looked up at least once. */
-  get hasLooked(): boolean {
-    return this.#hasLooked
+  get hasResolved(): boolean {
+    return this.#hasResolved
   }
 
   /** Looks up the members and starts a new round. */
-  async again(): Promise<void> {
+  async startRound(): Promise<void> {
     this.#tried.clear()
-    this.#hasLooked = true
+    this.#hasResolved = true
     const found = await this.#dependencies.resolve().catch((): readonly PeerId[] => [])
     this.#learn(found)
   }
@@ -49,10 +49,10 @@ export class MemberSearch {
   ): Promise<ReplicaReply | RoostError> {
     try {
       const reply = await this.#call(peer, request, options)
-      this.#hear(peer, reply)
+      this.#recordReply(peer, reply)
       return reply
     } catch (thrown) {
-      this.#leave(peer)
+      this.#markTried(peer)
       return asRoostError(thrown)
     }
   }
@@ -68,19 +68,19 @@ export class MemberSearch {
     return this.#local.ask(request, timeoutMs)
   }
 
-  #hear(peer: PeerId, reply: ReplicaReply): void {
+  #recordReply(peer: PeerId, reply: ReplicaReply): void {
     if (reply.type === 'no-member') {
-      this.#leave(peer)
+      this.#markTried(peer)
       this.#known = this.#known.filter((known) => known !== peer)
     } else if (reply.type === 'not-leader') {
-      this.#leave(peer)
+      this.#markTried(peer)
       this.#learn(reply.members)
       if (reply.leader !== undefined && !this.#tried.has(reply.leader)) this.#leader = reply.leader
-    } else if (reply.type === 'busy') this.#leave(peer)
+    } else if (reply.type === 'busy') this.#markTried(peer)
     else this.#leader = peer
   }
 
-  #leave(peer: PeerId): void {
+  #markTried(peer: PeerId): void {
     this.#tried.add(peer)
     if (this.#leader === peer) this.#leader = undefined
   }

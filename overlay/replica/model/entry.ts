@@ -107,7 +107,7 @@ export const readSnapshotMeta: shape.Shape<SnapshotMeta> = shape.record({
 })
 
 /** Compares index and term. By log matching (paper 5.3), entries that agree on both are identical. */
-export function isSamePlace(one: EntryHead, other: EntryHead): boolean {
+export function hasSameIndexAndTerm(one: EntryHead, other: EntryHead): boolean {
   return one.index === other.index && one.term === other.term
 }
 

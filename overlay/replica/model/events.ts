@@ -6,14 +6,14 @@ import type { ReplicaMessage } from './messages.ts'
 export type ReplicaTimer =
   | { readonly type: 'beat' }
   /** `generation` distinguishes this replica's timers from those of an earlier replica of the same group. */
-  | { readonly type: 'election'; readonly group: string; readonly life: number }
-  | { readonly type: 'apply'; readonly group: string; readonly life: number }
+  | { readonly type: 'election'; readonly group: string; readonly generation: number }
+  | { readonly type: 'apply'; readonly group: string; readonly generation: number }
   /** Sends, as one batch, the commands that the leader received in this event-loop turn. */
-  | { readonly type: 'send'; readonly group: string; readonly life: number }
+  | { readonly type: 'send'; readonly group: string; readonly generation: number }
   /** Writes the batch just sent to the leader's own disk. */
-  | { readonly type: 'flush'; readonly group: string; readonly life: number }
+  | { readonly type: 'flush'; readonly group: string; readonly generation: number }
   /** Sends the accumulated entries to followers that the last commit did not need. */
-  | { readonly type: 'spare'; readonly group: string; readonly life: number }
+  | { readonly type: 'spare'; readonly group: string; readonly generation: number }
 
 export type ReplicaEvent =
   /** This node became the leader and should be published under the group's name. */

@@ -1,6 +1,6 @@
 export {
   COMMAND_WEIGHT_MAX,
-  isSamePlace,
+  hasSameIndexAndTerm,
   isVoter,
   LEARNERS_MAX,
   peersOf,
@@ -24,7 +24,7 @@ export {
   GROUP_COUNT_MAX,
   replicaWire,
   type Ack,
-  type Beat,
+  type Heartbeat,
   type GroupMessage,
   type MessageTo,
   type ReplicaMessage,

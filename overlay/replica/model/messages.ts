@@ -20,7 +20,7 @@ export type ReplicaMessage =
       readonly entries: readonly Entry[]
     }
   /** The heartbeats ("beats" on the wire) of all groups in which the sender leads the receiver. */
-  | { readonly type: 'beats'; readonly beats: readonly Beat[] }
+  | { readonly type: 'beats'; readonly beats: readonly Heartbeat[] }
   /** Replies to appends and heartbeats, batched across groups. A higher term makes the leader step down. */
   | { readonly type: 'acks'; readonly acks: readonly Ack[] }
   /** Rejects an append at `prevIndex`. The hint is the follower's last entry that may match (paper, end of 5.3). */
@@ -80,7 +80,7 @@ export type ReplicaMessage =
   /** The committed configuration at this index no longer includes the receiver. */
   | { readonly type: 'removed'; readonly group: string; readonly configurationIndex: number }
 
-export interface Beat {
+export interface Heartbeat {
   readonly group: string
   readonly term: number
   readonly round: number

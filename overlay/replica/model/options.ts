@@ -7,7 +7,7 @@ export interface ReplicaOptions {
   readonly electionMsMin: number
   readonly electionMsMax: number
   /** The largest factor by which `ElectionTimeout` grows if peers are slow. Failover is slower by the same factor. */
-  readonly patienceMax: number
+  readonly electionBackoffMax: number
   /** The heartbeat interval. Heartbeats also carry the commit index. */
   readonly heartbeatMs: number
   /** The maximum weight of an append with several entries. Must not exceed 262,144, or peers reject the message. */
@@ -32,7 +32,7 @@ export interface ReplicaOptions {
    * An append advances a follower's commit index only once this many entries can be applied; heartbeats commit the
    * rest. Applying in batches is cheap and keeps the work away from the disk write, which the leader waits for.
    */
-  readonly gatheredCount: number
+  readonly applyBatchCount: number
 }
 
 /**
@@ -43,7 +43,7 @@ export interface ReplicaOptions {
 export const REPLICA_DEFAULTS: ReplicaOptions = {
   electionMsMin: 800,
   electionMsMax: 1_600,
-  patienceMax: 8,
+  electionBackoffMax: 8,
   heartbeatMs: 200,
   appendWeightMax: 131_072,
   windowCount: 8,
@@ -53,5 +53,5 @@ export const REPLICA_DEFAULTS: ReplicaOptions = {
   logWeightMax: 268_435_456,
   keepWeight: 1_048_576,
   applyCountMax: 1_024,
-  gatheredCount: 32,
+  applyBatchCount: 32,
 }

@@ -24,10 +24,10 @@ export class AppendMessages {
 
   /** Returns an append that starts at index `next`, or undefined if that part of the log has been compacted. */
   from(next: number): Append | undefined {
-    const { log, options, group, term, commitIndex, shownIndex } = this.#core
+    const { log, options, group, term, commitIndex, sendableIndex } = this.#core
     const prevTerm = log.termAt(next - 1)
     if (prevTerm === undefined) return undefined
-    const countMax = Math.min(APPEND_COUNT_MAX, shownIndex - next + 1)
+    const countMax = Math.min(APPEND_COUNT_MAX, sendableIndex - next + 1)
     const entries = log.slice(next, { weightMax: options.appendWeightMax, countMax })
     const append: Append = {
       type: 'append',
@@ -39,13 +39,13 @@ export class AppendMessages {
       commit: commitIndex,
       entries,
     }
-    if (this.#last === undefined || !saysTheSame(this.#last, append)) this.#last = append
+    if (this.#last === undefined || !isSameAppend(this.#last, append)) this.#last = append
     return this.#last
   }
 }
 
 /** Compares two appends from one leader. A leader never overwrites its entries, so their contents can be skipped. */
-function saysTheSame(one: Append, other: Append): boolean {
+function isSameAppend(one: Append, other: Append): boolean {
   return (
     one.prevIndex === other.prevIndex &&
     one.entries.length === other.entries.length &&

@@ -15,8 +15,8 @@ import type {
   StoredReplica,
 } from '../model/index.ts'
 import { ReplicaLog } from './log.ts'
-import { Patience } from './election-timeout.ts'
-import { Saving } from './storage-writer.ts'
+import { ElectionTimeout } from './election-timeout.ts'
+import { StorageWriter } from './storage-writer.ts'
 import type { Outcome, StateMachine } from '../state/index.ts'
 
 export interface CoreDependencies {
@@ -24,7 +24,7 @@ export interface CoreDependencies {
   readonly storage: ReplicaStorage
   readonly machine: StateMachine
   /** Called when entries are buffered. Send them at the end of this event-loop turn, then call `writer.flush`. */
-  readonly onHeld: () => void
+  readonly onBuffered: () => void
   /** Called when a write has become durable. */
   readonly onSaved: () => void
   /** An entry was applied. */
@@ -47,8 +47,8 @@ export class ReplicaCore {
   readonly storage: ReplicaStorage
   readonly machine: StateMachine
   readonly log: ReplicaLog
-  readonly saving: Saving
-  readonly patience: Patience
+  readonly writer: StorageWriter
+  readonly electionTimeout: ElectionTimeout
   readonly #dependencies: CoreDependencies
   readonly #incarnation: number
   #term: number
@@ -76,8 +76,8 @@ export class ReplicaCore {
     this.staged = stored.staged
     this.#commitIndex = stored.snapshot?.index ?? 0
     this.log = new ReplicaLog(stored.snapshot, stored.entries)
-    this.saving = new Saving(this.log.lastIndex, dependencies)
-    this.patience = new Patience(this.env, options)
+    this.writer = new StorageWriter(this.log.lastIndex, dependencies)
+    this.electionTimeout = new ElectionTimeout(this.env, options)
   }
 
   get self(): PeerId {
@@ -114,33 +114,33 @@ export class ReplicaCore {
    * its longer log may be needed to commit the removal (dissertation 4.2.2). The commit index lags after a restart, so
    * every configuration since that index counts.
    */
-  get mayStand(): boolean {
+  get mayCampaign(): boolean {
     return this.log.configurationsSince(this.#commitIndex).some((configuration) => this.isVoterIn(configuration))
   }
 
   /** Whether the committed configuration has a single voter. */
-  get isAlone(): boolean {
+  get isSoleVoter(): boolean {
     return this.log.configurationAt(this.#commitIndex).configuration.voters.length === 1
   }
 
   /** The last index that may be sent to followers. A sole voter sends only durable entries; see `MemberChanges`. */
-  get shownIndex(): number {
-    return this.isAlone ? this.saving.durableIndex : this.log.lastIndex
+  get sendableIndex(): number {
+    return this.isSoleVoter ? this.writer.durableIndex : this.log.lastIndex
   }
 
   /** Sets the term and vote, and starts persisting them. */
-  enter(term: number, votedFor: PeerId | undefined): void {
+  setTermAndVote(term: number, votedFor: PeerId | undefined): void {
     if (term !== this.#term) this.leader = undefined
     this.#term = term
     this.#votedFor = votedFor
-    this.saving.save({ hardState: this.hardState }, this.log.lastIndex)
+    this.writer.save({ hardState: this.hardState }, this.log.lastIndex)
   }
 
   /** Appends a leader's entry in memory. It is written with the next `writer.flush`. */
   append(content: EntryContent, atMs: number): Entry {
     const entry: Entry = { index: this.log.lastIndex + 1, term: this.#term, atMs, ...content }
     this.log.append([entry])
-    this.saving.hold(entry)
+    this.writer.buffer(entry)
     return entry
   }
 
@@ -149,7 +149,7 @@ export class ReplicaCore {
     const first = entries[0]!.index
     if (first <= this.log.lastIndex) this.log.truncate(first)
     this.log.append(entries)
-    this.saving.save({ entries }, this.log.lastIndex)
+    this.writer.save({ entries }, this.log.lastIndex)
   }
 
   /** Advances the commit index. A lower index is ignored. */
@@ -190,7 +190,7 @@ export class ReplicaCore {
   compact(snapshot: SnapshotMeta): void {
     this.#snapshot = snapshot
     this.log.compact(snapshot.index, this.options.keepWeight)
-    this.saving.save({ snapshot, discardThrough: snapshot.index }, this.log.lastIndex)
+    this.writer.save({ snapshot, discardThrough: snapshot.index }, this.log.lastIndex)
   }
 
   /**
@@ -202,11 +202,11 @@ export class ReplicaCore {
     const agrees = this.log.termAt(snapshot.index) === snapshot.term
     if (agrees) this.log.compact(snapshot.index, 0)
     else {
-      this.saving.cut(this.#commitIndex)
+      this.writer.truncate(this.#commitIndex)
       this.log.reset(snapshot)
     }
     const discardThrough = agrees ? snapshot.index : Infinity
-    this.saving.save({ snapshot, discardThrough }, this.log.lastIndex)
+    this.writer.save({ snapshot, discardThrough }, this.log.lastIndex)
     this.#commitIndex = snapshot.index
     this.#dependencies.onCommitted()
   }

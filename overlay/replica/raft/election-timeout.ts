@@ -14,7 +14,7 @@ const HALF_LIFE_MS = 60_000
  * elections, until it is long enough, and decays while the group is healthy (Dwork, Lynch and Stockmeyer, "Consensus in
  * the Presence of Partial Synchrony", 1988).
  */
-export class Patience {
+export class ElectionTimeout {
   readonly #env: Pick<ReplicaEnv, 'nowMs'>
   readonly #options: ReplicaOptions
   #factor = 1
@@ -27,29 +27,29 @@ export class Patience {
   }
 
   get electionMsMin(): number {
-    return this.#now * this.#options.electionMsMin
+    return this.#currentFactor * this.#options.electionMsMin
   }
 
   get electionMsMax(): number {
-    return this.#now * this.#options.electionMsMax
+    return this.#currentFactor * this.#options.electionMsMax
   }
 
   /** Records that communication resumed after a pause of `pauseMs`. */
-  bore(pauseMs: number): void {
+  recordPause(pauseMs: number): void {
     this.#grow((PAUSE_FACTOR * pauseMs) / this.#options.electionMsMin)
   }
 
   /** Records an election that did not produce a working leader. */
-  failed(): void {
-    this.#grow(FAILED_FACTOR * this.#now)
+  recordFailedElection(): void {
+    this.#grow(FAILED_FACTOR * this.#currentFactor)
   }
 
   #grow(factor: number): void {
-    this.#factor = Math.min(Math.max(factor, this.#now), this.#options.patienceMax)
+    this.#factor = Math.min(Math.max(factor, this.#currentFactor), this.#options.electionBackoffMax)
     this.#atMs = this.#env.nowMs
   }
 
-  get #now(): number {
+  get #currentFactor(): number {
     return 1 + (this.#factor - 1) * 0.5 ** ((this.#env.nowMs - this.#atMs) / HALF_LIFE_MS)
   }
 }

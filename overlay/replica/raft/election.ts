@@ -10,13 +10,13 @@ export class Election {
   readonly #core: ReplicaCore
   readonly term: number
   readonly isPre: boolean
-  readonly #isHanded: boolean
+  readonly #isTransfer: boolean
   readonly #granted = new Set<PeerId>()
 
-  constructor(core: ReplicaCore, { isPre, isHanded }: { readonly isPre: boolean; readonly isHanded: boolean }) {
+  constructor(core: ReplicaCore, { isPre, isTransfer }: { readonly isPre: boolean; readonly isTransfer: boolean }) {
     this.#core = core
     this.isPre = isPre
-    this.#isHanded = isHanded
+    this.#isTransfer = isTransfer
     this.term = isPre ? core.term + 1 : core.term
   }
 
@@ -31,7 +31,7 @@ export class Election {
         group,
         term: this.term,
         pre: this.isPre,
-        handed: this.#isHanded,
+        handed: this.#isTransfer,
         lastIndex: log.lastIndex,
         lastTerm: log.lastTerm,
         incarnation,

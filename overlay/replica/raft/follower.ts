@@ -1,20 +1,20 @@
 import type { PeerId } from '../../env/index.ts'
 import type { ReplicaCore } from './core.ts'
-import { isSamePlace, type Ack, type Beat, type Entry, type MessageTo } from '../model/index.ts'
+import { hasSameIndexAndTerm, type Ack, type Heartbeat, type Entry, type MessageTo } from '../model/index.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 
 /**
  * The follower role, for one leader and term (paper 5.3, 7). It reports both how far its log matches the leader's
  * (`verified`) and how much of that is durable (`match`). Only `match` counts towards a commit.
  */
-export class Following {
+export class Follower {
   readonly #core: ReplicaCore
   readonly #leader: PeerId
   readonly #receiver: SnapshotReceiver
   /** Starts at the commit index, since committed entries match every later leader's log (paper 5.4.3). */
   #verified: number
   #round = 0
-  #matchTold = -1
+  #reportedMatch = -1
 
   constructor(core: ReplicaCore, leader: PeerId, receiver: SnapshotReceiver) {
     this.#core = core
@@ -26,22 +26,22 @@ export class Following {
   receiveAppend(message: MessageTo<'append'>): void {
     const { prevIndex, prevTerm, entries, commit, round } = message
     this.#round = Math.max(this.#round, round)
-    if (entries.length > 0 && this.#core.saving.isFull) return
+    if (entries.length > 0 && this.#core.writer.isFull) return
     if (!areConsecutive(prevIndex, entries)) return this.#refuse('sent non-consecutive entries')
     if (!this.#matches(prevIndex, prevTerm)) return this.#sendMismatch(message)
     if (this.#take(entries) === 'refused')
       return this.#refuse('tried to overwrite committed or previously matched entries')
     this.#verified = Math.max(this.#verified, prevIndex + entries.length)
     const committed = Math.min(commit, this.#verified)
-    if (committed - this.#core.commitIndex >= this.#core.options.gatheredCount) this.#core.commit(committed)
+    if (committed - this.#core.commitIndex >= this.#core.options.applyBatchCount) this.#core.commit(committed)
     // New entries are acknowledged later, by `onSaved`.
     if (this.#match === this.#verified) this.#sendAck()
   }
 
-  receiveBeat({ round, commit }: Beat): Ack | undefined {
+  receiveHeartbeat({ round, commit }: Heartbeat): Ack | undefined {
     this.#round = Math.max(this.#round, round)
     this.#core.commit(Math.min(commit, this.#verified))
-    return this.#core.saving.isHardStateDurable ? this.#ack : undefined
+    return this.#core.writer.isHardStateDurable ? this.#ack : undefined
   }
 
   receiveChunk(message: MessageTo<'chunk'>): void {
@@ -56,7 +56,7 @@ export class Following {
 
   /** Acknowledges entries that have become durable. */
   onSaved(): void {
-    if (this.#match > this.#matchTold) this.#sendAck()
+    if (this.#match > this.#reportedMatch) this.#sendAck()
   }
 
   /** Catches up with the commit index after a commit or a snapshot install. */
@@ -65,7 +65,7 @@ export class Following {
   }
 
   get #match(): number {
-    return Math.min(this.#verified, this.#core.saving.durableIndex)
+    return Math.min(this.#verified, this.#core.writer.durableIndex)
   }
 
   get #ack(): Ack {
@@ -75,8 +75,8 @@ export class Following {
 
   /** Sends an ack, but only if the term that it reports is durable. */
   #sendAck(): void {
-    if (!this.#core.saving.isHardStateDurable) return
-    this.#matchTold = this.#match
+    if (!this.#core.writer.isHardStateDurable) return
+    this.#reportedMatch = this.#match
     this.#core.sendAck(this.#leader, this.#ack)
   }
 
@@ -91,7 +91,7 @@ export class Following {
     const { log } = this.#core
     const start = entries.findIndex((entry) => {
       const ours = log.at(entry.index)
-      return entry.index > log.baseIndex && !(ours && isSamePlace(ours, entry))
+      return entry.index > log.baseIndex && !(ours && hasSameIndexAndTerm(ours, entry))
     })
     if (start === -1) return 'taken'
     if (entries[start]!.index <= this.#verified) return 'refused'
@@ -103,7 +103,7 @@ export class Following {
     const { log, group, term, incarnation } = this.#core
     const hintIndex = log.lastAtMost(Math.min(prevIndex - 1, log.lastIndex), prevTerm) ?? log.baseIndex
     const hintTerm = log.termAt(hintIndex) ?? 0
-    this.#core.saving.whenSaved(() => {
+    this.#core.writer.whenSaved(() => {
       if (this.#core.term === term)
         this.#core.send(this.#leader, {
           type: 'mismatch',
@@ -119,8 +119,8 @@ export class Following {
   }
 
   #sendChunkAck(snapshotId: string, next: number): void {
-    const { group, term, incarnation, saving } = this.#core
-    if (!saving.isHardStateDurable) return
+    const { group, term, incarnation, writer } = this.#core
+    if (!writer.isHardStateDurable) return
     this.#core.send(this.#leader, { type: 'chunk-ack', group, term, snapshotId, next, incarnation })
     this.#sendAck()
   }

@@ -1,3 +1,3 @@
-export type { Taken } from './leader.ts'
-export type { ChangeEnd } from './member-changes.ts'
+export type { Acceptance } from './leader.ts'
+export type { ChangeOutcome } from './member-changes.ts'
 export { Replica, type ReplicaStatus } from './replica.ts'

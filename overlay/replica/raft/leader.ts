@@ -1,21 +1,29 @@
 import type { PeerId } from '../../env/index.ts'
 import type { ReplicaCore } from './core.ts'
 import { AppendMessages } from './append-messages.ts'
-import { isVoter, peersOf, type Ack, type Beat, type EntryContent, type MessageTo, type Voter } from '../model/index.ts'
-import { MemberChanges, type ChangeEnd, type MemberChange } from './member-changes.ts'
+import {
+  isVoter,
+  peersOf,
+  type Ack,
+  type Heartbeat,
+  type EntryContent,
+  type MessageTo,
+  type Voter,
+} from '../model/index.ts'
+import { MemberChanges, type ChangeOutcome, type MemberChange } from './member-changes.ts'
 import type { Progress } from './progress.ts'
 import { Proposals, type Settle } from './proposals.ts'
 import { READ_COUNT_MAX, ReadQueue } from './reads.ts'
 import { Replication } from './replication.ts'
 
 /** Whether the leader accepted a request for processing, and if not, why. */
-export type Taken = 'taken' | 'busy' | 'not-leader'
+export type Acceptance = 'taken' | 'busy' | 'not-leader'
 
 /**
  * The leader role and its volatile state for one term (paper 5.3, 5.4.2). When it ends, all pending requests are
  * notified. The next leader may still commit those that reached the log.
  */
-export class Leadership {
+export class Leader {
   readonly #core: ReplicaCore
   readonly #advanceAfter: (delayMs: number) => void
   readonly #followers = new Map<PeerId, Replication>()
@@ -26,10 +34,12 @@ export class Leadership {
   readonly #beganMs: number
   readonly #beganAtMs: number
   /** Reads that arrived before the first entry of this term was committed. */
-  #early: (() => void)[] = []
+  #deferredReads: (() => void)[] = []
   #round = 0
-  #handover: { readonly to: PeerId; readonly untilMs: number; readonly settle: (isDone: boolean) => void } | undefined
-  #isOver = false
+  #leadershipTransfer:
+    | { readonly to: PeerId; readonly untilMs: number; readonly settle: (isDone: boolean) => void }
+    | undefined
+  #isStopped = false
 
   /** `advanceAfter` schedules a call to `advance`. */
   constructor(core: ReplicaCore, advanceAfter: (delayMs: number) => void) {
@@ -43,7 +53,7 @@ export class Leadership {
 
   /** Appends the term's no-op entry, which commits all earlier entries (paper 5.4.2, dissertation 6.4). */
   begin(): void {
-    this.#keepFollowers()
+    this.#syncFollowers()
     this.#append({ type: 'begin' })
   }
 
@@ -53,19 +63,19 @@ export class Leadership {
   }
 
   end(): void {
-    this.#isOver = true
+    this.#isStopped = true
     for (const follower of this.#followers.values()) follower.end()
-    const handover = this.#handover
-    this.#handover = undefined
+    const handover = this.#leadershipTransfer
+    this.#leadershipTransfer = undefined
     handover?.settle(true)
     this.#proposals.abandon()
     this.#changes.abandon()
-    for (const run of this.#early.splice(0)) run()
+    for (const run of this.#deferredReads.splice(0)) run()
     this.#reads.run(Infinity, Infinity)
   }
 
-  get isOver(): boolean {
-    return this.#isOver
+  get isStopped(): boolean {
+    return this.#isStopped
   }
   /** Whether a snapshot is being sent to any follower. */
   get isTransferring(): boolean {
@@ -73,11 +83,11 @@ export class Leadership {
   }
 
   /** Appends a command or a new session to the log. `settle` receives the outcome. */
-  propose(content: EntryContent & { readonly type: 'command' | 'open' }, settle: Settle): Taken {
+  propose(content: EntryContent & { readonly type: 'command' | 'open' }, settle: Settle): Acceptance {
     if (content.type === 'command' && this.#proposals.join(content, settle)) return 'taken'
-    if (this.#handover) return 'not-leader'
-    const { saving, options } = this.#core
-    if (this.#proposals.isFull || this.#proposals.weight > options.uncommittedWeightMax || saving.isFull) return 'busy'
+    if (this.#leadershipTransfer) return 'not-leader'
+    const { writer, options } = this.#core
+    if (this.#proposals.isFull || this.#proposals.weight > options.uncommittedWeightMax || writer.isFull) return 'busy'
     this.#append(content, settle)
     return 'taken'
   }
@@ -86,14 +96,14 @@ export class Leadership {
    * Runs `read` once everything committed before this call is applied. It also runs if leadership is lost, so it must
    * check `isOver`.
    */
-  whenCurrent(read: () => void): Taken {
-    if (this.#reads.isFull || this.#early.length >= READ_COUNT_MAX) return 'busy'
-    if (!this.#changes.knowsCommitted()) this.#early.push(read)
+  whenCurrent(read: () => void): Acceptance {
+    if (this.#reads.isFull || this.#deferredReads.length >= READ_COUNT_MAX) return 'busy'
+    if (!this.#changes.hasCommittedInTerm()) this.#deferredReads.push(read)
     else this.#confirm(read)
     return 'taken'
   }
 
-  change(change: MemberChange, settle: (end: ChangeEnd) => void): Taken {
+  change(change: MemberChange, settle: (end: ChangeOutcome) => void): Acceptance {
     if (this.#changes.isFull) return 'busy'
     this.#changes.request(change, settle)
     this.#changes.settle()
@@ -105,44 +115,44 @@ export class Leadership {
    * Transfers leadership (dissertation 3.10). Refuses proposals until the transferee has the whole log, then sends it
    * TimeoutNow. The transfer is aborted after one election timeout.
    */
-  handOver(to: PeerId, settle: (isDone: boolean) => void): Taken {
-    if (this.#handover) return 'busy'
+  handOver(to: PeerId, settle: (isDone: boolean) => void): Acceptance {
+    if (this.#leadershipTransfer) return 'busy'
     const { env, options } = this.#core
     if (!isVoter(this.#core.log.configuration, to) || to === this.#core.self) settle(to === this.#core.self)
-    else this.#handover = { to, untilMs: env.nowMs + options.electionMsMin, settle }
-    this.#advanceHandover()
+    else this.#leadershipTransfer = { to, untilMs: env.nowMs + options.electionMsMin, settle }
+    this.#advanceLeadershipTransfer()
     return 'taken'
   }
 
   /** The best target for a leadership transfer: the voter with the highest match index. */
-  get heir(): PeerId | undefined {
-    let heir: PeerId | undefined
+  get transferee(): PeerId | undefined {
+    let transferee: PeerId | undefined
     let match = -1
     for (const { peer, progress } of this.#followers.values())
       if (isVoter(this.#core.log.configuration, peer) && progress.match > match) {
-        heir = peer
+        transferee = peer
         match = progress.match
       }
-    return heir
+    return transferee
   }
 
   /**
    * Passes each follower's heartbeat to `add`. Returns false if the leader must step down, because no quorum has
    * responded for an election timeout (dissertation 6.2) or its disk cannot keep up.
    */
-  beat(add: (to: PeerId, beat: Beat) => void): boolean {
-    const { env, saving, patience } = this.#core
-    if (saving.isFull || env.nowMs - this.#heardMs >= patience.electionMsMax) return false
-    if (this.#handover && env.nowMs >= this.#handover.untilMs) {
-      const { settle } = this.#handover
-      this.#handover = undefined
+  heartbeat(add: (to: PeerId, heartbeat: Heartbeat) => void): boolean {
+    const { env, writer, electionTimeout } = this.#core
+    if (writer.isFull || env.nowMs - this.#heardMs >= electionTimeout.electionMsMax) return false
+    if (this.#leadershipTransfer && env.nowMs >= this.#leadershipTransfer.untilMs) {
+      const { settle } = this.#leadershipTransfer
+      this.#leadershipTransfer = undefined
       settle(false)
     }
     this.#round++
     for (const follower of this.#followers.values()) {
       follower.retry()
       follower.advance()
-      add(follower.peer, this.#beat)
+      add(follower.peer, this.#heartbeat)
     }
     this.#advanceMembers()
     this.#runReads()
@@ -150,31 +160,31 @@ export class Leadership {
   }
 
   receiveAck(from: PeerId, ack: Ack): void {
-    const follower = this.#hear(from, ack.incarnation)
+    const follower = this.#recordReply(from, ack.incarnation)
     if (follower === undefined || ack.verified > this.#core.log.lastIndex || ack.round > this.#round) return
     follower.progress.acknowledge(ack)
     follower.advance()
     this.#advanceCommit()
-    this.#advanceHandover()
+    this.#advanceLeadershipTransfer()
     this.#advanceMembers()
     this.#runReads()
   }
 
   receiveMismatch(from: PeerId, message: MessageTo<'mismatch'>): void {
-    const follower = this.#hear(from, message.incarnation)
+    const follower = this.#recordReply(from, message.incarnation)
     follower?.receiveMismatch(message)
     follower?.advance()
   }
 
   receiveChunkAck(from: PeerId, message: MessageTo<'chunk-ack'>): void {
-    const follower = this.#hear(from, message.incarnation)
+    const follower = this.#recordReply(from, message.incarnation)
     follower?.receiveChunkAck(message)
     follower?.advance()
   }
 
   /** Counts the leader's newly durable entries towards the quorum. */
   onSaved(): void {
-    if (this.#core.isAlone) this.advance()
+    if (this.#core.isSoleVoter) this.advance()
     this.#advanceCommit()
   }
 
@@ -184,7 +194,7 @@ export class Leadership {
 
   /** Resumes the reads and membership changes that were waiting for a commit. */
   onCommitted(): void {
-    if (this.#changes.knowsCommitted()) for (const read of this.#early.splice(0)) this.#confirm(read)
+    if (this.#changes.hasCommittedInTerm()) for (const read of this.#deferredReads.splice(0)) this.#confirm(read)
     this.#changes.settle()
     this.#advanceMembers()
     this.#runReads()
@@ -195,7 +205,7 @@ export class Leadership {
     this.#runReads()
   }
 
-  get #beat(): Beat {
+  get #heartbeat(): Heartbeat {
     const { group, term, commitIndex } = this.#core
     return { group, term, round: this.#round, commit: commitIndex }
   }
@@ -204,11 +214,11 @@ export class Leadership {
     const passedMs = Math.floor(this.#core.env.nowMs - this.#beganMs)
     const entry = this.#core.append(content, this.#beganAtMs + passedMs)
     if (settle) this.#proposals.add(entry, this.#core.log.weightAt(entry.index), settle)
-    if (entry.type === 'members') this.#keepFollowers()
+    if (entry.type === 'members') this.#syncFollowers()
   }
 
   /** Matches the set of followers to the newest configuration, which takes effect as soon as it is in the log. */
-  #keepFollowers(): void {
+  #syncFollowers(): void {
     const peers = peersOf(this.#core.log.configuration).filter((peer) => peer !== this.#core.self)
     for (const [peer, follower] of this.#followers)
       if (!peers.includes(peer)) {
@@ -220,13 +230,13 @@ export class Leadership {
         this.#followers.set(peer, new Replication(peer, this.#core, this.#appends, this.#advanceAfter))
   }
 
-  #hear(from: PeerId, incarnation: number): Replication | undefined {
+  #recordReply(from: PeerId, incarnation: number): Replication | undefined {
     const follower = this.#followers.get(from)
     if (follower === undefined) return undefined
     const { progress } = follower
     const beforeMs = this.#heardMs
     progress.heardMs = this.#core.env.nowMs
-    if (this.#heardMs > beforeMs) this.#core.patience.bore(progress.heardMs - beforeMs)
+    if (this.#heardMs > beforeMs) this.#core.electionTimeout.recordPause(progress.heardMs - beforeMs)
     if (progress.incarnation === undefined) progress.incarnation = incarnation
     else if (progress.incarnation !== incarnation) progress.forget(incarnation, this.#core.log.lastIndex + 1)
     return follower
@@ -234,9 +244,9 @@ export class Leadership {
 
   /** Commits the highest index that is durable on a majority, if its entry is from this term (paper 5.3). */
   #advanceCommit(): void {
-    const index = this.#agreedUpon(
+    const index = this.#quorumValue(
       ({ match }) => match,
-      () => this.#core.saving.durableIndex,
+      () => this.#core.writer.durableIndex,
     )
     if (index <= this.#core.commitIndex || !this.mayCommit(index)) return
     for (const follower of this.#followers.values()) follower.isSpare = follower.progress.match < index
@@ -255,46 +265,47 @@ export class Leadership {
     const confirmed = this.#confirmedRound
     // Reads that arrive while a round is in flight share the next round.
     this.#reads.add({ round: this.#round + 1, index: this.#core.commitIndex, run: read })
-    if (confirmed === this.#round) this.#call()
+    if (confirmed === this.#round) this.#broadcastHeartbeat()
     this.#runReads()
   }
 
   /** Starts a heartbeat round immediately to confirm leadership. */
-  #call(): void {
+  #broadcastHeartbeat(): void {
     this.#round++
-    for (const { peer } of this.#followers.values()) this.#core.env.send(peer, { type: 'beats', beats: [this.#beat] })
+    for (const { peer } of this.#followers.values())
+      this.#core.env.send(peer, { type: 'beats', beats: [this.#heartbeat] })
   }
 
   #runReads(): void {
     if (this.#reads.isEmpty) return
-    if (this.#reads.roundWanted > this.#round && this.#confirmedRound === this.#round) this.#call()
+    if (this.#reads.roundWanted > this.#round && this.#confirmedRound === this.#round) this.#broadcastHeartbeat()
     if (!this.#core.isRestoring) this.#reads.run(this.#confirmedRound, this.#core.machine.appliedIndex)
   }
 
   /** The newest heartbeat round acknowledged by a majority. */
   get #confirmedRound(): number {
-    return this.#agreedUpon(
+    return this.#quorumValue(
       ({ round }) => round,
       () => this.#round,
     )
   }
 
   #advanceMembers(): void {
-    if (this.#handover || this.#isOver) return
+    if (this.#leadershipTransfer || this.#isStopped) return
     const configuration = this.#changes.next()
     if (configuration) this.#append({ type: 'members', configuration })
   }
 
-  #advanceHandover(): void {
-    if (this.#handover === undefined) return
-    const { to } = this.#handover
+  #advanceLeadershipTransfer(): void {
+    if (this.#leadershipTransfer === undefined) return
+    const { to } = this.#leadershipTransfer
     const { log, group, term } = this.#core
     if (this.#followers.get(to)?.progress.match === log.lastIndex)
       this.#core.send(to, { type: 'take-over', group, term })
   }
 
   /** Returns the highest value reached by a majority of voters. A voter whose incarnation changed counts as 0. */
-  #agreedUpon(of: (progress: Progress) => number, own: () => number): number {
+  #quorumValue(of: (progress: Progress) => number, own: () => number): number {
     const numbers = this.#core.log.configuration.voters.map((voter) => this.#valueOf(voter, of, own) ?? 0)
     return median(numbers)
   }

@@ -1,11 +1,11 @@
 import { peersOf, weigh, type Entry, type GroupConfiguration, type SnapshotMeta } from '../model/index.ts'
 
-interface Placed {
+interface IndexedConfiguration {
   readonly index: number
   readonly configuration: GroupConfiguration
 }
 
-const NOBODY: GroupConfiguration = { voters: [], learners: [] }
+const EMPTY_CONFIGURATION: GroupConfiguration = { voters: [], learners: [] }
 
 /**
  * The in-memory log, from the last compaction point (the base) onwards. It also tracks the configuration: the newest
@@ -18,7 +18,7 @@ export class ReplicaLog {
   #weights: number[] = []
   #weight = 0
   /** The configurations in log order, starting with the one in effect at the base. */
-  #configurations: Placed[] = [{ index: 0, configuration: NOBODY }]
+  #configurations: IndexedConfiguration[] = [{ index: 0, configuration: EMPTY_CONFIGURATION }]
 
   constructor(snapshot?: SnapshotMeta, entries: readonly Entry[] = []) {
     if (snapshot) this.reset(snapshot)
@@ -52,7 +52,7 @@ export class ReplicaLog {
   }
 
   /** Returns the configuration in effect at `index`, which must not precede the base. */
-  configurationAt(index: number): Placed {
+  configurationAt(index: number): IndexedConfiguration {
     return this.#configurations.findLast((placed) => placed.index <= index) ?? this.#configurations[0]!
   }
 

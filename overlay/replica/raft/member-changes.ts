@@ -12,10 +12,10 @@ export interface MemberChange {
 /**
  * The outcome of a change: `refused` if the group is full or would be too small, `abandoned` if leadership was lost.
  */
-export type ChangeEnd = 'done' | 'refused' | 'abandoned'
+export type ChangeOutcome = 'done' | 'refused' | 'abandoned'
 
 interface Waiting extends MemberChange {
-  readonly settle: (end: ChangeEnd) => void
+  readonly settle: (end: ChangeOutcome) => void
 }
 
 /** The limit on queued membership changes. Further ones get `busy`. */
@@ -47,7 +47,7 @@ export class MemberChanges {
     return this.#waiting.length >= CHANGE_COUNT_MAX
   }
 
-  request(change: MemberChange, settle: (end: ChangeEnd) => void): void {
+  request(change: MemberChange, settle: (end: ChangeOutcome) => void): void {
     this.#waiting.push({ ...change, settle })
   }
 
@@ -55,20 +55,24 @@ export class MemberChanges {
   next(): GroupConfiguration | undefined {
     if (!this.mayChange()) return undefined
     const { configuration } = this.#core.log
-    return this.#withoutTheForgetful(configuration) ?? this.#asRequested(configuration) ?? this.#promoted(configuration)
+    return (
+      this.#demoteResetVoter(configuration) ??
+      this.#applyRequestedChange(configuration) ??
+      this.#promoteLearners(configuration)
+    )
   }
 
   /** Returns whether no change is in progress and an entry of this term has been committed. */
   mayChange(): boolean {
-    return !this.isUnderWay() && this.knowsCommitted()
+    return !this.hasPendingChange() && this.hasCommittedInTerm()
   }
 
-  isUnderWay(): boolean {
+  hasPendingChange(): boolean {
     return this.#core.log.configurationIndex > this.#core.commitIndex
   }
 
   /** Returns whether an entry of this term, and hence every earlier entry, is committed. */
-  knowsCommitted(): boolean {
+  hasCommittedInTerm(): boolean {
     const { log, commitIndex, term } = this.#core
     return log.termAt(commitIndex) === term
   }
@@ -88,16 +92,16 @@ export class MemberChanges {
     for (const { settle } of this.#waiting.splice(0)) settle('abandoned')
   }
 
-  #withoutTheForgetful({ voters, learners }: GroupConfiguration): GroupConfiguration | undefined {
-    const forgetful = voters.find(({ peer, incarnation }) => {
+  #demoteResetVoter({ voters, learners }: GroupConfiguration): GroupConfiguration | undefined {
+    const resetVoter = voters.find(({ peer, incarnation }) => {
       const known = this.#progressOf(peer)?.incarnation
       return known !== undefined && known !== incarnation
     })
-    if (forgetful === undefined || learners.length >= LEARNERS_MAX) return undefined
-    return { voters: voters.filter((voter) => voter !== forgetful), learners: [...learners, forgetful.peer] }
+    if (resetVoter === undefined || learners.length >= LEARNERS_MAX) return undefined
+    return { voters: voters.filter((voter) => voter !== resetVoter), learners: [...learners, resetVoter.peer] }
   }
 
-  #asRequested(configuration: GroupConfiguration): GroupConfiguration | undefined {
+  #applyRequestedChange(configuration: GroupConfiguration): GroupConfiguration | undefined {
     const { voters, learners } = configuration
     for (const change of [...this.#waiting]) {
       const { action, peer, votersCountMin = 1 } = change
@@ -115,16 +119,16 @@ export class MemberChanges {
     return undefined
   }
 
-  #promoted({ voters, learners }: GroupConfiguration): GroupConfiguration | undefined {
+  #promoteLearners({ voters, learners }: GroupConfiguration): GroupConfiguration | undefined {
     const ready = learners.flatMap((peer) => {
       const progress = this.#progressOf(peer)
       const isReady = progress?.incarnation !== undefined && this.#hasCaughtUp(progress)
       return isReady ? [{ peer, incarnation: progress.incarnation! }] : []
     })
-    const isAlone = voters.length === 1
-    if (isAlone && learners.some((peer) => !ready.some((voter) => voter.peer === peer) && this.#isAwaited(peer)))
+    const isSoleVoter = voters.length === 1
+    if (isSoleVoter && learners.some((peer) => !ready.some((voter) => voter.peer === peer) && this.#isAwaited(peer)))
       return undefined
-    const fresh = ready.slice(0, Math.min(isAlone ? VOTERS_MAX : 1, VOTERS_MAX - voters.length))
+    const fresh = ready.slice(0, Math.min(isSoleVoter ? VOTERS_MAX : 1, VOTERS_MAX - voters.length))
     if (fresh.length === 0) return undefined
     return {
       voters: [...voters, ...fresh],
@@ -136,15 +140,15 @@ export class MemberChanges {
   #isAwaited(peer: PeerId): boolean {
     const { env, options } = this.#core
     const heardMs = this.#progressOf(peer)?.heardMs ?? -Infinity
-    return env.nowMs - heardMs < options.patienceMax * options.electionMsMax
+    return env.nowMs - heardMs < options.electionBackoffMax * options.electionMsMax
   }
 
   /** Tracks catch-up in rounds. A learner has caught up when a round takes less than the minimum election timeout. */
   #hasCaughtUp(progress: Progress): boolean {
-    const { log, env, patience } = this.#core
+    const { log, env, electionTimeout } = this.#core
     const { catchUp } = progress
     if (catchUp && progress.match < catchUp.index) return false
-    if (catchUp && env.nowMs - catchUp.beganMs < patience.electionMsMin) return true
+    if (catchUp && env.nowMs - catchUp.beganMs < electionTimeout.electionMsMin) return true
     progress.catchUp = { index: log.lastIndex, beganMs: env.nowMs }
     return false
   }

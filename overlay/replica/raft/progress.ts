@@ -1,7 +1,7 @@
 import type { SnapshotMeta } from '../model/index.ts'
 
 /** An append in flight. */
-interface UnderWay {
+interface InFlightAppend {
   readonly lastIndex: number
   readonly sentMs: number
 }
@@ -12,7 +12,7 @@ export interface Transfer {
   /** The highest number of durable chunks that the follower has reported. */
   acknowledged: number
   /** The number in the latest report. It is lower if the follower has staged another snapshot in between. */
-  told: number
+  lastReported: number
   /** The next chunk to send. */
   next: number
   /** The time of the last progress or retransmission. */
@@ -42,20 +42,20 @@ export class Progress {
   transfer: Transfer | undefined
   /** The target index and start time of the current catch-up round (dissertation 4.2.1). */
   catchUp: { readonly index: number; readonly beganMs: number } | undefined
-  #underWay: UnderWay[] = []
+  #inFlight: InFlightAppend[] = []
 
   constructor(next: number, nowMs: number) {
     this.next = next
     this.heardMs = nowMs
   }
 
-  get underWayCount(): number {
-    return this.#underWay.length
+  get inFlightCount(): number {
+    return this.#inFlight.length
   }
 
   /** Records that entries up to `lastIndex` were sent. */
   sent(lastIndex: number, nowMs: number): void {
-    this.#underWay.push({ lastIndex, sentMs: nowMs })
+    this.#inFlight.push({ lastIndex, sentMs: nowMs })
     this.next = lastIndex + 1
   }
 
@@ -71,22 +71,22 @@ export class Progress {
       return
     }
     this.verified = Math.max(this.verified, ack.verified)
-    this.#underWay = this.#underWay.filter(({ lastIndex }) => lastIndex > this.verified)
+    this.#inFlight = this.#inFlight.filter(({ lastIndex }) => lastIndex > this.verified)
     if (this.isProbing && ack.verified >= this.next - 1) this.isProbing = false
-    if (this.verified >= this.next || (this.#underWay.length === 0 && !this.isProbing)) this.next = this.verified + 1
+    if (this.verified >= this.next || (this.#inFlight.length === 0 && !this.isProbing)) this.next = this.verified + 1
   }
 
   /** Returns whether the oldest append in flight has timed out. */
-  isLost(nowMs: number, patienceMs: number): boolean {
-    const oldest = this.#underWay[0]
-    return oldest !== undefined && nowMs - oldest.sentMs >= patienceMs
+  isLost(nowMs: number, timeoutMs: number): boolean {
+    const oldest = this.#inFlight[0]
+    return oldest !== undefined && nowMs - oldest.sentMs >= timeoutMs
   }
 
   /** Returns to probing for the match point, starting at `next`. */
   probe(next: number): void {
     this.next = next
     this.isProbing = true
-    this.#underWay = []
+    this.#inFlight = []
   }
 
   /** Discards all progress because the follower has a new incarnation and an empty disk. */

@@ -6,7 +6,7 @@ import {
   peersOf,
   type Ack,
   type AnyService,
-  type Beat,
+  type Heartbeat,
   type GroupConfiguration,
   type GroupMessage,
   type MessageTo,
@@ -16,9 +16,9 @@ import {
   type ReplicaTimer,
   type StoredReplica,
 } from '../model/index.ts'
-import { Following } from './follower.ts'
-import { Leadership } from './leader.ts'
-import { Restoring } from './recovery.ts'
+import { Follower } from './follower.ts'
+import { Leader } from './leader.ts'
+import { SnapshotRestorer } from './snapshot-restorer.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { StateMachine } from '../state/index.ts'
@@ -29,7 +29,7 @@ export interface ReplicaDependencies {
   readonly service: AnyService
   readonly stored: StoredReplica
   /** Distinguishes this replica's timers from those of a closed replica of the same group. */
-  readonly life: number
+  readonly generation: number
   /** Called when storage fails. The replica must then be closed. */
   readonly onFailed: (error: RoostError) => void
   /** Called when the replica becomes leader, to start the heartbeat timer. */
@@ -55,13 +55,13 @@ export interface ReplicaStatus {
  */
 export class Replica {
   readonly core: ReplicaCore
-  readonly life: number
+  readonly generation: number
   readonly #onLeading: () => void
   readonly #taker: SnapshotTaker
   readonly #receiver: SnapshotReceiver
-  readonly #restoring: Restoring
-  #leadership: Leadership | undefined
-  #following: Following | undefined
+  readonly #restorer: SnapshotRestorer
+  #leadership: Leader | undefined
+  #follower: Follower | undefined
   #election: Election | undefined
   /** The election deadline. If the timer fires earlier, it is rescheduled. */
   #electionDueMs = 0
@@ -75,8 +75,8 @@ export class Replica {
   #isSpareTimerSet = false
 
   constructor(group: string, dependencies: ReplicaDependencies, options: ReplicaOptions) {
-    const { env, storage, service, stored, life, onFailed, onLeading } = dependencies
-    this.life = life
+    const { env, storage, service, stored, generation, onFailed, onLeading } = dependencies
+    this.generation = generation
     this.#onLeading = onLeading
     this.core = new ReplicaCore(
       group,
@@ -86,7 +86,7 @@ export class Replica {
         storage,
         machine: new StateMachine(service),
         onFailed,
-        onHeld: () => env.wakeAfter(0, { type: 'send', group, life }),
+        onBuffered: () => env.wakeAfter(0, { type: 'send', group, generation }),
         onSaved: () => this.#onSaved(),
         onCommitted: () => this.#onCommitted(),
         onApplied: (entry, outcome) => this.#leadership?.onApplied(entry.index, outcome),
@@ -98,12 +98,12 @@ export class Replica {
     this.#taker = new SnapshotTaker(this.core)
     this.#receiver = new SnapshotReceiver(this.core, {
       onBegin: () => this.#taker.cancel(),
-      onInstalled: (snapshot) => this.#restoring.begin(snapshot),
+      onInstalled: (snapshot) => this.#restorer.begin(snapshot),
     })
-    this.#restoring = new Restoring(this.core, onFailed)
+    this.#restorer = new SnapshotRestorer(this.core, onFailed)
   }
 
-  get leadership(): Leadership | undefined {
+  get leadership(): Leader | undefined {
     return this.#leadership
   }
 
@@ -126,32 +126,32 @@ export class Replica {
   }
 
   begin(): void {
-    if (this.core.snapshot) this.#restoring.begin(this.core.snapshot)
-    this.#waitForLeader()
+    if (this.core.snapshot) this.#restorer.begin(this.core.snapshot)
+    this.#resetElectionTimer()
     // A sole voter does not need to wait for an election timeout.
     const { voters } = this.core.log.configuration
-    if (voters.length === 1 && this.core.isVoter) this.#stand({ isPre: false, isHanded: false })
+    if (voters.length === 1 && this.core.isVoter) this.#campaign({ isPre: false, isTransfer: false })
   }
 
   /** Stops the replica and ignores any pending I/O. */
   end(): void {
-    this.core.saving.close()
-    this.#restoring.cancel()
+    this.core.writer.close()
+    this.#restorer.cancel()
     this.#taker.cancel()
-    this.#leave()
+    this.#endRole()
   }
 
   receive(from: PeerId, message: GroupMessage): void {
     this.#heard.add(from)
     switch (message.type) {
       case 'append':
-        return this.#follow(from, message.term)?.receiveAppend(message)
+        return this.#becomeFollower(from, message.term)?.receiveAppend(message)
       case 'chunk':
-        return this.#follow(from, message.term)?.receiveChunk(message)
+        return this.#becomeFollower(from, message.term)?.receiveChunk(message)
       case 'ask-vote':
-        return this.#answerVote(from, message)
+        return this.#handleVoteRequest(from, message)
       case 'vote':
-        return this.#countVote(from, message)
+        return this.#handleVoteResponse(from, message)
       case 'mismatch':
         if (this.#isCurrent(message.term)) this.#leadership?.receiveMismatch(from, message)
         return
@@ -160,16 +160,16 @@ export class Replica {
         return
       case 'take-over':
         if (message.term === this.core.term && from === this.core.leader && this.core.isVoter)
-          this.#stand({ isPre: false, isHanded: true })
+          this.#campaign({ isPre: false, isTransfer: true })
         return
       case 'removed':
-        return this.#hearOfRemoval(from, message.configurationIndex)
+        return this.#handleRemoved(from, message.configurationIndex)
     }
   }
 
   /** Handles a heartbeat and returns the ack to send, if any. */
-  receiveBeat(from: PeerId, beat: Beat): Ack | undefined {
-    return this.#follow(from, beat.term)?.receiveBeat(beat)
+  receiveHeartbeat(from: PeerId, heartbeat: Heartbeat): Ack | undefined {
+    return this.#becomeFollower(from, heartbeat.term)?.receiveHeartbeat(heartbeat)
   }
 
   receiveAck(from: PeerId, ack: Ack): void {
@@ -182,7 +182,7 @@ export class Replica {
       this.#leadership?.advance()
       this.core.env.wakeAfter(0, { ...timer, type: 'flush' })
     } else if (timer.type === 'flush') {
-      this.core.saving.flush()
+      this.core.writer.flush()
       this.#leadership?.advance()
     } else if (timer.type === 'spare') {
       this.#isSpareTimerSet = false
@@ -194,69 +194,69 @@ export class Replica {
       this.#maybeTakeSnapshot()
     } else {
       this.#isTimerSet = false
-      this.#maybeStand()
+      this.#maybeCampaign()
     }
   }
 
   /** If this replica is the leader, collects its heartbeats, or steps down if it can no longer lead. */
-  beat(add: (to: PeerId, beat: Beat) => void): void {
-    if (this.#leadership && !this.#leadership.beat(add)) this.#stepDown()
+  heartbeat(add: (to: PeerId, heartbeat: Heartbeat) => void): void {
+    if (this.#leadership && !this.#leadership.heartbeat(add)) this.#stepDown()
   }
 
   /** Accepts `from` as the leader of `term`. Returns undefined if the term is stale or has another leader. */
-  #follow(from: PeerId, term: number): Following | undefined {
+  #becomeFollower(from: PeerId, term: number): Follower | undefined {
     const { core } = this
     if (term < core.term) {
-      this.#tellTerm(from)
+      this.#rejectStaleLeader(from)
       return undefined
     }
-    if (term > core.term) this.#enter(term)
+    if (term > core.term) this.#advanceTerm(term)
     if (this.#leadership || (core.leader !== undefined && core.leader !== from)) {
       core.env.emit({ type: 'refused', group: core.group, peer: from, reason: `a second leader in term ${term}` })
       return undefined
     }
-    if (this.#following === undefined || core.leader !== from) {
+    if (this.#follower === undefined || core.leader !== from) {
       this.#election = undefined
       core.leader = from
-      this.#following = new Following(core, from, this.#receiver)
+      this.#follower = new Follower(core, from, this.#receiver)
       core.env.emit({ type: 'following', group: core.group, term, leader: from })
-    } else core.patience.bore(core.env.nowMs - this.#heardMs)
+    } else core.electionTimeout.recordPause(core.env.nowMs - this.#heardMs)
     this.#heardMs = core.env.nowMs
     this.#isRemoved = false
-    this.#waitForLeader()
-    return this.#following
+    this.#resetElectionTimer()
+    return this.#follower
   }
 
   /** Sends the current term to a stale leader. */
-  #tellTerm(to: PeerId): void {
-    const { group, term, incarnation, saving } = this.core
-    if (saving.isHardStateDurable) this.core.sendAck(to, { group, term, round: 0, verified: 0, match: 0, incarnation })
+  #rejectStaleLeader(to: PeerId): void {
+    const { group, term, incarnation, writer } = this.core
+    if (writer.isHardStateDurable) this.core.sendAck(to, { group, term, round: 0, verified: 0, match: 0, incarnation })
   }
 
   /** Returns whether a reply belongs to the current term, after stepping down if its term is newer. */
   #isCurrent(term: number): boolean {
-    if (term > this.core.term) this.#enter(term)
+    if (term > this.core.term) this.#advanceTerm(term)
     return term === this.core.term
   }
 
-  #enter(term: number): void {
-    this.#leave()
-    this.core.enter(term, undefined)
-    this.#waitForLeader()
+  #advanceTerm(term: number): void {
+    this.#endRole()
+    this.core.setTermAndVote(term, undefined)
+    this.#resetElectionTimer()
   }
 
   /** Becomes a follower with no known leader, in the same term. */
   #stepDown(): void {
-    this.#leave()
+    this.#endRole()
     this.core.leader = undefined
-    this.#waitForLeader()
+    this.#resetElectionTimer()
   }
 
-  #leave(): void {
+  #endRole(): void {
     const { group, term, env } = this.core
     const leadership = this.#leadership
     this.#leadership = undefined
-    this.#following = undefined
+    this.#follower = undefined
     this.#election = undefined
     if (leadership === undefined) return
     leadership.end()
@@ -268,19 +268,20 @@ export class Replica {
    * 5.4.1), and replies once the vote is durable. Refuses candidates while a leader is active (dissertation 4.2.3),
    * except in a leadership transfer. Ignores requests addressed to an earlier incarnation.
    */
-  #answerVote(from: PeerId, message: MessageTo<'ask-vote'>): void {
+  #handleVoteRequest(from: PeerId, message: MessageTo<'ask-vote'>): void {
     const { core } = this
     const { term, pre, handed } = message
-    this.#tellRemoved(from)
+    this.#notifyIfRemoved(from)
     if (message.incarnation !== core.incarnation) return
-    const isLed = this.#leadership !== undefined || core.env.nowMs - this.#heardMs < core.patience.electionMsMin
+    const hasActiveLeader =
+      this.#leadership !== undefined || core.env.nowMs - this.#heardMs < core.electionTimeout.electionMsMin
     if (pre) {
-      const granted = term > core.term && !isLed && isUpToDate(core, message)
+      const granted = term > core.term && !hasActiveLeader && isUpToDate(core, message)
       return this.#sendVote(from, { term: granted ? term : core.term, pre, granted })
     }
     if (term > core.term) {
-      if (isLed && !handed) return
-      this.#enter(term)
+      if (hasActiveLeader && !handed) return
+      this.#advanceTerm(term)
     }
     const granted =
       term === core.term &&
@@ -288,8 +289,8 @@ export class Replica {
       core.leader === undefined &&
       isUpToDate(core, message)
     if (granted && core.votedFor === undefined) {
-      core.enter(term, from)
-      this.#waitForLeader()
+      core.setTermAndVote(term, from)
+      this.#resetElectionTimer()
     }
     this.#sendVote(from, { term: core.term, pre, granted })
   }
@@ -297,57 +298,57 @@ export class Replica {
   #sendVote(to: PeerId, vote: { readonly term: number; readonly pre: boolean; readonly granted: boolean }): void {
     const { core } = this
     const { group, incarnation, term } = core
-    core.saving.whenSaved(() => {
+    core.writer.whenSaved(() => {
       if (core.term === term) core.send(to, { type: 'vote', group, incarnation, ...vote })
     })
   }
 
-  #countVote(from: PeerId, message: MessageTo<'vote'>): void {
-    if (!message.granted && message.term > this.core.term) return this.#enter(message.term)
+  #handleVoteResponse(from: PeerId, message: MessageTo<'vote'>): void {
+    if (!message.granted && message.term > this.core.term) return this.#advanceTerm(message.term)
     const election = this.#election
     if (election === undefined) return
     election.count(from, message)
-    this.#maybeWin(election)
+    this.#maybeBecomeLeader(election)
   }
 
   /** Starts a pre-vote if the election deadline has passed. */
-  #maybeStand(): void {
+  #maybeCampaign(): void {
     if (this.#leadership) return
     if (this.core.env.nowMs < this.#electionDueMs) return this.#setTimer()
-    if (this.#following === undefined && this.#mightHaveElected()) this.core.patience.failed()
+    if (this.#follower === undefined && this.#isQuorumReachable()) this.core.electionTimeout.recordFailedElection()
     this.#heard.clear()
-    if (this.core.mayStand && !this.#isRemoved) this.#stand({ isPre: true, isHanded: false })
-    else this.#waitForLeader()
+    if (this.core.mayCampaign && !this.#isRemoved) this.#campaign({ isPre: true, isTransfer: false })
+    else this.#resetElectionTimer()
   }
 
   /** Returns whether a majority is reachable. If not, a longer election timeout would not help. */
-  #mightHaveElected(): boolean {
+  #isQuorumReachable(): boolean {
     return isMajority(this.core.log.configuration, new Set([...this.#heard, this.core.self]))
   }
 
-  #stand(how: { readonly isPre: boolean; readonly isHanded: boolean }): void {
+  #campaign(how: { readonly isPre: boolean; readonly isTransfer: boolean }): void {
     const { core } = this
-    this.#leave()
-    if (!how.isPre) core.enter(core.term + 1, core.self)
+    this.#endRole()
+    if (!how.isPre) core.setTermAndVote(core.term + 1, core.self)
     const election = new Election(core, how)
     this.#election = election
-    this.#waitForLeader()
+    this.#resetElectionTimer()
     const begin = (): void => {
       if (this.#election !== election) return
       election.begin()
-      this.#maybeWin(election)
+      this.#maybeBecomeLeader(election)
     }
     if (how.isPre) begin()
-    else core.saving.whenSaved(begin)
+    else core.writer.whenSaved(begin)
   }
 
-  #maybeWin(election: Election): void {
+  #maybeBecomeLeader(election: Election): void {
     if (this.#election !== election || !election.isWon) return
-    if (election.isPre) return this.#stand({ isPre: false, isHanded: false })
+    if (election.isPre) return this.#campaign({ isPre: false, isTransfer: false })
     const { core } = this
     this.#election = undefined
     core.leader = core.self
-    this.#leadership = new Leadership(core, (delayMs) => this.#setSpareTimer(delayMs))
+    this.#leadership = new Leader(core, (delayMs) => this.#setSpareTimer(delayMs))
     this.#leadership.begin()
     this.#onLeading()
     core.env.emit({ type: 'leading', group: core.group, term: core.term })
@@ -355,12 +356,12 @@ export class Replica {
 
   #onSaved(): void {
     this.#leadership?.onSaved()
-    this.#following?.onSaved()
+    this.#follower?.onSaved()
   }
 
   #onCommitted(): void {
-    this.#following?.onCommitted()
-    this.#noteConfiguration()
+    this.#follower?.onCommitted()
+    this.#applyCommittedConfiguration()
     this.#leadership?.onCommitted()
     this.#maybeTakeSnapshot()
   }
@@ -373,7 +374,7 @@ export class Replica {
    * Handles a newly committed configuration. Notifies removed members; a removed leader steps down (dissertation
    * 4.2.2).
    */
-  #noteConfiguration(): void {
+  #applyCommittedConfiguration(): void {
     const { core } = this
     const { index, configuration } = core.log.configurationAt(core.commitIndex)
     if (index <= this.#committedConfigurationIndex) return
@@ -386,35 +387,35 @@ export class Replica {
         if (!members.includes(peer) && peer !== core.self)
           core.send(peer, { type: 'removed', group: core.group, configurationIndex: index })
     // Compare incarnations: a node that has rejoined replays its own earlier removal from the log.
-    if (core.isVoterIn(before) && !members.includes(core.self)) this.#beRemoved()
+    if (core.isVoterIn(before) && !members.includes(core.self)) this.#leaveGroup()
   }
 
-  #beRemoved(): void {
+  #leaveGroup(): void {
     const { core } = this
-    const heir = this.#leadership?.heir
-    if (heir !== undefined) core.send(heir, { type: 'take-over', group: core.group, term: core.term })
+    const transferee = this.#leadership?.transferee
+    if (transferee !== undefined) core.send(transferee, { type: 'take-over', group: core.group, term: core.term })
     if (this.#leadership) this.#stepDown()
     this.#isRemoved = true
     core.env.emit({ type: 'removed', group: core.group })
   }
 
   /** Notifies a candidate that has missed its own removal. */
-  #tellRemoved(peer: PeerId): void {
+  #notifyIfRemoved(peer: PeerId): void {
     const { log, commitIndex, group } = this.core
     const { index, configuration } = log.configurationAt(commitIndex)
     if (index > 0 && !peersOf(configuration).includes(peer))
       this.core.send(peer, { type: 'removed', group, configurationIndex: index })
   }
 
-  #hearOfRemoval(from: PeerId, configurationIndex: number): void {
+  #handleRemoved(from: PeerId, configurationIndex: number): void {
     const { log, env, group } = this.core
     if (this.#isRemoved || !log.knows(from) || configurationIndex <= log.configurationIndex) return
     this.#isRemoved = true
     env.emit({ type: 'removed', group })
   }
 
-  #waitForLeader(): void {
-    const { electionMsMin, electionMsMax } = this.core.patience
+  #resetElectionTimer(): void {
+    const { electionMsMin, electionMsMax } = this.core.electionTimeout
     const { env } = this.core
     this.#electionDueMs = env.nowMs + electionMsMin + env.rng.below(Math.max(1, electionMsMax - electionMsMin))
     if (!this.#isTimerSet) this.#setTimer()
@@ -423,18 +424,22 @@ export class Replica {
   #setTimer(): void {
     const { env, group } = this.core
     this.#isTimerSet = true
-    env.wakeAfter(Math.max(1, this.#electionDueMs - env.nowMs), { type: 'election', group, life: this.life })
+    env.wakeAfter(Math.max(1, this.#electionDueMs - env.nowMs), {
+      type: 'election',
+      group,
+      generation: this.generation,
+    })
   }
 
   #setApplyTimer(): void {
     if (this.#isApplyTimerSet) return
     this.#isApplyTimerSet = true
-    this.core.env.wakeAfter(0, { type: 'apply', group: this.core.group, life: this.life })
+    this.core.env.wakeAfter(0, { type: 'apply', group: this.core.group, generation: this.generation })
   }
 
   #setSpareTimer(delayMs: number): void {
     if (this.#isSpareTimerSet) return
     this.#isSpareTimerSet = true
-    this.core.env.wakeAfter(delayMs, { type: 'spare', group: this.core.group, life: this.life })
+    this.core.env.wakeAfter(delayMs, { type: 'spare', group: this.core.group, generation: this.generation })
   }
 }

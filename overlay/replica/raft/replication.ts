@@ -17,10 +17,10 @@ const SPARE_COUNT_MAX = 12
 /** The limit on snapshot chunks in flight to one follower: at most 2 MiB of memory on each side. */
 export const CHUNK_WINDOW = 8
 /** The initial chunk retransmission timeout, in heartbeats. It doubles after a timeout and halves after progress. */
-const TRANSFER_PATIENCE_BEATS = 4
-const TRANSFER_PATIENCE_MS_MAX = 60_000
+const TRANSFER_TIMEOUT_HEARTBEATS = 4
+const TRANSFER_TIMEOUT_MS_MAX = 60_000
 /** Unacknowledged entries are retransmitted after this many heartbeats. */
-const LOST_BEATS = 3
+const APPEND_TIMEOUT_HEARTBEATS = 3
 
 /** Replicates the log to one follower, falling back to a snapshot if the entries were compacted (paper 5.3, 7). */
 export class Replication {
@@ -32,47 +32,47 @@ export class Replication {
   readonly #appends: AppendMessages
   readonly #advanceAfter: (delayMs: number) => void
   #sentMs = -Infinity
-  #transferPatienceMs: number
-  #isOver = false
+  #transferTimeoutMs: number
+  #isStopped = false
 
   constructor(peer: PeerId, core: ReplicaCore, appends: AppendMessages, advanceAfter: (delayMs: number) => void) {
     this.peer = peer
     this.#core = core
     this.#appends = appends
     this.#advanceAfter = advanceAfter
-    this.#transferPatienceMs = this.#transferPatienceMsMin
+    this.#transferTimeoutMs = this.#transferTimeoutMsMin
     this.progress = new Progress(core.log.lastIndex + 1, core.env.nowMs)
   }
 
-  get #transferPatienceMsMin(): number {
-    return TRANSFER_PATIENCE_BEATS * this.#core.options.heartbeatMs
+  get #transferTimeoutMsMin(): number {
+    return TRANSFER_TIMEOUT_HEARTBEATS * this.#core.options.heartbeatMs
   }
 
   /** Stops replicating, after losing leadership or removing the follower. Chunks still being read are dropped. */
   end(): void {
-    this.#isOver = true
+    this.#isStopped = true
   }
 
   /** Whether a snapshot transfer is in progress and the follower has responded recently. */
   get isTransferring(): boolean {
     const { transfer, heardMs } = this.progress
-    return transfer !== undefined && this.#core.env.nowMs - heardMs < TRANSFER_PATIENCE_MS_MAX
+    return transfer !== undefined && this.#core.env.nowMs - heardMs < TRANSFER_TIMEOUT_MS_MAX
   }
 
   /** Sends as much as the window allows. An unresponsive follower gets only heartbeats until it answers one. */
   advance(): void {
     const { progress } = this
-    const { shownIndex, options, env } = this.#core
+    const { sendableIndex, options, env } = this.#core
     if (env.nowMs - progress.heardMs > options.electionMsMax) return
     if (progress.transfer) return this.#sendChunks(progress.transfer)
-    while (progress.underWayCount < (progress.isProbing ? 1 : options.windowCount)) {
-      if (progress.next > shownIndex && !progress.isProbing) return
-      const restMs = this.#restMs
-      if (restMs > 0) return this.#advanceAfter(restMs)
+    while (progress.inFlightCount < (progress.isProbing ? 1 : options.windowCount)) {
+      if (progress.next > sendableIndex && !progress.isProbing) return
+      const batchDelayMs = this.#batchDelayMs
+      if (batchDelayMs > 0) return this.#advanceAfter(batchDelayMs)
       const message = this.#appends.from(progress.next)
       if (message === undefined) return this.#beginTransfer()
       const lastIndex = message.prevIndex + message.entries.length
-      if (lastIndex === shownIndex && progress.underWayCount >= PARTIAL_WINDOW) return
+      if (lastIndex === sendableIndex && progress.inFlightCount >= PARTIAL_WINDOW) return
       this.#sentMs = env.nowMs
       this.#core.send(this.peer, message)
       progress.sent(lastIndex, env.nowMs)
@@ -80,10 +80,10 @@ export class Replication {
   }
 
   /** How much longer to accumulate entries for a spare follower. */
-  get #restMs(): number {
+  get #batchDelayMs(): number {
     const { isProbing, next } = this.progress
-    const { shownIndex, env } = this.#core
-    if (!this.isSpare || isProbing || shownIndex - next >= SPARE_COUNT_MAX) return 0
+    const { sendableIndex, env } = this.#core
+    if (!this.isSpare || isProbing || sendableIndex - next >= SPARE_COUNT_MAX) return 0
     return Math.floor(this.#sentMs + SPARE_GAP_MS - env.nowMs)
   }
 
@@ -92,7 +92,8 @@ export class Replication {
     const { progress } = this
     const { nowMs } = this.#core.env
     if (progress.transfer) this.#retryTransfer(progress.transfer, nowMs)
-    else if (progress.isLost(nowMs, LOST_BEATS * this.#core.options.heartbeatMs)) progress.probe(progress.verified + 1)
+    else if (progress.isLost(nowMs, APPEND_TIMEOUT_HEARTBEATS * this.#core.options.heartbeatMs))
+      progress.probe(progress.verified + 1)
   }
 
   /** Moves `next` back after a rejected append. A rejection at or below the verified index is stale and ignored. */
@@ -108,9 +109,9 @@ export class Replication {
     const { progress } = this
     const { transfer } = progress
     if (transfer?.snapshot.id !== snapshotId) return
-    transfer.told = next
+    transfer.lastReported = next
     if (next <= transfer.acknowledged) return
-    this.#transferPatienceMs = Math.max(this.#transferPatienceMs / 2, this.#transferPatienceMsMin)
+    this.#transferTimeoutMs = Math.max(this.#transferTimeoutMs / 2, this.#transferTimeoutMsMin)
     transfer.acknowledged = Math.min(next, transfer.snapshot.chunkCount)
     transfer.next = Math.max(transfer.next, transfer.acknowledged)
     transfer.movedMs = this.#core.env.nowMs
@@ -122,7 +123,7 @@ export class Replication {
   #beginTransfer(): void {
     const { snapshot, env } = this.#core
     if (snapshot === undefined) return
-    const transfer: Transfer = { snapshot, acknowledged: 0, told: 0, next: 0, movedMs: env.nowMs, reading: 0 }
+    const transfer: Transfer = { snapshot, acknowledged: 0, lastReported: 0, next: 0, movedMs: env.nowMs, reading: 0 }
     this.progress.transfer = transfer
     this.#sendChunks(transfer)
   }
@@ -135,7 +136,7 @@ export class Replication {
       transfer.reading++
       this.#core.storage.readChunk(snapshot.id, number, (outcome) => {
         transfer.reading--
-        if (this.#isOver || this.progress.transfer !== transfer) return
+        if (this.#isStopped || this.progress.transfer !== transfer) return
         // The snapshot was replaced or is corrupt. The next attempt starts a new transfer.
         if ('error' in outcome) this.progress.transfer = undefined
         else this.#sendChunk(transfer, number, outcome.chunk)
@@ -149,10 +150,10 @@ export class Replication {
   }
 
   #retryTransfer(transfer: Transfer, nowMs: number): void {
-    if (nowMs - transfer.movedMs < this.#transferPatienceMs) return
-    this.#transferPatienceMs = Math.min(2 * this.#transferPatienceMs, TRANSFER_PATIENCE_MS_MAX)
+    if (nowMs - transfer.movedMs < this.#transferTimeoutMs) return
+    this.#transferTimeoutMs = Math.min(2 * this.#transferTimeoutMs, TRANSFER_TIMEOUT_MS_MAX)
     if (transfer.snapshot.id !== this.#core.snapshot?.id) this.progress.transfer = undefined
-    transfer.acknowledged = Math.min(transfer.acknowledged, transfer.told)
+    transfer.acknowledged = Math.min(transfer.acknowledged, transfer.lastReported)
     transfer.next = transfer.acknowledged
     transfer.movedMs = nowMs
   }

@@ -43,8 +43,8 @@ export class SnapshotReceiver {
     if (!isWanted || incoming.ahead.has(number)) return acknowledge(incoming.next)
     if (incoming.writing.has(number)) return
     incoming.writing.add(number)
-    const { log, saving } = this.#core
-    saving.save({ chunk: { snapshotId: snapshot.id, number, chunk } }, log.lastIndex, () => {
+    const { log, writer } = this.#core
+    writer.save({ chunk: { snapshotId: snapshot.id, number, chunk } }, log.lastIndex, () => {
       if (this.#incoming !== incoming) return
       incoming.writing.delete(number)
       incoming.ahead.add(number)

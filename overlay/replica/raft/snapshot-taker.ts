@@ -6,22 +6,22 @@ import type { SnapshotChunk } from '../state/index.ts'
 /** The limit on concurrent chunk writes. More writes share a sync but use more memory. */
 const WRITING_COUNT_MAX = 4
 
-interface Taking {
+interface PendingSnapshot {
   readonly id: string
   readonly index: number
   readonly term: number
   readonly configuration: GroupConfiguration
   readonly chunks: Iterator<SnapshotChunk, void>
-  drawnCount: number
+  readCount: number
   writingCount: number
   weight: number
-  isDrawn: boolean
+  isExhausted: boolean
 }
 
 /** Writes a snapshot in the background so that the log can be compacted (paper 7, dissertation 5.1). */
 export class SnapshotTaker {
   readonly #core: ReplicaCore
-  #taking: Taking | undefined
+  #pending: PendingSnapshot | undefined
 
   constructor(core: ReplicaCore) {
     this.#core = core
@@ -32,7 +32,7 @@ export class SnapshotTaker {
    */
   maybeTake({ isNeeded }: { readonly isNeeded: boolean }): void {
     const { machine, log, snapshot, options, isRestoring } = this.#core
-    if (this.#taking || isRestoring || machine.appliedIndex <= (snapshot?.index ?? 0)) return
+    if (this.#pending || isRestoring || machine.appliedIndex <= (snapshot?.index ?? 0)) return
     const { compactWeightMin, compactWeightMax, logWeightMax, keepWeight } = options
     const due = Math.min(Math.max(snapshot?.weight ?? 0, compactWeightMin), compactWeightMax)
     if (log.weight < (isNeeded ? logWeightMax : due + (snapshot ? keepWeight : 0))) return
@@ -41,8 +41,8 @@ export class SnapshotTaker {
 
   /** Aborts the snapshot in progress. */
   cancel(): void {
-    this.#taking?.chunks.return?.()
-    this.#taking = undefined
+    this.#pending?.chunks.return?.()
+    this.#pending = undefined
   }
 
   #begin(): void {
@@ -50,26 +50,26 @@ export class SnapshotTaker {
     this.#core.staged = undefined
     const index = machine.appliedIndex
     const term = log.termAt(index)!
-    this.#taking = {
+    this.#pending = {
       id: `${index}-${term}-${self}-${incarnation}`,
       index,
       term,
       configuration: log.configurationAt(index).configuration,
       chunks: machine.snapshot(),
-      drawnCount: 0,
+      readCount: 0,
       writingCount: 0,
       weight: 0,
-      isDrawn: false,
+      isExhausted: false,
     }
-    this.#draw(this.#taking)
+    this.#writeChunks(this.#pending)
   }
 
-  #draw(taking: Taking): void {
+  #writeChunks(pending: PendingSnapshot): void {
     try {
-      while (!taking.isDrawn && taking.writingCount < WRITING_COUNT_MAX) {
-        const drawn = taking.chunks.next()
-        if (drawn.done) taking.isDrawn = true
-        else this.#write(taking, drawn.value)
+      while (!pending.isExhausted && pending.writingCount < WRITING_COUNT_MAX) {
+        const drawn = pending.chunks.next()
+        if (drawn.done) pending.isExhausted = true
+        else this.#write(pending, drawn.value)
       }
     } catch (thrown) {
       // No data is lost, but the log grows until the service is fixed.
@@ -79,21 +79,21 @@ export class SnapshotTaker {
     }
   }
 
-  #write(taking: Taking, chunk: SnapshotChunk): void {
-    const number = taking.drawnCount++
-    taking.writingCount++
-    taking.weight += weigh(chunk, Infinity)
-    const { log, saving } = this.#core
-    saving.save({ chunk: { snapshotId: taking.id, number, chunk: chunk as never } }, log.lastIndex, () => {
-      if (this.#taking !== taking) return
-      taking.writingCount--
-      this.#draw(taking)
-      if (taking.isDrawn && taking.writingCount === 0) this.#finish(taking)
+  #write(pending: PendingSnapshot, chunk: SnapshotChunk): void {
+    const number = pending.readCount++
+    pending.writingCount++
+    pending.weight += weigh(chunk, Infinity)
+    const { log, writer } = this.#core
+    writer.save({ chunk: { snapshotId: pending.id, number, chunk: chunk as never } }, log.lastIndex, () => {
+      if (this.#pending !== pending) return
+      pending.writingCount--
+      this.#writeChunks(pending)
+      if (pending.isExhausted && pending.writingCount === 0) this.#finish(pending)
     })
   }
 
-  #finish({ id, index, term, configuration, drawnCount, weight }: Taking): void {
-    this.#taking = undefined
-    this.#core.compact({ id, index, term, configuration, chunkCount: drawnCount, weight })
+  #finish({ id, index, term, configuration, readCount, weight }: PendingSnapshot): void {
+    this.#pending = undefined
+    this.#core.compact({ id, index, term, configuration, chunkCount: readCount, weight })
   }
 }

@@ -11,25 +11,25 @@ interface Pending {
   readonly then: (() => void)[]
 }
 
-export interface SavingDependencies {
+export interface StorageWriterDependencies {
   readonly storage: ReplicaStorage
   /** Called when entries are buffered. Call `flush` after sending them. */
-  readonly onHeld: () => void
+  readonly onBuffered: () => void
   /** Called when a write has become durable. */
   readonly onSaved: () => void
   readonly onFailed: (error: RoostError) => void
 }
 
 /** Issues a replica's writes, tracks what is durable and runs the callbacks that wait for it. */
-export class Saving {
-  readonly #dependencies: SavingDependencies
+export class StorageWriter {
+  readonly #dependencies: StorageWriterDependencies
   readonly #pending: Pending[] = []
   /** The leader's entries since the last `flush`, to be written as one batch. */
-  #held: Entry[] = []
+  #buffered: Entry[] = []
   #durableIndex: number
   #isClosed = false
 
-  constructor(durableIndex: number, dependencies: SavingDependencies) {
+  constructor(durableIndex: number, dependencies: StorageWriterDependencies) {
     this.#durableIndex = durableIndex
     this.#dependencies = dependencies
   }
@@ -49,24 +49,24 @@ export class Saving {
   }
 
   /** Buffers an entry until the next `flush`. */
-  hold(entry: Entry): void {
-    if (this.#held.length === 0) this.#dependencies.onHeld()
-    this.#held.push(entry)
+  buffer(entry: Entry): void {
+    if (this.#buffered.length === 0) this.#dependencies.onBuffered()
+    this.#buffered.push(entry)
   }
 
   /** Writes the buffered entries. */
   flush(): void {
-    const last = this.#held.at(-1)
+    const last = this.#buffered.at(-1)
     if (last === undefined) return
-    const entries = this.#held
-    this.#held = []
+    const entries = this.#buffered
+    this.#buffered = []
     this.#write({ entries }, last.index)
   }
 
   /** Flushes, then issues a write. `lastIndex` is the end of the log after this write. */
   save(write: StorageWrite, lastIndex: number, then?: () => void): void {
     const first = write.entries?.[0]?.index
-    if (first !== undefined) this.cut(first - 1)
+    if (first !== undefined) this.truncate(first - 1)
     this.flush()
     this.#write(write, lastIndex, then)
   }
@@ -85,10 +85,10 @@ export class Saving {
   }
 
   /** Records that the log was truncated after `index`, so later entries on disk or in flight no longer count. */
-  cut(index: number): void {
+  truncate(index: number): void {
     this.#durableIndex = Math.min(this.#durableIndex, index)
     for (const pending of this.#pending) pending.lastIndex = Math.min(pending.lastIndex, index)
-    this.#held = this.#held.filter((entry) => entry.index <= index)
+    this.#buffered = this.#buffered.filter((entry) => entry.index <= index)
   }
 
   close(): void {

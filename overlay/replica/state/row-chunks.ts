@@ -12,7 +12,7 @@ const readRows = shape.list(shape.list(plain(SERVICE_CHUNK_WEIGHT_MAX), 2), ROWS
 const readKey = shape.text(ROW_WEIGHT_MAX)
 
 /** Returns a function that validates a snapshot chunk and passes each row to `set`. */
-export function rowTaker<Value>(
+export function rowLoader<Value>(
   readValue: shape.Shape<Value>,
   set: (key: string, value: Value) => void,
 ): (chunk: DefinedValue) => void {
@@ -22,7 +22,7 @@ export function rowTaker<Value>(
 }
 
 /** Returns a function that applies a chunk of changes to a table. A key without a value is a deletion. */
-export function changeTaker<Value>(
+export function changeLoader<Value>(
   readValue: shape.Shape<Value>,
   table: { set(key: string, value: Value): void; delete(key: string): boolean },
 ): (chunk: DefinedValue) => void {

@@ -76,7 +76,7 @@ export class Sessions {
     this.#expire(atMs)
     const own = [...this.#sessions].filter(([, other]) => other.peer === peer)
     if (own.length >= SESSION_PER_PEER_MAX) this.#end(own[0]![0])
-    if (this.#sessions.size >= SESSION_COUNT_MAX && !this.#makeRoom(atMs)) return { type: 'busy' }
+    if (this.#sessions.size >= SESSION_COUNT_MAX && !this.#evictIdle(atMs)) return { type: 'busy' }
     this.#sessions.set(session, { peer, usedMs: atMs, settled: 1, results: new Map(), weight: 0 })
     return { type: 'opened', session }
   }
@@ -168,7 +168,7 @@ export class Sessions {
     }
   }
 
-  #makeRoom(atMs: number): boolean {
+  #evictIdle(atMs: number): boolean {
     const oldest = this.#oldest()!
     if (this.#sessions.get(oldest)!.usedMs + SESSION_IDLE_MS > atMs) return false
     this.#end(oldest)

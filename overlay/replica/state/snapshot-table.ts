@@ -1,6 +1,6 @@
 import type { Shape } from '../../env/index.ts'
 import { weigh, type DefinedValue } from '../model/index.ts'
-import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowTaker } from './row-chunks.ts'
+import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowLoader } from './row-chunks.ts'
 
 /**
  * A map with copy-on-write snapshots, from which a service can take its `snapshot` and `restore`. If a row changes
@@ -13,7 +13,7 @@ import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowTaker } from './row-chunks.ts'
 export class SnapshotTable<Value extends DefinedValue> {
   readonly #value: Shape<Value>
   readonly #rows = new Map<string, Value>()
-  readonly #drawings = new Set<Drawing<Value>>()
+  readonly #iterators = new Set<SnapshotIterator<Value>>()
 
   /** `value` validates the values in a snapshot. */
   constructor(value: Shape<Value>) {
@@ -33,41 +33,41 @@ export class SnapshotTable<Value extends DefinedValue> {
   }
 
   set(key: string, value: Value): void {
-    this.#setAside(key)
+    this.#preserve(key)
     this.#rows.set(key, value)
   }
 
   delete(key: string): boolean {
-    this.#setAside(key)
+    this.#preserve(key)
     return this.#rows.delete(key)
   }
 
   /** Returns the current contents in chunks. Later changes do not affect them. */
   snapshot(): IterableIterator<DefinedValue> {
-    const drawing = new Drawing(this.#rows, () => this.#drawings.delete(drawing))
-    this.#drawings.add(drawing)
-    return drawing
+    const iterator = new SnapshotIterator(this.#rows, () => this.#iterators.delete(iterator))
+    this.#iterators.add(iterator)
+    return iterator
   }
 
   /** Clears the table and returns a function that loads snapshot chunks. */
   restore(): (chunk: DefinedValue) => void {
     this.#rows.clear()
-    return rowTaker(this.#value, (key, value) => this.#rows.set(key, value))
+    return rowLoader(this.#value, (key, value) => this.#rows.set(key, value))
   }
 
-  #setAside(key: string): void {
-    for (const drawing of this.#drawings) drawing.setAside(key)
+  #preserve(key: string): void {
+    for (const iterator of this.#iterators) iterator.preserve(key)
   }
 }
 
 /** An iterator over one snapshot. */
-class Drawing<Value extends DefinedValue> implements IterableIterator<DefinedValue> {
+class SnapshotIterator<Value extends DefinedValue> implements IterableIterator<DefinedValue> {
   readonly #rows: ReadonlyMap<string, Value>
   readonly #onOver: () => void
   /** The snapshot's keys that have not been read yet. */
   readonly #left: Set<string>
   /** The original values of unread rows that have changed. */
-  readonly #aside = new Map<string, Value>()
+  readonly #originals = new Map<string, Value>()
 
   constructor(rows: ReadonlyMap<string, Value>, onOver: () => void) {
     this.#rows = rows
@@ -79,20 +79,20 @@ class Drawing<Value extends DefinedValue> implements IterableIterator<DefinedVal
     return this
   }
 
-  setAside(key: string): void {
-    if (this.#left.has(key) && !this.#aside.has(key)) this.#aside.set(key, this.#rows.get(key)!)
+  preserve(key: string): void {
+    if (this.#left.has(key) && !this.#originals.has(key)) this.#originals.set(key, this.#rows.get(key)!)
   }
 
   next(): IteratorResult<DefinedValue> {
     const rows: [string, Value][] = []
     let weight = 0
     for (const key of this.#left) {
-      const value = this.#aside.get(key) ?? this.#rows.get(key)!
+      const value = this.#originals.get(key) ?? this.#rows.get(key)!
       weight += weigh(value) + weigh(key)
       if (rows.length > 0 && (weight > ROWS_WEIGHT_MAX || rows.length === ROWS_COUNT_MAX)) break
       rows.push([key, value])
       this.#left.delete(key)
-      this.#aside.delete(key)
+      this.#originals.delete(key)
     }
     if (rows.length > 0) return { value: rows as unknown as DefinedValue, done: false }
     return this.return()
@@ -101,7 +101,7 @@ class Drawing<Value extends DefinedValue> implements IterableIterator<DefinedVal
   /** Releases the snapshot, possibly before it has been read completely. */
   return(): IteratorResult<DefinedValue> {
     this.#left.clear()
-    this.#aside.clear()
+    this.#originals.clear()
     this.#onOver()
     return { value: undefined, done: true }
   }

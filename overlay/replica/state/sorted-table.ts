@@ -1,6 +1,6 @@
 import type { Shape } from '../../env/index.ts'
 import { weigh, type DefinedValue } from '../model/index.ts'
-import { changeTaker, ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowTaker } from './row-chunks.ts'
+import { changeLoader, ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowLoader } from './row-chunks.ts'
 
 /** The tree's fan-out. A larger one shortens lookups but copies more after a snapshot. */
 const NODE_COUNT_MAX = 64
@@ -33,7 +33,7 @@ export class SortedTable<Value> {
   }
 
   set(key: string, value: Value): void {
-    const root = this.#own(this.#root)
+    const root = this.#writable(this.#root)
     this.#root = root
     const right = this.#insert(root, key, value)
     if (right) this.#root = branchOf(this.#age, [root.keys[0]!, right.keys[0]!], [root, right])
@@ -41,7 +41,7 @@ export class SortedTable<Value> {
 
   delete(key: string): boolean {
     if (this.get(key) === undefined) return false
-    this.#root = this.#own(this.#root)
+    this.#root = this.#writable(this.#root)
     this.#remove(this.#root, key)
     while (this.#root.children?.length === 1) this.#root = this.#root.children[0]!
     if (this.#root.children?.length === 0) this.#root = leafOf<Value>(this.#age, [], [])
@@ -81,7 +81,7 @@ export class SortedTable<Value> {
 
   /** Returns a function that applies chunks from `changesFrom`. */
   change(): (chunk: DefinedValue) => void {
-    return changeTaker(this.#value, this)
+    return changeLoader(this.#value, this)
   }
 
   /** Removes all rows in constant time. */
@@ -93,11 +93,11 @@ export class SortedTable<Value> {
   /** Clears the table and returns a function that loads snapshot chunks. */
   restore(): (chunk: DefinedValue) => void {
     this.clear()
-    return rowTaker(this.#value, (key, value) => this.set(key, value))
+    return rowLoader(this.#value, (key, value) => this.set(key, value))
   }
 
   /** Returns a writable version of a node, copying it if a snapshot may share it. */
-  #own(node: Node<Value>): Node<Value> {
+  #writable(node: Node<Value>): Node<Value> {
     if (node.age === this.#age) return node
     return node.children
       ? branchOf(this.#age, node.keys.slice(), node.children.slice())
@@ -108,7 +108,7 @@ export class SortedTable<Value> {
   #insert(node: Node<Value>, key: string, value: Value): Node<Value> | undefined {
     if (node.children) {
       const at = childOf(node, key)
-      const child = (node.children[at] = this.#own(node.children[at]!))
+      const child = (node.children[at] = this.#writable(node.children[at]!))
       const right = this.#insert(child, key, value)
       node.keys[at] = child.keys[0]!
       if (!right) return undefined
@@ -116,7 +116,7 @@ export class SortedTable<Value> {
       node.children.splice(at + 1, 0, right)
       return this.#split(node, at + 1)
     }
-    const at = placeOf(node.keys, key)
+    const at = lowerBound(node.keys, key)
     if (node.keys[at] === key) {
       node.values[at] = value
       return undefined
@@ -144,13 +144,13 @@ export class SortedTable<Value> {
   /** Removes an existing key from a writable node. */
   #remove(node: Node<Value>, key: string): void {
     if (!node.children) {
-      const at = placeOf(node.keys, key)
+      const at = lowerBound(node.keys, key)
       node.keys.splice(at, 1)
       node.values.splice(at, 1)
       return
     }
     const at = childOf(node, key)
-    const child = (node.children[at] = this.#own(node.children[at]!))
+    const child = (node.children[at] = this.#writable(node.children[at]!))
     this.#remove(child, key)
     if (child.keys.length > 0) return
     node.keys.splice(at, 1)
@@ -184,7 +184,7 @@ function branchOf<Value>(age: number, keys: string[], children: Node<Value>[]): 
 }
 
 /** Returns the index of the first key that is not less than `key`. */
-function placeOf(keys: readonly string[], key: string): number {
+function lowerBound(keys: readonly string[], key: string): number {
   let [low, high] = [0, keys.length]
   while (low < high) {
     const middle = (low + high) >> 1
@@ -196,13 +196,13 @@ function placeOf(keys: readonly string[], key: string): number {
 
 /** Returns the index of the child whose range includes `key`. */
 function childOf({ keys }: Branch<unknown>, key: string): number {
-  const place = placeOf(keys, key)
+  const place = lowerBound(keys, key)
   return keys[place] === key ? place : Math.max(0, place - 1)
 }
 
 function* entriesOf<Value>(root: Node<Value>, from: string): Generator<[string, Value], void, void> {
   for (const leaf of leavesOf(root, from))
-    for (let at = placeOf(leaf.keys, from); at < leaf.keys.length; at++) yield [leaf.keys[at]!, leaf.values[at]!]
+    for (let at = lowerBound(leaf.keys, from); at < leaf.keys.length; at++) yield [leaf.keys[at]!, leaf.values[at]!]
 }
 
 function* chunksOf<Value>(rows: Iterable<[string, Value] | [string]>): Generator<DefinedValue, void, void> {
@@ -227,24 +227,24 @@ function* leavesOf<Value>(node: Node<Value>, from: string): Generator<Leaf<Value
 }
 
 function* changesOf<Value>(before: Node<Value>, after: Node<Value>): Generator<[string, Value] | [string], void> {
-  for (const { keys } of leavesApart(before, after))
+  for (const { keys } of unsharedLeaves(before, after))
     for (const key of keys) if (valueIn(after, key) === undefined) yield [key]
-  for (const { keys, values } of leavesApart(after, before))
+  for (const { keys, values } of unsharedLeaves(after, before))
     for (const [at, key] of keys.entries()) if (valueIn(before, key) !== values[at]) yield [key, values[at]!]
 }
 
 /** Yields the leaves under `node` that the tree `other` does not share. */
-function* leavesApart<Value>(node: Node<Value>, other: Node<Value>): Generator<Leaf<Value>, void> {
+function* unsharedLeaves<Value>(node: Node<Value>, other: Node<Value>): Generator<Leaf<Value>, void> {
   let same = other
   while (same !== node && same.children) same = same.children[childOf(same, node.keys[0]!)]!
   if (same === node) return
   if (!node.children) yield node
-  else for (const child of node.children) yield* leavesApart(child, other)
+  else for (const child of node.children) yield* unsharedLeaves(child, other)
 }
 
 function valueIn<Value>(root: Node<Value>, key: string): Value | undefined {
   let node = root
   while (node.children) node = node.children[childOf(node, key)]!
-  const place = placeOf(node.keys, key)
+  const place = lowerBound(node.keys, key)
   return node.keys[place] === key ? node.values[place] : undefined
 }

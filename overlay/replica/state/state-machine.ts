@@ -68,7 +68,7 @@ export class StateMachine {
   /** Returns the current state in chunks, unaffected by later entries. Exhaust the iterator or call its `return`. */
   snapshot(): Iterator<SnapshotChunk, void> {
     const { rows, results } = this.#sessions.copy()
-    return snapshotChunks(this.#atMs, rows, results, begun(this.#service.snapshot()))
+    return snapshotChunks(this.#atMs, rows, results, startEagerly(this.#service.snapshot()))
   }
 
   /**
@@ -100,7 +100,7 @@ export class StateMachine {
 }
 
 /** Reads the first chunk eagerly. Otherwise a snapshot written as a generator would capture the state too late. */
-function begun(chunks: Iterable<DefinedValue>): Iterable<DefinedValue> {
+function startEagerly(chunks: Iterable<DefinedValue>): Iterable<DefinedValue> {
   const iterator = chunks[Symbol.iterator]()
   let first: IteratorResult<DefinedValue> | undefined = iterator.next()
   const next = (): IteratorResult<DefinedValue> => {

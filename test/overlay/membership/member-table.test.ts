@@ -47,7 +47,7 @@ test('law: whatever is set, removed and probed, the table says what a plain map 
           const descriptor = descriptorOf(each.peer, each.sequence)
           const sequence = each.sequence + each.later
           const sinceMs = before?.state === each.state ? before.sinceMs : nowMs
-          expect(table.isNews(descriptor)).toBe(before === undefined || each.sequence > before.sequence)
+          expect(table.isNewer(descriptor)).toBe(before === undefined || each.sequence > before.sequence)
           expect(table.set(descriptor, each.state, sequence, nowMs).before).toBe(before?.state)
           model.set(each.peer, { state: each.state, sequence, descriptor, sinceMs })
         } else if (each.do === 'remove') {
@@ -139,7 +139,7 @@ test('everyone can be removed while going through all', () => {
 test('the gone are told by how long they are gone', () => {
   const table = tableOf(5)
   for (const [index, id] of ids.slice(0, 4).entries()) table.set(descriptorOf(id), 'dead', 1, 1_000 * (4 - index))
-  expect(table.longestGone()).toBe(ids[3])
+  expect(table.oldestTombstone()).toBe(ids[3])
   const { peers, nextSinceMs } = table.goneUntil(2_000)
   expect(peers.toSorted()).toEqual([ids[2], ids[3]].toSorted())
   expect(nextSinceMs).toBe(3_000)

@@ -158,7 +158,7 @@ export const PROFILES = [
       electionMsMin: 30,
       electionMsMax: 60,
       heartbeatMs: 10,
-      patienceMax: 1,
+      electionBackoffMax: 1,
     },
   },
   {

@@ -72,7 +72,7 @@ const SHORT: Partial<ReplicaOptions> = {
   keepWeight: 300,
   applyCountMax: 4,
   // A follower that commits at once shows a wrong commit soonest.
-  gatheredCount: 1,
+  applyBatchCount: 1,
 }
 
 export type NoteClient = GroupClient<NoteCommand, string, NoteQuery>

@@ -159,10 +159,10 @@ describe('a group of three', () => {
 
   test('hands its leadership on without waiting for an election', async () => {
     const run = await groupOf({ seed: 5, options: REPLICA_DEFAULTS })
-    const heir = run.machines.find((machine) => machine !== run.leader)!
+    const transferee = run.machines.find((machine) => machine !== run.leader)!
     const beganMs = run.sim.nowMs
-    await run.sim.converse(() => run.clients[0]!.handOver(heir.id, TIMEOUT), 20_000)
-    expect(run.leader).toBe(heir)
+    await run.sim.converse(() => run.clients[0]!.handOver(transferee.id, TIMEOUT), 20_000)
+    expect(run.leader).toBe(transferee)
     expect(run.sim.nowMs - beganMs).toBeLessThan(REPLICA_DEFAULTS.electionMsMin)
   })
 
@@ -294,9 +294,9 @@ describe('a machine alone that others join', () => {
   test('does not decide alone any more once others could', growThroughCrashes)
 
   test('would do so if they heard of it before it is on the disk', async () => {
-    const shownIndex = Object.getOwnPropertyDescriptor(ReplicaCore.prototype, 'shownIndex')!
-    Object.defineProperty(ReplicaCore.prototype, 'shownIndex', {
-      ...shownIndex,
+    const sendableIndex = Object.getOwnPropertyDescriptor(ReplicaCore.prototype, 'sendableIndex')!
+    Object.defineProperty(ReplicaCore.prototype, 'sendableIndex', {
+      ...sendableIndex,
       get(this: ReplicaCore) {
         return this.log.lastIndex
       },
@@ -304,7 +304,7 @@ describe('a machine alone that others join', () => {
     try {
       await expect(growThroughCrashes()).rejects.toThrow(/safety|leader completeness/)
     } finally {
-      Object.defineProperty(ReplicaCore.prototype, 'shownIndex', shownIndex)
+      Object.defineProperty(ReplicaCore.prototype, 'sendableIndex', sendableIndex)
     }
   })
 })

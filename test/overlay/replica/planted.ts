@@ -1,6 +1,6 @@
 import { ReplicaCore } from '../../../overlay/replica/raft/core.ts'
 import type { ReplicaStorage } from '../../../overlay/replica/index.ts'
-import { Leadership } from '../../../overlay/replica/raft/leader.ts'
+import { Leader } from '../../../overlay/replica/raft/leader.ts'
 import { MemberChanges } from '../../../overlay/replica/raft/member-changes.ts'
 import { ReadQueue } from '../../../overlay/replica/raft/reads.ts'
 import { Sessions } from '../../../overlay/replica/state/sessions.ts'
@@ -51,7 +51,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'entries of older terms are committed by counting',
     profile: 'leaders that come and go, entries one by one',
-    plant: () => replacing(Leadership.prototype, 'mayCommit', () => true),
+    plant: () => replacing(Leader.prototype, 'mayCommit', () => true),
   },
   {
     name: 'reads are answered without asking whether we still lead',
@@ -81,7 +81,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'members change while a change is under way',
     profile: 'members come and go',
-    plant: () => replacing(MemberChanges.prototype, 'isUnderWay', () => false),
+    plant: () => replacing(MemberChanges.prototype, 'hasPendingChange', () => false),
   },
   {
     name: 'who lost a disk says that it is who it was',

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { RoostError } from '../../../overlay/index.ts'
 import { PROFILES } from './faults.ts'
 import { PLANTED, type PlantedBug } from './planted.ts'
-import { turmoil } from './turmoil.ts'
+import { turmoil } from './fault-run.ts'
 import { SEED } from '../../support/seed.ts'
 
 /** About 20 ms of processor time each. `scripts/replica-seeds.ts` runs as many as one likes. */

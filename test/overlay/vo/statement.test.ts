@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
-  NonceMemory,
+  NonceCache,
   parseJoinReply,
   parseJoinRequest,
   parsePresented,
@@ -16,8 +16,8 @@ const nonce = (number: number): Uint8Array => new Uint8Array(new Uint32Array([nu
 const coded = (code: string): unknown => expect.objectContaining({ code })
 
 describe('the memory of nonces', () => {
-  const memory = (limits?: { countMax: number; perSignerCountMax: number }): NonceMemory =>
-    new NonceMemory(NOW_MS - 3_600_000, limits)
+  const memory = (limits?: { countMax: number; perSignerCountMax: number }): NonceCache =>
+    new NonceCache(NOW_MS - 3_600_000, limits)
 
   test('takes a statement once, from each signer', () => {
     const nonces = memory()
@@ -28,7 +28,7 @@ describe('the memory of nonces', () => {
   })
 
   test('refuses the old, the far ahead, and what is from before it began', () => {
-    const nonces = new NonceMemory(NOW_MS - 1_000)
+    const nonces = new NonceCache(NOW_MS - 1_000)
     const take = (atMs: number, wallMs: number): void => nonces.take('a', { atMs, nonce: nonce(atMs % 1000) }, wallMs)
     expect(() => take(NOW_MS, NOW_MS + STATEMENT_AGE_MS_MAX + 1)).toThrow(coded('STATEMENT_STALE'))
     expect(() => take(NOW_MS + STATEMENT_AHEAD_MS_MAX + 1, NOW_MS)).toThrow(coded('STATEMENT_STALE'))

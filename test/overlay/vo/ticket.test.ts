@@ -110,7 +110,9 @@ describe('what is no ticket', () => {
     for (let length = 0; length < text.length; length++)
       expect(refusal(text.slice(0, length)).code).toBe('TICKET_MALFORMED')
     for (let length = TICKET_PREFIX.length + 4; length < text.length; length++)
-      expect(refusal(text.slice(0, length)).message).toContain(`truncated: ${text.length - length} characters are missing`)
+      expect(refusal(text.slice(0, length)).message).toContain(
+        `truncated: ${text.length - length} characters are missing`,
+      )
   })
 
   test('a mistyped one says so, with the place where a letter cannot be', () => {

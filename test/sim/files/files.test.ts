@@ -3,7 +3,7 @@ import { Abort } from '../../../overlay/index.ts'
 import { ReplicaCore } from '../../../overlay/replica/raft/core.ts'
 import { Election } from '../../../overlay/replica/raft/election.ts'
 import { GroupClient, SortedTable } from '../../../overlay/replica/index.ts'
-import { Leadership } from '../../../overlay/replica/raft/leader.ts'
+import { Leader } from '../../../overlay/replica/raft/leader.ts'
 import { Sessions } from '../../../overlay/replica/state/sessions.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
 import { Neighbours } from '../../../sim/files/neighbours.ts'
@@ -142,7 +142,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a leader needs no majority, to stay one or to commit',
     'all replicas have one log',
     () => {
-      plant(Leadership.prototype, 'beat', (_leadership, given, whole) => whole(...given) || true)
+      plant(Leader.prototype, 'heartbeat', (_leadership, given, whole) => whole(...given) || true)
       plant(ReplicaCore.prototype, 'append', (core, given, whole) => {
         const entry = whole(...given)
         // Once who has asked for it is waiting.

@@ -1,4 +1,11 @@
-import { isLoanOf, RoostError, type Crypto, type Loan, type PeerId, type SortedTable } from '../../../overlay/index.ts'
+import {
+  verifyVolumeGrant,
+  RoostError,
+  type Crypto,
+  type VolumeGrant,
+  type PeerId,
+  type SortedTable,
+} from '../../../overlay/index.ts'
 import { VOUCHED_MS, type Vouched } from './vouching.ts'
 
 const DAY_MS = 24 * 3_600_000
@@ -28,11 +35,11 @@ export class Lending {
   }
 
   take(
-    loan: Loan,
+    loan: VolumeGrant,
     { by, to, atMs }: { readonly by: PeerId; readonly to: PeerId; readonly atMs: number },
     ports: LendingPorts,
   ): void {
-    if (loan.volume !== ports.name || !isLoanOf(by, loan, ports))
+    if (loan.volume !== ports.name || !verifyVolumeGrant(by, loan, ports))
       throw new RoostError('SIGNATURE_INVALID', `member ${by} has not lent volume ${ports.name}`)
     const lentUntilMs = this.#untilMs(by, Math.floor(loan.atMs / DAY_MS), atMs)
     if (atMs >= lentUntilMs)

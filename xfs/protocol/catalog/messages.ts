@@ -1,4 +1,4 @@
-import { loanShape, shape, VOTERS_MAX, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
+import { volumeGrantShape, shape, VOTERS_MAX, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
@@ -116,7 +116,7 @@ export const catalogCommand = shape.union({
   /** The node that sends this may act for `by`, who has signed for it. */
   vouch: shape.record({ ...by, word: wordShape }),
   /** The same, since `by` has lent the volume to whoever has this. */
-  borrow: shape.record({ ...by, loan: loanShape }),
+  borrow: shape.record({ ...by, loan: volumeGrantShape }),
   ...naming(by),
   /** One after another, for the price of one commit. It fails with the first that does: those before it are done. */
   batch: shape.record({ ...by, changes: shape.list(shape.union(naming({})), BATCH_COUNT_MAX) }),

@@ -1,4 +1,4 @@
-import { asRoostError, type Loan, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, type VolumeGrant, type PeerId } from '../../../overlay/index.ts'
 import type { Capability } from '../capability.ts'
 import type { CatalogCommand, CatalogQuery, CatalogReply, Word } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
@@ -12,7 +12,7 @@ export interface Member {
   readonly id: PeerId
   readonly word?: Word
   /** What they have signed for whoever works for them. */
-  readonly loan?: Loan
+  readonly loan?: VolumeGrant
   /** To an encrypted volume. Its catalog never hears of it. */
   readonly key?: Uint8Array
 }

@@ -9,7 +9,7 @@ const SELF = 'us'
 const INCARNATION = 7
 
 /** Who was a voter after each entry of the log that a restarted replica finds on its disk. */
-function mayStand(...voters: readonly (readonly string[])[]): boolean {
+function mayCampaign(...voters: readonly (readonly string[])[]): boolean {
   const entries = voters.map((peers, place): Entry => ({
     index: place + 1,
     term: 1,
@@ -25,7 +25,7 @@ function mayStand(...voters: readonly (readonly string[])[]): boolean {
       env: { self: SELF, emit: (_event: ReplicaEvent) => undefined } as ReplicaEnv,
       storage: new MemoryDisk().storage({ after: nothing, delayMs: () => 1 }),
       machine: new StateMachine(new Notes()),
-      onHeld: nothing,
+      onBuffered: nothing,
       onSaved: nothing,
       onApplied: nothing,
       onCommitted: nothing,
@@ -34,14 +34,14 @@ function mayStand(...voters: readonly (readonly string[])[]): boolean {
     },
     REPLICA_DEFAULTS,
   )
-  return core.mayStand
+  return core.mayCampaign
 }
 
 test('a voter may stand for election, and nobody who never was one', () => {
-  expect(mayStand(['a', SELF])).toBe(true)
-  expect(mayStand(['a'], ['a', 'b'])).toBe(false)
+  expect(mayCampaign(['a', SELF])).toBe(true)
+  expect(mayCampaign(['a'], ['a', 'b'])).toBe(false)
 })
 
 test('who was made a voter and put out again, since it last knew what is committed, may stand: others may lack its log', () => {
-  expect(mayStand(['a'], ['a', SELF], ['a'])).toBe(true)
+  expect(mayCampaign(['a'], ['a', SELF], ['a'])).toBe(true)
 })

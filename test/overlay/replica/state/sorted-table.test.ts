@@ -29,8 +29,8 @@ test('law: it is a table in the order of its keys, and a snapshot has it as it w
       for (const [number, step] of taken.entries()) {
         if (step.do === 'begin') drawings.push({ expected: sorted(model), chunks: [], drawing: table.snapshot() })
         else if (step.do === 'draw') {
-          for (const { drawing, chunks } of drawings) {
-            const { value, done } = drawing.next()
+          for (const { drawing: iterator, chunks } of drawings) {
+            const { value, done } = iterator.next()
             if (!done) chunks.push(value)
           }
         } else
@@ -46,8 +46,8 @@ test('law: it is a table in the order of its keys, and a snapshot has it as it w
       expect([...table.entriesFrom('')]).toEqual(sorted(model))
       expect([...table.entriesFrom(key(from))]).toEqual(sorted(model).filter(([one]) => one >= key(from)))
       expect(table.get(key(from))).toBe(model.get(key(from)))
-      for (const { expected, chunks, drawing } of drawings) {
-        for (let next = drawing.next(); !next.done; next = drawing.next()) chunks.push(next.value)
+      for (const { expected, chunks, drawing: iterator } of drawings) {
+        for (let next = iterator.next(); !next.done; next = iterator.next()) chunks.push(next.value)
         const restored = new SortedTable(shape.integer())
         const take = restored.restore()
         for (const chunk of chunks) take(chunk)
@@ -62,15 +62,15 @@ test('law: a clone and its table go their own ways, and what each has of its own
   fc.assert(
     fc.property(fc.array(steps, { maxLength: 6 }), (lives) => {
       const tables = [{ table: new SortedTable(shape.integer()), model: new Map<string, number>() }]
-      for (const [life, taken] of lives.entries()) {
-        const { table, model } = tables[life % tables.length]!
+      for (const [generation, taken] of lives.entries()) {
+        const { table, model } = tables[generation % tables.length]!
         tables.push({ table: table.clone(), model: new Map(model) })
         for (const step of taken)
           if (step.do === 'fill' || step.do === 'clear')
             for (let at = step.from; at < Math.min(step.from + step.count, KEY_COUNT); at++)
               if (step.do === 'fill') {
-                table.set(key(at), life)
-                model.set(key(at), life)
+                table.set(key(at), generation)
+                model.set(key(at), generation)
               } else expect(table.delete(key(at))).toBe(model.delete(key(at)))
       }
       for (const { table, model } of tables) {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import {
-  LEND_ACTION,
+  VOLUME_GRANT_ACTION,
   seededRng,
   STATEMENT_CONTEXT,
   statementToSign,
-  type Loan,
+  type VolumeGrant,
   type PeerId,
 } from '../../../../overlay/index.ts'
 import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
@@ -16,9 +16,9 @@ import { KeptCatalog, OTHER, OWNER, VO } from './keeper.ts'
 const DAY_MS = 86_400_000
 const [node, another] = [drawPeerId(seededRng(2)), drawPeerId(seededRng(3))]
 
-function loanOf(member: PeerId, { volume = 'home', day = 100 } = {}): Loan {
+function volumeGrantOf(member: PeerId, { volume = 'home', day = 100 } = {}): VolumeGrant {
   const said = { atMs: day * DAY_MS + 5, nonce: new Uint8Array(16) }
-  const signed = statementToSign(VO, { action: LEND_ACTION, body: { volume }, ...said })
+  const signed = statementToSign(VO, { action: VOLUME_GRANT_ACTION, body: { volume }, ...said })
   return { volume, ...said, signature: new SimulatedCrypto(member, 1).sign(STATEMENT_CONTEXT, signed) }
 }
 
@@ -36,8 +36,8 @@ function mayLook(kept: KeptCatalog, peer = node): boolean {
 test('whoever has it may act for its member, and for nobody else', () => {
   const kept = new KeptCatalog()
   expect(mayLook(kept)).toBe(false)
-  kept.tell({ type: 'borrow', loan: loanOf(OWNER) }, node)
-  kept.tell({ type: 'borrow', loan: loanOf(OWNER) }, another)
+  kept.tell({ type: 'borrow', loan: volumeGrantOf(OWNER) }, node)
+  kept.tell({ type: 'borrow', loan: volumeGrantOf(OWNER) }, another)
   expect([mayLook(kept), mayLook(kept, another)]).toEqual([true, true])
   const forOther = { type: 'look', by: OTHER, place: { path: '/' }, isLink: false } as const
   expect(() => kept.ask(forOther, node)).toThrow('no word of member')
@@ -45,7 +45,11 @@ test('whoever has it may act for its member, and for nobody else', () => {
 
 test('it is nothing where somebody else has signed it, or for another volume', () => {
   const kept = new KeptCatalog()
-  for (const loan of [loanOf(OTHER), loanOf(OWNER, { volume: 'work' }), { ...loanOf(OWNER), atMs: 7 }])
+  for (const loan of [
+    volumeGrantOf(OTHER),
+    volumeGrantOf(OWNER, { volume: 'work' }),
+    { ...volumeGrantOf(OWNER), atMs: 7 },
+  ])
     expect(() => kept.tell({ type: 'borrow', loan }, node)).toThrow('has not lent')
   expect(mayLook(kept)).toBe(false)
 })
@@ -53,7 +57,7 @@ test('it is nothing where somebody else has signed it, or for another volume', (
 test('it is shown again each day, and ends with the others of its day', () => {
   const kept = new KeptCatalog()
   const borrow = (day: number, peer = node): void =>
-    void kept.tell({ type: 'borrow', loan: loanOf(OWNER, { day }) }, peer)
+    void kept.tell({ type: 'borrow', loan: volumeGrantOf(OWNER, { day }) }, peer)
   borrow(100)
   kept.advance(DAY_MS)
   expect(mayLook(kept)).toBe(false)

@@ -4,7 +4,7 @@ import type { MemberTable } from './member-table.ts'
 import { UPDATE_COUNT_MAX, type Update } from './messages.ts'
 import type { MembershipOptions } from './options.ts'
 import type { Suspicions } from './suspicions.ts'
-import { aboutWhom, NO_UPDATES, UpdateQueue } from './updates.ts'
+import { subjectOf, NO_UPDATES, UpdateQueue } from './updates.ts'
 
 /** A short delay that lets updates arriving together go out in one message. */
 const GOSSIP_FIRST_MS = 20
@@ -13,7 +13,7 @@ const GOSSIP_FIRST_MS = 20
  * Disseminates updates by piggybacking them on pings and acks (SWIM, section 4.1). Like memberlist, it also gossips to
  * a few random members several times per second while updates are queued.
  */
-export class Spreading {
+export class Disseminator {
   readonly #table: MemberTable
   readonly #suspicions: Suspicions
   readonly #options: MembershipOptions
@@ -27,7 +27,7 @@ export class Spreading {
     this.#updates = new UpdateQueue({ countMax: options.updateCountMax })
   }
 
-  tell(update: Update, env: MembershipEnv): void {
+  broadcast(update: Update, env: MembershipEnv): void {
     this.#updates.put(update)
     if (this.#gossiping) return
     this.#gossiping = true
@@ -35,24 +35,24 @@ export class Spreading {
   }
 
   gossip(env: MembershipEnv): void {
-    const hearers = this.#table.draw(this.#options.gossipFanout, env.rng)
-    for (const hearer of hearers) {
-      const updates = this.newsFor(hearer)
-      if (updates.length > 0) env.send(hearer, { type: 'gossip', updates })
+    const recipients = this.#table.draw(this.#options.gossipFanout, env.rng)
+    for (const recipient of recipients) {
+      const updates = this.updatesFor(recipient)
+      if (updates.length > 0) env.send(recipient, { type: 'gossip', updates })
     }
-    this.#gossiping = this.#updates.count > 0 && hearers.length > 0
+    this.#gossiping = this.#updates.count > 0 && recipients.length > 0
     if (this.#gossiping) env.wakeAfter(this.#options.gossipMs, { type: 'gossip' })
   }
 
   /** Returns the updates to send to a peer. A suspect gets its own suspicion first (Lifeguard's buddy system, IV-C). */
-  newsFor(to: PeerId): readonly Update[] {
+  updatesFor(to: PeerId): readonly Update[] {
     const updates = this.#updates.count === 0 ? NO_UPDATES : this.#updates.take(this.#repeatsMax())
-    const from = this.#suspicions.firstVoice(to)
+    const from = this.#suspicions.firstAccuser(to)
     const member = from === undefined ? undefined : this.#table.get(to)
     if (from === undefined || member === undefined) return updates
     return [
       { type: 'suspect', peer: to, sequence: member.sequence, from },
-      ...updates.filter((update) => aboutWhom(update) !== to).slice(0, UPDATE_COUNT_MAX - 1),
+      ...updates.filter((update) => subjectOf(update) !== to).slice(0, UPDATE_COUNT_MAX - 1),
     ]
   }
 

@@ -6,7 +6,7 @@ import type { DefinedValue, SnapshotMeta } from '../model/index.ts'
 const READ_AHEAD_COUNT = 8
 
 /** Loads a snapshot from disk into the state machine, a few chunks at a time. A new restore cancels the current one. */
-export class Restoring {
+export class SnapshotRestorer {
   readonly #core: ReplicaCore
   readonly #onDamaged: (error: RoostError) => void
   #current: SnapshotMeta | undefined
@@ -48,7 +48,7 @@ export class Restoring {
       this.#core.setRestoring(false)
     }
     // A snapshot that has just been received is readable only after the pending writes finish.
-    this.#core.saving.whenSaved(() => ask())
+    this.#core.writer.whenSaved(() => ask())
   }
 
   /** Cancels the restore and ignores any reads in flight. */

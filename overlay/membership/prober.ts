@@ -4,7 +4,7 @@ import type { MembershipEnv } from './env.ts'
 import type { MemberTable } from './member-table.ts'
 import type { MembershipMessage } from './messages.ts'
 import { sizeFactor, type MembershipOptions } from './options.ts'
-import type { Spreading } from './spreading.ts'
+import type { Disseminator } from './disseminator.ts'
 import { NO_UPDATES } from './updates.ts'
 
 /**
@@ -23,7 +23,7 @@ interface Probe {
   readonly id: number
   readonly target: PeerId
   /** The node that requested this indirect probe, or undefined for this node's own. */
-  readonly forWhom: { readonly asker: PeerId; readonly probe: number } | undefined
+  readonly requestedBy: { readonly requester: PeerId; readonly probe: number } | undefined
   /** The members asked to probe indirectly. `silentHelpers` are those that have not replied yet. */
   helpers: readonly PeerId[]
   silentHelpers: readonly PeerId[]
@@ -34,9 +34,9 @@ interface Probe {
  * from its helpers, or has to refute a suspicion, is probably slow itself. It then extends its timeouts by a factor of
  * up to `healthMax + 1`.
  */
-export class Probing {
+export class Prober {
   readonly #table: MemberTable
-  readonly #spreading: Spreading
+  readonly #disseminator: Disseminator
   readonly #options: MembershipOptions
   readonly #own: () => Descriptor
   /** All probes in flight. There are usually few, so a linear search is enough. */
@@ -45,9 +45,9 @@ export class Probing {
   /** Lifeguard's local health score: 0 is healthy. */
   #health = 0
 
-  constructor(table: MemberTable, spreading: Spreading, own: () => Descriptor, options: MembershipOptions) {
+  constructor(table: MemberTable, disseminator: Disseminator, own: () => Descriptor, options: MembershipOptions) {
     this.#table = table
-    this.#spreading = spreading
+    this.#disseminator = disseminator
     this.#own = own
     this.#options = options
   }
@@ -57,12 +57,12 @@ export class Probing {
     return this.#options.probeMs * (this.#health + 1)
   }
 
-  worsen(count = 1): void {
+  degradeHealth(count = 1): void {
     this.#health = Math.min(this.#options.healthMax, this.#health + count)
   }
 
   isProbed(peer: PeerId): boolean {
-    return this.#probes.some(({ target, forWhom }) => target === peer && forWhom === undefined)
+    return this.#probes.some(({ target, requestedBy }) => target === peer && requestedBy === undefined)
   }
 
   ping(target: PeerId, env: MembershipEnv): void {
@@ -70,28 +70,28 @@ export class Probing {
   }
 
   /** Pings a dead member without tracking the probe. A reply starts the normal refutation. */
-  call(peer: PeerId, env: MembershipEnv): void {
+  pingDead(peer: PeerId, env: MembershipEnv): void {
     const probe = ++this.#probeCount
     env.send(peer, { type: 'ping', probe, sequence: this.#own().sequence, updates: NO_UPDATES })
   }
 
   /** Handles a ping-req. An unknown target is answered with an immediate nack. */
-  pingFor(asker: PeerId, message: MembershipMessage & { type: 'ping-for-me' }, env: MembershipEnv): void {
+  handlePingRequest(requester: PeerId, message: MembershipMessage & { type: 'ping-for-me' }, env: MembershipEnv): void {
     const { target, probe } = message
-    if (target === env.self || target === asker) return
-    if (this.#table.get(target) === undefined) return env.send(asker, { type: 'nack', probe })
+    if (target === env.self || target === requester) return
+    if (this.#table.get(target) === undefined) return env.send(requester, { type: 'nack', probe })
     const { probeMs, probeTimeoutMs } = this.#options
-    this.#ping(target, { asker, probe }, (probeMs - probeTimeoutMs) * NACK_SHARE, env)
+    this.#ping(target, { requester, probe }, (probeMs - probeTimeoutMs) * NACK_SHARE, env)
   }
 
   acknowledge(from: PeerId, message: MembershipMessage & { type: 'ack' }, env: MembershipEnv): void {
     const probe = this.#probes.find(({ id }) => id === message.probe)
     if (probe === undefined || (probe.target !== from && !probe.helpers.includes(from))) return
     this.#end(probe)
-    if (probe.forWhom === undefined) this.#health = Math.max(0, this.#health - 1)
+    if (probe.requestedBy === undefined) this.#health = Math.max(0, this.#health - 1)
     else {
-      const { asker, probe: theirs } = probe.forWhom
-      env.send(asker, { type: 'ack', probe: theirs, sequence: this.#own().sequence, updates: NO_UPDATES })
+      const { requester, probe: theirs } = probe.requestedBy
+      env.send(requester, { type: 'ack', probe: theirs, sequence: this.#own().sequence, updates: NO_UPDATES })
     }
   }
 
@@ -102,11 +102,11 @@ export class Probing {
   }
 
   /** Handles the timeout of a direct ping. */
-  goOn(id: number, env: MembershipEnv): void {
+  onPingTimeout(id: number, env: MembershipEnv): void {
     const probe = this.#probes.find((each) => each.id === id)
     if (probe === undefined) return
-    if (probe.forWhom !== undefined) this.#decline(probe, probe.forWhom, env)
-    else if (this.#table.isLiving(probe.target)) this.#insist(probe, env)
+    if (probe.requestedBy !== undefined) this.#sendNack(probe, probe.requestedBy, env)
+    else if (this.#table.isLiving(probe.target)) this.#probeIndirectly(probe, env)
     else this.#end(probe)
   }
 
@@ -115,8 +115,8 @@ export class Probing {
     const probe = this.#probes.find((each) => each.id === id)
     if (probe === undefined) return undefined
     this.#end(probe)
-    if (probe.forWhom !== undefined) return undefined
-    this.worsen(probe.silentHelpers.length)
+    if (probe.requestedBy !== undefined) return undefined
+    this.degradeHealth(probe.silentHelpers.length)
     return probe.target
   }
 
@@ -126,32 +126,32 @@ export class Probing {
   }
 
   /** Sends a nack to the requester. A late ack is still forwarded. */
-  #decline(probe: Probe, { asker, probe: theirs }: NonNullable<Probe['forWhom']>, env: MembershipEnv): void {
-    env.send(asker, { type: 'nack', probe: theirs })
+  #sendNack(probe: Probe, { requester, probe: theirs }: NonNullable<Probe['requestedBy']>, env: MembershipEnv): void {
+    env.send(requester, { type: 'nack', probe: theirs })
     env.wakeAfter(this.#options.probeMs, { type: 'probe-over', probe: probe.id })
   }
 
   /** Sends ping-reqs to helpers and pings the target again. */
-  #insist(probe: Probe, env: MembershipEnv): void {
+  #probeIndirectly(probe: Probe, env: MembershipEnv): void {
     const { probeMs, probeTimeoutMs, helperCount } = this.#options
     const { id, target } = probe
     probe.helpers = this.#table.draw(helperCount, env.rng, (peer, state) => peer !== target && state === 'alive')
     probe.silentHelpers = probe.helpers
     for (const helper of probe.helpers)
-      env.send(helper, { type: 'ping-for-me', probe: id, target, updates: this.#spreading.newsFor(helper) })
+      env.send(helper, { type: 'ping-for-me', probe: id, target, updates: this.#disseminator.updatesFor(helper) })
     // The first ping or its ack may have been lost. At 5% loss, 90% of such targets answer a second ping.
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates: NO_UPDATES })
     const verdictMs = probeMs * sizeFactor(this.#table.livingCount)
     env.wakeAfter((verdictMs - probeTimeoutMs) * (this.#health + 1), { type: 'probe-over', probe: id })
   }
 
-  #ping(target: PeerId, forWhom: Probe['forWhom'], waitMs: number, env: MembershipEnv): void {
-    const isOwn = forWhom === undefined
-    const sameCount = this.#probes.filter((probe) => (probe.forWhom === undefined) === isOwn).length
+  #ping(target: PeerId, requestedBy: Probe['requestedBy'], waitMs: number, env: MembershipEnv): void {
+    const isOwn = requestedBy === undefined
+    const sameCount = this.#probes.filter((probe) => (probe.requestedBy === undefined) === isOwn).length
     if (sameCount >= (isOwn ? OWN_PROBE_COUNT_MAX : PROBE_FOR_OTHERS_COUNT_MAX)) return
     const id = ++this.#probeCount
-    this.#probes.push({ id, target, forWhom, helpers: NO_HELPERS, silentHelpers: NO_HELPERS })
-    const updates = this.#spreading.newsFor(target)
+    this.#probes.push({ id, target, requestedBy, helpers: NO_HELPERS, silentHelpers: NO_HELPERS })
+    const updates = this.#disseminator.updatesFor(target)
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates })
     env.wakeAfter(waitMs, { type: 'unanswered', probe: id })
   }

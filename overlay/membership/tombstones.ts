@@ -9,52 +9,52 @@ import type { MembershipOptions } from './options.ts'
  * the next is pinged on the following tick. Delays are jittered; otherwise nodes that were cut off together would all
  * retry at the same moments.
  */
-export class Graveyard {
+export class Tombstones {
   readonly #table: MemberTable
   readonly #options: MembershipOptions
-  #callDelayMs: number
-  #nextCallMs = Number.POSITIVE_INFINITY
+  #reconnectDelayMs: number
+  #nextReconnectMs = Number.POSITIVE_INFINITY
   /** No tombstone expires before this time. */
-  #nextForgetMs = Number.POSITIVE_INFINITY
+  #nextExpiryMs = Number.POSITIVE_INFINITY
 
   constructor(table: MemberTable, options: MembershipOptions) {
     this.#table = table
     this.#options = options
-    this.#callDelayMs = options.reviveMsMin
+    this.#reconnectDelayMs = options.reviveMsMin
   }
 
   /** Records that a member died or left. */
-  noteGone(state: 'dead' | 'left', nowMs: number): void {
-    this.#nextForgetMs = Math.min(this.#nextForgetMs, nowMs + this.#options.rememberMs)
+  recordGone(state: 'dead' | 'left', nowMs: number): void {
+    this.#nextExpiryMs = Math.min(this.#nextExpiryMs, nowMs + this.#options.rememberMs)
     if (state === 'left') return
-    this.#callDelayMs = this.#options.reviveMsMin
-    this.#nextCallMs = Math.min(this.#nextCallMs, nowMs + this.#callDelayMs)
+    this.#reconnectDelayMs = this.#options.reviveMsMin
+    this.#nextReconnectMs = Math.min(this.#nextReconnectMs, nowMs + this.#reconnectDelayMs)
   }
 
   /** Records that a dead member came back, and resets the backoff. */
-  noteBack(nowMs: number): void {
-    this.#callDelayMs = this.#options.reviveMsMin
-    this.#nextCallMs = nowMs
+  recordRevival(nowMs: number): void {
+    this.#reconnectDelayMs = this.#options.reviveMsMin
+    this.#nextReconnectMs = nowMs
   }
 
   /** Returns a dead member to ping, if an attempt is due. */
-  whomToCall(nowMs: number, rng: Rng): PeerId | undefined {
-    if (nowMs < this.#nextCallMs) return undefined
+  nextToReconnect(nowMs: number, rng: Rng): PeerId | undefined {
+    if (nowMs < this.#nextReconnectMs) return undefined
     const peer = this.#table.drawDead(rng)
-    const delayMs = this.#callDelayMs * (1 - CHANCE_SHARE * rng.real())
-    this.#nextCallMs = peer === undefined ? Number.POSITIVE_INFINITY : nowMs + delayMs
-    this.#callDelayMs = Math.min(this.#callDelayMs * 1.5, this.#options.reviveMsMax)
+    const delayMs = this.#reconnectDelayMs * (1 - JITTER_SHARE * rng.real())
+    this.#nextReconnectMs = peer === undefined ? Number.POSITIVE_INFINITY : nowMs + delayMs
+    this.#reconnectDelayMs = Math.min(this.#reconnectDelayMs * 1.5, this.#options.reviveMsMax)
     return peer
   }
 
   /** Returns the members whose tombstones have expired. */
-  whomToForget(nowMs: number): readonly PeerId[] {
-    if (nowMs < this.#nextForgetMs) return []
+  expired(nowMs: number): readonly PeerId[] {
+    if (nowMs < this.#nextExpiryMs) return []
     const { peers, nextSinceMs } = this.#table.goneUntil(nowMs - this.#options.rememberMs)
-    this.#nextForgetMs = nextSinceMs + this.#options.rememberMs
+    this.#nextExpiryMs = nextSinceMs + this.#options.rememberMs
     return peers
   }
 }
 
 /** The largest fraction by which jitter shortens a delay. */
-const CHANCE_SHARE = 0.5
+const JITTER_SHARE = 0.5

@@ -6,7 +6,7 @@ import type { Env, PeerId, Protocol } from './env.ts'
  * lookup by name. A daemon runs the same code with a single node. Only protocols simulated on 100,000 nodes or more
  * need this interface.
  */
-export interface Crowd<Message, Timer, Event> {
+export interface BatchedProtocol<Message, Timer, Event> {
   /** The message types. A message's first word identifies its type in this list. */
   readonly types: readonly string[]
   /** The maximum length of a message, in 32-bit words. */
@@ -18,8 +18,8 @@ export interface Crowd<Message, Timer, Event> {
   readonly words: Int32Array
   hostWordsAt(place: number): number
   /** Delivers the message at `words[at]` to a node. The words are valid only during the call. */
-  receiveAt(place: number, words: Int32Array, at: number, env: CrowdEnv<Timer, Event>): void
-  wakeAt(place: number, timer: Timer, env: CrowdEnv<Timer, Event>): void
+  receiveAt(place: number, words: Int32Array, at: number, env: BatchEnv<Timer, Event>): void
+  wakeAt(place: number, timer: Timer, env: BatchEnv<Timer, Event>): void
   /**
    * Loads the state of the first `count` nodes in `places` into the CPU cache, so that the cache misses of upcoming
    * events overlap. Has no side effects; the return value is meaningless.
@@ -31,13 +31,13 @@ export interface Crowd<Message, Timer, Event> {
 }
 
 /** A single node's protocol, which a host may drive through its batch instead. */
-export interface CrowdMember<Message, Timer, Event> extends Protocol<Message, Timer, Event> {
-  readonly crowd: Crowd<Message, Timer, Event> | undefined
+export interface BatchMember<Message, Timer, Event> extends Protocol<Message, Timer, Event> {
+  readonly crowd: BatchedProtocol<Message, Timer, Event> | undefined
   readonly place: number
 }
 
 /** The environment of the node being run. Valid only until the handler returns. */
-export interface CrowdEnv<Timer, Event> extends Pick<Env<never, Timer, Event>, 'nowMs' | 'rng' | 'wakeAfter' | 'emit'> {
+export interface BatchEnv<Timer, Event> extends Pick<Env<never, Timer, Event>, 'nowMs' | 'rng' | 'wakeAfter' | 'emit'> {
   /** Whether the host listens for events. If not, the protocol can skip emitting them. */
   readonly isHeard: boolean
   /** Sends a copy of the first `count` words to another node in the batch. */
