@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { checkLayer } from '../../node/config/check.ts'
 import { SETTING_KEYS } from '../../node/config/index.ts'
+import { builtInPlugins } from '../../node/main.ts'
 import { readPage } from '../../scripts/docs/pages.ts'
 
 const page = readPage('reference/configuration.md')
@@ -13,6 +14,11 @@ test('every daemon setting has a row with its flag and environment variable', ()
     if (env) expect(row).toContain(`\`${env}\``)
     if (flag) expect(row).toContain(`\`${flag}\``)
   }
+})
+
+test.each(Object.entries(builtInPlugins))('the rows for the %s plugin are exactly its settings', async (name, load) => {
+  const rows = page.match(new RegExp(`(?<=^\\| \`plugins\\.${name}\\.)[\\w-]+(?=\`)`, 'gm')) ?? []
+  expect(rows.toSorted()).toEqual((await load()).settings?.toSorted())
 })
 
 test('the example configuration is valid and uses every daemon setting', () => {
