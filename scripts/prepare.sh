@@ -1,5 +1,12 @@
 #!/bin/sh
 # npm's `prepare` step: builds dist/ after `npm ci`, before `npm pack` and during an install from a git URL.
 set -e
+# With `npm install --global GIT_URL`, npm applies --global to the build as well, and so installs no build tools.
+if [ ! -d node_modules/rolldown ]; then
+  echo 'roost: cannot build, because the development dependencies are not installed
+in a checkout, run: npm ci --include=dev
+to install globally from git, run: npm install --global "./$(npm pack --silent GIT_URL)"' >&2
+  exit 1
+fi
 tsc -b --noCheck
 node scripts/bundle.ts
