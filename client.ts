@@ -22,42 +22,49 @@ export type { FindNews, FindQuery } from './node/client/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
 
 export interface ConnectOptions {
-  /** The daemon's data directory and the user's; what the configuration says, where left out. */
+  /** The daemon's data directory. This and `userDir` default to the configured directories. */
   readonly dataDir?: string
   readonly userDir?: string
-  /** Ends every request that is under way, which then fails with `CANCELLED`. */
+  /** Aborts all requests in flight, which then fail with `CANCELLED`. */
   readonly signal?: AbortSignal
 }
 
-/** A daemon's routes, typed by its code: `await (await client.core.nodes.$get()).json()`. Failures are thrown `RoostError`s. */
+/**
+ * A typed client for the daemon's routes: `await (await client.core.nodes.$get()).json()`. Failures are thrown as
+ * `RoostError`.
+ */
 export interface RoostClient extends FileBytes {
   readonly core: ReturnType<typeof hc<CoreRoutes>>
   readonly jobs: ReturnType<typeof hc<JobApp>>
-  /** What is asked of a volume is signed for the user. */
+  /** The file routes. Requests are signed with the user's key. */
   readonly files: ReturnType<typeof hc<FileApp>>
-  /** Searches, and gives each node the moment it has answered; the last thing is of type `end`. Whoever stops reading ends the search. */
+  /**
+   * Searches for nodes and yields each as it responds. The last item has type `end`. Leaving the loop cancels the
+   * search.
+   */
   find(query: FindQuery, options?: { readonly signal?: AbortSignal }): AsyncIterable<FindNews>
   /**
-   * Signs and submits a job that brings no files along, or a reservation, as a job file describes it. It is kept when this resolves. It may use `volumes`
-   * for the user: all that its description names are to be among them.
+   * Signs and submits a job without local input files, or a reservation, in the format of a job file. Resolves once it
+   * is stored. `volumes` lists the volumes that the job may use on the user's behalf. It defaults to, and must include,
+   * those that the description names.
    */
   submit(description: Plain, options?: { readonly volumes?: readonly string[] }): Promise<{ readonly id: string }>
   /**
-   * Signs and says what the user wants of a job of theirs, by its whole id: `wish('resize', id, { change: 2 })`. Gives the job as it then stands.
-   * What goes along beside the id `GET /openapi.json` says with each route.
+   * Signs and sends a job action, such as `wish('resize', id, { change: 2 })`, and returns the updated job. `id` must
+   * be the full id. `GET /openapi.json` lists each action's parameters.
    */
   wish(what: JobAction, id: string, more?: { readonly [name: string]: Plain }): Promise<Job>
-  /** The same way in, for what has no type: routes of other plugins, streams. */
+  /** Sends an untyped request to the daemon, for streams and for other plugins' routes. */
   readonly fetch: Fetch
-  /** Signs for the user; `NOT_MEMBER` where the user is none of the daemon's grid. */
+  /** Signs a request with the user's key. Throws `NOT_MEMBER` if the user is not a member of the daemon's grid. */
   sign(action: string, body: Plain): Promise<SignedStatement>
 }
 
-/** Talks to the daemon of this machine over its Unix socket. Nothing is asked before the first request. */
+/** Creates a client for the local daemon's Unix socket. No connection is made until the first request. */
 export async function connect(options: ConnectOptions = {}): Promise<RoostClient> {
   const settings = await loadSettings({ flags: {}, env: process.env, pluginNames: [] })
   const { dataDir = settings.dataDir, userDir = settings.userDir, signal = new AbortController().signal } = options
-  const ask = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start one: `roost up`' })
+  const ask = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start it: `roost up`' })
   const fetch: Fetch = async (input, init) => nativeResponse(await ask(input, init))
   const sign: RoostClient['sign'] = (action, body) => signAsUser(userDir, fetch, { action, body })
   const signed = async (action: string, body: Plain): Promise<Uint8Array<ArrayBuffer>> => {

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 import { lstatSync, mkdirSync, readFileSync } from 'node:fs'
-// The default export: an old Node.js knows none of the names, and must come as far as being told so.
+// Use the default export: an old Node.js lacks the named exports, and would fail before the version check.
 import module from 'node:module'
 import { fileURLToPath } from 'node:url'
 
 /**
- * The executable. `roost --version` is answered without loading anything else; an old Node.js is told so in one line; then
- * `sim` goes to the simulator, and everything else to the command line.
+ * The oldest supported Node.js. This entry point answers `--version` and checks the version before it loads any other
+ * module.
  */
 const NODE_MAJOR_MIN = 24
 
@@ -25,13 +25,16 @@ function version(): string {
 function refuseOldNode(): void {
   const command = isBuilt ? 'npx roost' : './roost'
   process.stderr.write(
-    `roost: this is Node.js ${process.versions.node}, and roost needs ${NODE_MAJOR_MIN} or newer (NODE_TOO_OLD)\n` +
-      `run \`${command} ${args.join(' ')}\` where roost is installed: it uses the Node.js that came with it\n`,
+    `roost: Node.js ${NODE_MAJOR_MIN} or newer is required, but this is ${process.versions.node} (NODE_TOO_OLD)\n` +
+      `run \`${command} ${args.join(' ')}\` in the installation directory to use the bundled Node.js\n`,
   )
   process.exitCode = 1
 }
 
-/** Not in Node's own place, which belongs to whoever was first on the machine: what lies there is run. */
+/**
+ * Enables the compile cache in a private directory. The default directory belongs to whichever user created it first,
+ * and its contents are executed.
+ */
 function keepCompiledCode(): void {
   const uid = process.getuid!()
   const dir = `${process.env['TMPDIR'] || '/tmp'}/roost-code-${uid}`
@@ -40,12 +43,12 @@ function keepCompiledCode(): void {
     const found = lstatSync(dir)
     if (found.isDirectory() && found.uid === uid) module.enableCompileCache(dir)
   } catch {
-    // It starts a little later without.
+    // Without the cache, start-up is only slightly slower.
   }
 }
 
 async function run(): Promise<void> {
-  // A reader that has seen enough, as in `roost nodes | head -1`, is no failure.
+  // A closed pipe, as in `roost nodes | head -1`, is not an error.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
   keepCompiledCode()
   const [{ builtInPlugins }, { runCommandLine }] = await Promise.all([
@@ -65,7 +68,7 @@ async function run(): Promise<void> {
         loadCodec: () => import('./node/codec/index.ts'),
       }),
   })
-  // What was written goes out first; what is still open after that must not keep a finished command alive.
+  // Flush the output, then exit explicitly so that open handles cannot keep the process alive.
   await Promise.all(
     [process.stdout, process.stderr].map((stream) => new Promise((resolve) => stream.write('', resolve))),
   )

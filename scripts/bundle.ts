@@ -23,7 +23,10 @@ const NOT_SOURCES = /^(\..*|.*\.(md|tgz)|bench|dist|docs|examples|node_modules|t
 /** Small packages that every command needs. They go into the command chunk instead of dist/vendor/. */
 const INLINED = ['commander', 'cborg', 'multiformats/bases/base58']
 
-/** The doors that `roost run` opens one after another. With what they bring they become one file, which has most of what other commands need. */
+/**
+ * The modules that `roost run` imports lazily. They and their dependencies become one chunk, which also covers most
+ * other commands.
+ */
 const COMMAND_DOORS = [
   'node/main.ts',
   'node/cli/index.ts',
@@ -41,11 +44,11 @@ const OPTIONS = {
   input: { roost: 'roost.ts', client: 'client.ts', contract: 'overlay/contract/index.ts' },
   platform: 'node',
   external: (id, importer) => importer !== undefined && /^[^./]/.test(id) && !INLINED.includes(id),
-  // No module of ours does anything by being imported: so a door brings along only what is taken from it.
+  // roost's modules have no side effects on import, so unused re-exports can be dropped.
   treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
   checks: { ineffectiveDynamicImport: false },
   plugins: [withoutBareImports, builtInsAsTheyAre, childProcessWhenUsed, inAscii],
-  // A process keeps the text of all that it has loaded.
+  // Strip comments, because a process keeps all loaded source in memory.
   output: { dir: 'dist', comments: false },
 } satisfies BuildOptions
 
@@ -68,14 +71,14 @@ async function bundle(): Promise<string[]> {
   return [...output.map(({ fileName }) => join('dist', fileName)), 'dist/THIRD-PARTY-LICENSES', ...vendorFiles]
 }
 
-/** All modules that are loaded with these, as a build has shared them out. */
+/** Returns all modules in the chunks that importing these entry points would load. */
 function modulesBehind(doors: readonly string[], chunks: readonly OutputChunk[]): Set<string> {
   const loaded = new Set(
     doors.map((door) => {
       const chunk = chunks.find(({ facadeModuleId, moduleIds }) =>
         [facadeModuleId, ...moduleIds].includes(resolve(door)),
       )
-      if (!chunk) throw new Error(`${door} is not loaded late any more: COMMAND_DOORS has to say what is`)
+      if (!chunk) throw new Error(`${door} is not in the bundle; update COMMAND_ENTRIES`)
       return chunk
     }),
   )

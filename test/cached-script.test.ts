@@ -7,7 +7,10 @@ import { temporaryDirectory } from './aem/execution/fixture.ts'
 let dir: string
 beforeEach(() => void (dir = temporaryDirectory()))
 
-/** Under one name V8 tells texts apart by their length alone: so which of two is printed says whether the cache was taken. */
+/**
+ * Runs a script that returns `text`. V8 only checks the source's length, so a cache hit returns an earlier text of the
+ * same length.
+ */
 function run(text: string, { use = 'run', status = 0 } = {}): string {
   const script = join(dir, 'words.script')
   writeFileSync(script, `(function () { return '${text}' })`)
@@ -27,7 +30,7 @@ function cachePath(): string {
   )
 }
 
-test('what a run that went well has compiled serves the next of the same use', () => {
+test('reuses the cache of a successful run of the same command', () => {
   expect([run('one', { status: 1 }), run('two'), run('six'), run('ten', { use: '../ps' })]).toEqual([
     'one',
     'two',
@@ -36,7 +39,7 @@ test('what a run that went well has compiled serves the next of the same use', (
   ])
 })
 
-test('a cache that is cut short is made anew, and one that is old is added to', () => {
+test('replaces a truncated cache and refreshes an old one', () => {
   run('one')
   writeFileSync(cachePath(), readFileSync(cachePath()).subarray(0, -8))
   expect([run('two'), run('six')]).toEqual(['two', 'two'])
@@ -45,7 +48,7 @@ test('a cache that is cut short is made anew, and one that is old is added to', 
   expect(statSync(cachePath()).mtimeMs).toBeGreaterThan(1_000)
 })
 
-test("compiled code is kept in a directory of the user's own, and not where another has made that", () => {
+test('keeps compiled code in a private directory, and ignores a symlink in its place', () => {
   const own = join(dir, `roost-code-${process.getuid!()}`)
   const help = (): number | null =>
     spawnSync(process.execPath, [join(import.meta.dirname, '../roost.ts'), '--help'], { env: { TMPDIR: dir } }).status

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { connect, type RoostClient } from '../client.ts'
 import { Machine } from './support/machine.ts'
 
-/** What programs write against: the typed client, with a real daemon behind it. */
+/** Tests the client library against a real daemon. */
 
 let machine: Machine
 let client: RoostClient
@@ -13,21 +13,21 @@ beforeAll(async () => {
 })
 afterAll(() => machine.end())
 
-test('core routes are typed by the code of the daemon', async () => {
+test('calls core routes with types', async () => {
   const { nodes } = await (await client.core.nodes.$get()).json()
   expect(nodes.map((node) => node.name)).toEqual(['here'])
   const found = await (await client.core.find.$post({ json: { where: 'Cores >= 1' } })).json()
   expect(found.nodes).toHaveLength(1)
 })
 
-test('a search gives nodes as they answer, and at last how it went', async () => {
+test('streams matching nodes, then a summary', async () => {
   const news: string[] = []
   for await (const line of client.find({ where: 'Cores >= 1' }))
     news.push(line.type === 'node' ? line.name : line.explanation.reason)
   expect(news).toEqual(['here', 'nobody-left'])
 })
 
-test('applications are published and found by the same routes', async () => {
+test('publishes and finds applications', async () => {
   const { applications } = client.core
   await applications.$post({ json: { name: 'web', endpoints: ['tcp://127.0.0.1:80'], attributes: { version: 2 } } })
   const found = await (await applications[':name'].$get({ param: { name: 'web' }, query: {} })).json()
@@ -36,7 +36,7 @@ test('applications are published and found by the same routes', async () => {
   expect(some).toEqual({ applications: [], isComplete: true })
 })
 
-test('a node is drained, and takes work again', async () => {
+test('drains and undrains a node', async () => {
   const { maintenance, find } = client.core
   const isFound = async (): Promise<boolean> =>
     (await (await find.$post({ json: { where: 'Production' } })).json()).nodes.length === 1
@@ -47,7 +47,7 @@ test('a node is drained, and takes work again', async () => {
   expect(await isFound()).toBe(true)
 })
 
-test('a plugin’s routes are typed in the same way', async () => {
+test('calls plugin routes with types', async () => {
   const { jobs } = await (await client.jobs.jobs.$get({ query: {} })).json()
   expect(jobs).toEqual([])
   const { nodes } = await (await client.jobs.top.$get()).json()
@@ -56,7 +56,7 @@ test('a plugin’s routes are typed in the same way', async () => {
   expect((await (await client.jobs.usage.$get({ query: { by: 'day', fromMs: since } })).json()).totals).toEqual([])
 })
 
-test('nodes are reserved, for another time, and given back', async () => {
+test('creates, modifies and cancels a reservation', async () => {
   const from = `${new Date(Date.now() + 3_600_000).toISOString().slice(0, 16)}Z`
   const { id } = await client.submit({ reserve: { from, for: '1h' } })
   const look = async () => (await client.jobs.jobs[':id'].$get({ param: { id }, header: {} })).json()
@@ -68,7 +68,7 @@ test('nodes are reserved, for another time, and given back', async () => {
   await vi.waitFor(async () => expect((await look()).state).toBe('cancelled'), 60_000)
 })
 
-test('a volume is made, and its files are written, read and kept in a snapshot', async () => {
+test('creates a volume, writes and reads files, and takes a snapshot', async () => {
   const { volumes } = client.files
   const param = { volume: 'home' }
   const bytes = (text: string) => new TextEncoder().encode(text)
@@ -102,13 +102,13 @@ test.each([
   expect(await (await client.read(`${volume}:/result/out`)).text()).toBe('SECRET')
 })
 
-test('a failure is a typed error with code and hint', async () => {
+test('throws errors that have a code', async () => {
   await expect(client.core.nodes[':id'].$get({ param: { id: 'nobody' } })).rejects.toMatchObject({
     code: 'NODE_NOT_FOUND',
   })
 })
 
-test('signs for the user', async () => {
+test("signs requests with the user's key", async () => {
   const signed = await client.sign('vo.invite', { ttlMs: 60_000 })
   expect(signed.statement.action).toBe('vo.invite')
 })

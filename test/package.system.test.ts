@@ -171,8 +171,8 @@ describe('with a daemon', () => {
 
 test('passes its demo', async () => {
   const output = await roost('dev', 'demo')
-  expect(output).toContain(': right')
-  expect(output).toContain('stopped; all of it happened')
+  expect(output).toContain(': correct')
+  expect(output).toContain('demo passed; the grid is stopped')
 })
 
 test('installs from a tarball, locally and globally', async () => {

@@ -1,7 +1,10 @@
 import { exitCodeOf, parseUnitId, type UsageRecord } from '../protocol/index.ts'
 import { wallMsOf } from './totals.ts'
 
-/** Seconds and bytes; times as ISO 8601 has them. What nobody measured is empty. */
+/**
+ * The CSV columns. Values are in seconds and bytes, times are ISO 8601, and an unmeasured value is empty. The `home`
+ * column holds the submit node.
+ */
 const COLUMNS: Readonly<Record<string, (record: UsageRecord) => string | number | undefined>> = {
   job: ({ unitId }) => parseUnitId(unitId)!.jobId,
   attempt: ({ unitId }) => parseUnitId(unitId)!.attempt,
@@ -24,7 +27,7 @@ const COLUMNS: Readonly<Record<string, (record: UsageRecord) => string | number 
   processes: ({ usage }) => usage.processesCount,
 }
 
-/** A line of CSV (RFC 4180) with the names of the columns. */
+/** The CSV header line (RFC 4180). */
 export const CSV_HEAD = `${Object.keys(COLUMNS).join(',')}\r\n`
 
 export function recordToCsv(record: UsageRecord): string {
@@ -36,7 +39,10 @@ function seconds(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : ms / 1_000
 }
 
-/** Spreadsheets take what begins with one of `=+-@` for a formula: an apostrophe tells them that it is text. */
+/**
+ * Quotes a cell. Text that starts with one of `=+-@` gets an apostrophe, so that spreadsheets do not run it as a
+ * formula.
+ */
 function cell(text: string): string {
   const told = /^[=+@-]/.test(text) ? `'${text}` : text
   return /[",\r\n]/.test(told) ? `"${told.replaceAll('"', '""')}"` : told

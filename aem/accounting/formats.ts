@@ -3,7 +3,7 @@ import { CSV_HEAD, recordToCsv } from './csv.ts'
 import { recordToJson } from './json.ts'
 import { OGF_HEAD, OGF_TAIL, recordToOgf } from './ogf.ts'
 
-/** How records leave the grid, one after another: however many there are, one is in memory. */
+/** An export format for usage records. Records are streamed, so only one is in memory at a time. */
 export interface RecordFormat {
   readonly type: string
   readonly head: string
@@ -14,7 +14,7 @@ export interface RecordFormat {
 export const FORMAT_NAMES = ['json', 'csv', 'xml'] as const
 export type FormatName = (typeof FORMAT_NAMES)[number]
 
-/** `json` is one record a line. */
+/** The export formats by name. `json` has one record per line. */
 export const RECORD_FORMATS = {
   json: { type: 'application/x-ndjson', head: '', tail: '', write: (record) => `${recordToJson(record)}\n` },
   csv: { type: 'text/csv; charset=utf-8; header=present', head: CSV_HEAD, tail: '', write: recordToCsv },

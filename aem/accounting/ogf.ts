@@ -2,13 +2,15 @@ import { cpuMsOf, exitCodeOf, parseUnitId, type UsageRecord } from '../protocol/
 import { escaped, tag, writable, XML_DECLARATION } from '../xml/index.ts'
 import { wallMsOf } from './totals.ts'
 
-/** Usage Record 2.0 of the Open Grid Forum (GFD.204): the blocks of a record that there is something to say about. */
+/**
+ * The namespace of Open Grid Forum Usage Record 2.0 (GFD.204). Only the blocks for which roost has data are written.
+ */
 const NAMESPACE = 'http://schema.ogf.org/urf/2013/04/urf'
 
 export const OGF_HEAD = `${XML_DECLARATION}<ur:UsageRecords xmlns:ur="${NAMESPACE}">\n`
 export const OGF_TAIL = '</ur:UsageRecords>\n'
 
-/** One record; `vo` is the fingerprint of the grid's authority, the group that its users are of. */
+/** Encodes one record as XML. `vo` is the fingerprint of the grid's authority, which serves as the user's group id. */
 export function recordToOgf(record: UsageRecord, vo: string): string {
   const { unitId, name, owner, node, home, cores, memoryBytes, startedAtMs, endedAtMs, exit, usage } = record
   const { jobId } = parseUnitId(unitId)!

@@ -1,14 +1,14 @@
 import { cpuMsOf, exitCodeOf, parseUnitId, submittedIdOf, type UsageRecord } from '../protocol/index.ts'
 
-/** What sums are made by; days and months are those of UTC. */
+/** The keys by which usage can be grouped. Days and months are in UTC. */
 export const GROUPINGS = ['user', 'job', 'node', 'day', 'month'] as const
 export type Grouping = (typeof GROUPINGS)[number]
 
-/** What units have used together. */
+/** The combined usage of a group of units. */
 export interface UsageTotal {
-  /** Whose: an id, or a day as `2026-11-22`. */
+  /** The group's key: a user, job or node id, or a date such as `2026-11-22`. */
   readonly key: string
-  /** Of a job its name. */
+  /** The job's name, if the totals are grouped by job. */
   readonly name?: string
   readonly jobsCount: number
   readonly unitsCount: number
@@ -16,15 +16,15 @@ export interface UsageTotal {
   readonly failedCount: number
   /** Processor time. */
   readonly cpuMs: number
-  /** Cores that were promised, each for as long as it was taken: what nobody else could have. */
+  /** Allocated cores multiplied by the time for which they were allocated, whether or not they were busy. */
   readonly coreMs: number
-  /** The most that one unit had. */
+  /** The highest peak memory of any one unit. */
   readonly memoryBytes: number
   readonly readBytes: number
   readonly writtenBytes: number
 }
 
-/** Adds records up, one by one; each record once is the business of who gives them. */
+/** Sums usage records incrementally. The caller must remove duplicates. */
 export class Totals {
   readonly #grouping: Grouping
   readonly #groups = new Map<string, { total: UsageTotal; readonly jobs: Set<string> }>()
@@ -55,7 +55,7 @@ export class Totals {
     this.#groups.set(key, group)
   }
 
-  /** Who has taken most comes first; days and months come in their order. */
+  /** Returns the totals, largest core time first. Days and months are in chronological order. */
   list(): UsageTotal[] {
     const totals = [...this.#groups.values()].map(({ total }) => total)
     const isTime = this.#grouping === 'day' || this.#grouping === 'month'
@@ -74,7 +74,7 @@ const NOTHING = {
   writtenBytes: 0,
 }
 
-/** How long a unit ran: as its machine counted, else by the clock of its node. */
+/** Returns a unit's measured run time, or the difference between its start and end times if none was measured. */
 export function wallMsOf({ usage, startedAtMs, endedAtMs }: UsageRecord): number {
   return usage.wallMs ?? Math.max(0, endedAtMs - startedAtMs)
 }

@@ -8,7 +8,9 @@ export interface AttachOptions {
   readonly cores?: number
 }
 
-/** `roost attach PID`: a process of this machine is a job from now on. The daemon says which process has that id at this moment. */
+/**
+ * `roost attach PID`: turns a local process into a job. The daemon identifies the process that currently has this id.
+ */
 export async function attach(context: CommandContext, pid: number, options: AttachOptions): Promise<void> {
   const { name, ...process } = await ask<Attachable>(context, `/processes/${pid}`)
   const { cores } = options

@@ -3,7 +3,10 @@ import { isFinal } from '../protocol/index.ts'
 import { shortId } from './format.ts'
 import { wishAll } from './wish.ts'
 
-/** `roost cancel JOB...`: returns when it is on the controllers' disks; `roost wait` waits for the end. */
+/**
+ * `roost cancel JOB...`: returns once the controllers have stored the request. `roost wait` waits until the jobs have
+ * ended.
+ */
 export async function cancel(
   context: CommandContext,
   names: readonly string[],

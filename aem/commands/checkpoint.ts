@@ -8,7 +8,10 @@ import { readingHeaders } from './reading.ts'
 import { submitDescription } from './submission.ts'
 import { wish, wishAll } from './wish.ts'
 
-/** `roost checkpoint JOB...`: returns when all are saved; one that could not be is an error, and runs on. */
+/**
+ * `roost checkpoint JOB...`: returns once all checkpoints are stored. If one fails, the command fails and the job keeps
+ * running.
+ */
 export async function checkpoint(
   context: CommandContext,
   names: readonly string[],
@@ -18,13 +21,13 @@ export async function checkpoint(
   const jobs: { id: string; checkpoint?: number }[] = []
   for (const { id } of found) {
     const job = await wish(context, 'checkpoint', { id, reason })
-    if (job.array) context.output.line(`the elements of ${shortId(id)} that run are being saved`)
+    if (job.array) context.output.line(`checkpointing the running elements of ${shortId(id)}`)
     jobs.push(job.array ? { id } : { id, checkpoint: await saved(context, job) })
   }
   context.output.document({ jobs })
 }
 
-/** `roost migrate JOB [--to NODE]`: returns when the job is saved and leaves its nodes. */
+/** `roost migrate JOB [--to NODE]`: returns once the checkpoint is stored and the job is leaving its nodes. */
 export async function migrate(
   context: CommandContext,
   name: string,
@@ -34,35 +37,38 @@ export async function migrate(
   const to = node === undefined ? undefined : await nodeId(context, node)
   const job = await wish(context, 'migrate', { id, to, reason })
   const number = job.array ? undefined : await saved(context, job)
-  context.output.line(`${shortId(id)} goes on elsewhere`)
+  context.output.line(`${shortId(id)} is migrating`)
   context.output.document({ jobs: [{ id, ...(number !== undefined && { checkpoint: number }) }] })
 }
 
-/** `roost restart JOB [--from CHECKPOINT]`: one that has ended goes on as another job, whose id it prints. */
+/**
+ * `roost restart JOB [--from CHECKPOINT]`: restarts from a checkpoint. A finished job is resubmitted, and the new id is
+ * printed.
+ */
 export async function restart(
   context: CommandContext,
   name: string,
   { from }: { readonly from?: number },
 ): Promise<void> {
-  if (Number.isNaN(from)) throw new RoostError('USAGE', '--from is the number of a checkpoint: `roost show JOB`')
+  if (Number.isNaN(from)) throw new RoostError('USAGE', '--from must be a checkpoint number from `roost show JOB`')
   const job = await showJob(context, name)
   if (isFinal(job.state)) return continued(context, job, from)
   const tell = ({ id, reason }: Job): string => `${shortId(id)}: ${reason}`
   await wishAll(context, 'restart', { names: [job.id], checkpoint: from, tell })
 }
 
-/** Submits a job that has ended once more, to begin with what was saved of it. */
+/** Submits a copy of a finished job that starts from one of its checkpoints. */
 async function continued(context: CommandContext, job: Job, from: number | undefined): Promise<void> {
   const { id, state, checkpoints } = job
   const chosen = checkpoints?.kept.findLast(({ number }) => from === undefined || number === from)
   if (chosen === undefined || job.array || id.includes('_'))
-    throw new RoostError('CONFLICT', `job ${shortId(id)} is ${state}, and has no such checkpoint to go on with`, {
-      hint: '`roost show JOB` lists those that it has; submit it anew where it has none',
+    throw new RoostError('CONFLICT', `cannot restart job ${shortId(id)} (${state}): no such checkpoint`, {
+      hint: 'list its checkpoints with `roost show JOB`; if it has none, submit it again',
     })
   const headers = await readingHeaders(context, id)
   const written = await ask<Readonly<Record<string, Plain>>>(context, `/jobs/${id}/description`, { headers })
   const { after: _after, stage, checkpoint: plan, ...fields } = written
-  // Its input files are in the sandboxes.
+  // The checkpoint already contains the input files.
   const { in: _in, ...staged } = (stage ?? {}) as Readonly<Record<string, Plain>>
   const raw = {
     ...fields,
@@ -71,12 +77,12 @@ async function continued(context: CommandContext, job: Job, from: number | undef
     checkpoint: { ...(typeof plan === 'object' && plan), from: `${id}/${chosen.number}` },
   }
   const submitted = await submitDescription(context, { raw, inputs: [] })
-  context.output.progress(`it goes on with checkpoint ${chosen.number} of ${shortId(id)}`)
+  context.output.progress(`resuming from checkpoint ${chosen.number} of ${shortId(id)}`)
   context.output.line(submitted.id)
   context.output.document(submitted)
 }
 
-/** The number of the checkpoint that is being made, once it is there. */
+/** Waits for the checkpoint in progress and returns its number. */
 async function saved(context: CommandContext, { id, lastNumber, checkpoints }: Job): Promise<number> {
   const number = checkpoints!.lastNumber
   const kept = checkpoints!.kept.find((one) => one.number === number)
@@ -89,12 +95,12 @@ async function saved(context: CommandContext, { id, lastNumber, checkpoints }: J
     if (event.type === 'checkpoint-failed' && event.checkpoint === number) throw unsaved(id, event.reason)
     if (event.type === 'retrying' || event.type === 'ended') throw unsaved(id, event.reason)
   }
-  throw unsaved(id, 'its log has ended')
+  throw unsaved(id, 'the event stream ended')
 }
 
 function unsaved(id: string, reason: string): RoostError {
-  return new RoostError('UNIT_FAILED', `job ${shortId(id)} was not saved: ${reason}`, {
-    hint: '`roost show JOB` says how it stands, and which checkpoints it has',
+  return new RoostError('UNIT_FAILED', `checkpoint of job ${shortId(id)} failed: ${reason}`, {
+    hint: 'check its state and checkpoints with `roost show JOB`',
   })
 }
 

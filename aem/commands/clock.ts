@@ -1,4 +1,4 @@
-/** Steady, from when the command began. `performance` says the same, and takes two milliseconds to load. */
+/** Returns monotonic milliseconds since the process started. Avoids `performance`, which takes 2 ms to load. */
 export function nowMs(): number {
   return process.uptime() * 1_000
 }

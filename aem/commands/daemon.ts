@@ -6,13 +6,13 @@ import { nowMs } from './clock.ts'
 import { readingHeaders } from './reading.ts'
 
 /**
- * How long a broken stream is taken up again where it broke, without anything new in between, before the command gives up:
- * a restart of a daemon fits in.
+ * How long a command keeps reconnecting to a broken stream without receiving anything. This is long enough for a daemon
+ * restart.
  */
 const RESUME_WITHIN_MS = 30_000
 const RESUME_DELAY_MS = 500
 
-/** JSON from the job routes of the daemon. */
+/** Sends a request to the job plugin and returns the JSON reply. */
 export async function ask<Reply>(
   context: Pick<CommandContext, 'fetch'>,
   path: string,
@@ -21,24 +21,24 @@ export async function ask<Reply>(
   return (await (await context.fetch(`http://roost/aem${path}`, init)).json()) as Reply
 }
 
-/** The text by which the daemon is asked for a job, or an element of one: `@last` becomes the id that it stands for. */
+/** Converts a job or array element argument into a URL path segment, resolving `@last`. */
 export function jobName(context: CommandContext, text: string): string {
   if (text === '')
-    throw new RoostError('USAGE', 'a job has no empty id', { hint: 'write its id, the beginning of one, or @last' })
+    throw new RoostError('USAGE', 'the job id is empty', { hint: 'give a job id, an id prefix or @last' })
   const { submitted, element } = splitElement(text)
   if (submitted !== '@last') return encodeURIComponent(text)
   const last = context.last.get('job')
   if (last === undefined)
-    throw new RoostError('JOB_NOT_FOUND', 'no job was submitted from here yet, so there is no @last')
+    throw new RoostError('JOB_NOT_FOUND', '@last is not set: you have not submitted a job from this machine')
   return `${last}${element}`
 }
 
-/** The job as everybody sees it. */
+/** Fetches the public view of a job. */
 export function findJob(context: CommandContext, text: string): Promise<Job> {
   return ask<Job>(context, `/jobs/${jobName(context, text)}`)
 }
 
-/** All of the job, where it is the user's. */
+/** Fetches a job, including its private details if the user owns it. */
 export async function showJob(context: CommandContext, text: string): Promise<Job> {
   const { id } = await findJob(context, text)
   return ask<Job>(context, `/jobs/${id}`, { headers: await readingHeaders(context, id) })
@@ -50,7 +50,10 @@ export interface FollowEventsOptions {
   readonly signal?: AbortSignal
 }
 
-/** The events of a job, each once, in order; with `follow` until the job has ended, however often the daemon goes away. */
+/**
+ * Yields a job's events in order, each exactly once. With `follow`, continues across daemon restarts until the job
+ * ends.
+ */
 export async function* jobEvents(
   context: CommandContext,
   id: string,
@@ -62,18 +65,18 @@ export async function* jobEvents(
     const path = `http://roost/aem/jobs/${id}/events?from=${next}&follow=${follow}`
     yield* linesOf(chunksOf(await context.fetch(path, { signal })))
     if (follow && !hasEnded)
-      throw new RoostError('CONNECTION_LOST', `the log of job ${id} broke off before its end`, {
+      throw new RoostError('CONNECTION_LOST', `the event stream of job ${id} closed before the job ended`, {
         certain: false,
-        hint: `\`roost show ${id}\` says how it stands`,
+        hint: `check its state with \`roost show ${id}\``,
       })
   }
   let isSilent = false
   const onBreak = (): void => {
-    if (!isSilent) context.output.progress(`the daemon does not answer; asking again for ${RESUME_WITHIN_MS / 1000} s`)
+    if (!isSilent) context.output.progress(`the daemon is not responding; retrying for ${RESUME_WITHIN_MS / 1000} s`)
     isSilent = true
   }
   for await (const line of resuming(open, { follow, signal, onBreak, giveUp: (thrown) => lostSight(thrown, id) })) {
-    if (isSilent) context.output.progress('the daemon answers again')
+    if (isSilent) context.output.progress('reconnected to the daemon')
     isSilent = false
     const event = JSON.parse(line) as JobEvent
     if (event.number < next) continue
@@ -84,20 +87,20 @@ export async function* jobEvents(
   }
 }
 
-/** The daemon has been away for too long. Units run on without it. */
+/** Builds the error for a daemon that stayed unreachable for too long. The job's units keep running. */
 function lostSight(thrown: unknown, id: string): RoostError {
   const { code, message } = asRoostError(thrown)
-  return new RoostError(code, `lost sight of job ${id}: ${message}`, {
+  return new RoostError(code, `cannot follow job ${id}: ${message}`, {
     cause: thrown,
-    hint: `its units go on; when the daemon is up again (\`roost up\`), \`roost logs -f ${id}\` and \`roost wait ${id}\` do too`,
+    hint: `its units keep running; start the daemon with \`roost up\`, then use \`roost logs -f ${id}\` or \`roost wait ${id}\``,
   })
 }
 
 export interface UnitName {
-  /** The job's. */
+  /** The job id. */
   readonly id: string
   readonly index: number
-  /** The last one where it is not given. */
+  /** Default: the latest attempt. */
   readonly attempt?: number | undefined
 }
 
@@ -105,11 +108,11 @@ export interface UnitOutputOptions {
   readonly stream: OutputStream
   readonly follow: boolean
   readonly signal?: AbortSignal
-  /** Where to begin; moved along, so that somebody else can go on from there. */
+  /** The byte offset to start from. It advances as output is read, so that a later call can resume. */
   readonly cursor?: { offset: number }
 }
 
-/** What a unit wrote, each byte once, as far as it is kept; with `follow` until it has ended. */
+/** Yields a unit's retained output, each byte exactly once. With `follow`, continues until the unit ends. */
 export async function* unitOutput(
   context: CommandContext,
   { id, index, attempt }: UnitName,
@@ -134,7 +137,7 @@ export async function* unitOutput(
       const { code, data } = asRoostError(thrown)
       const goneBytes = Number(data?.['from']) - cursor.offset
       if (code !== 'OUTPUT_ROTATED' || !(goneBytes > 0)) throw thrown
-      context.output.progress(`unit ${index}: ${goneBytes} bytes of ${stream} are no longer kept`)
+      context.output.progress(`unit ${index}: ${goneBytes} bytes of ${stream} were discarded by log rotation`)
       cursor.offset += goneBytes
     }
 }
@@ -142,13 +145,15 @@ export async function* unitOutput(
 interface ResumeOptions {
   readonly follow: boolean
   readonly signal: AbortSignal
-  /** Called at each attempt that failed. */
+  /** Called after each failed attempt. */
   onBreak?(): void
-  /** The error to end with, when it was away for too long. */
+  /** Builds the error to throw when the time for reconnecting runs out. */
   giveUp?(thrown: unknown): RoostError
 }
 
-/** The items of a stream; where it breaks it is opened again, and `open` knows from where. */
+/**
+ * Yields the items of a stream, and reopens it after a transient failure. `open` tracks the position to resume from.
+ */
 async function* resuming<Item>(
   open: () => AsyncIterable<Item>,
   { follow, signal, onBreak, giveUp }: ResumeOptions,
@@ -170,7 +175,7 @@ async function* resuming<Item>(
   }
 }
 
-/** What a daemon that restarts, or a node that is cut off for a moment, looks like. */
+/** Returns whether an error could be caused by a daemon restart or a brief network outage. */
 function isPassing(thrown: unknown): boolean {
   return thrown instanceof RoostError && PASSING.has(thrown.code)
 }
@@ -184,7 +189,7 @@ const PASSING: ReadonlySet<string> = new Set([
   'ROUTE_NOT_FOUND',
 ])
 
-/** Resolves early where the signal says so; what is asked next then fails with it. */
+/** Sleeps for `delayMs`. Resolves early if the signal aborts, which then makes the caller's next request fail. */
 export function pause(delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, delayMs)
@@ -199,19 +204,19 @@ export function pause(delayMs: number, signal: AbortSignal): Promise<void> {
   })
 }
 
-/** All events so far. */
+/** Fetches all of a job's events so far. */
 export async function allEvents(context: CommandContext, id: string): Promise<JobEvent[]> {
   const events: JobEvent[] = []
   for await (const event of jobEvents(context, id, { from: 1, follow: false })) events.push(event)
   return events
 }
 
-/** What a daemon's socket gives can be read without `body`, which a short command is the quicker for. */
+/** Iterates over a response body. Avoids `body` for a socket response, because web streams are slow to load. */
 function chunksOf(response: Response): AsyncIterable<Uint8Array> | null {
   return Symbol.asyncIterator in response ? (response as AsyncIterable<Uint8Array>) : response.body
 }
 
-/** Whole lines. One that a break has cut is dropped with the stream: it comes again. */
+/** Yields complete, non-empty lines. A truncated last line is dropped; it is sent again when the stream resumes. */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array> | null): AsyncGenerator<string, void, void> {
   const decoder = new TextDecoder()
   let rest = ''
@@ -222,12 +227,12 @@ export async function* linesOf(chunks: AsyncIterable<Uint8Array> | null): AsyncG
   }
 }
 
-/** The last event of a job, once it has come. */
+/** Waits for a job to end and returns its final event. */
 export async function jobEnd(
   context: CommandContext,
   { id, lastNumber }: Pick<Job, 'id' | 'lastNumber'>,
 ): Promise<Extract<JobEvent, { type: 'ended' }>> {
   for await (const event of jobEvents(context, id, { from: lastNumber, follow: true }))
     if (event.type === 'ended') return event
-  throw new RoostError('CANCELLED', `given up before job ${id} ended`)
+  throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
 }

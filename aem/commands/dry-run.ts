@@ -5,8 +5,8 @@ import type { Why } from '../service/index.ts'
 import { whyNot } from './why.ts'
 
 /**
- * What `submit` would submit, as a job file, with a comment on each job that says what it would match. Where nobody can tell that, the
- * description is good all the same.
+ * Prints the jobs as YAML without submitting them, each with a comment on the nodes it would match. Succeeds even if
+ * the matches cannot be determined.
  */
 export async function showJobs(context: CommandContext, jobs: readonly JobText[]): Promise<void> {
   const { output } = context
@@ -25,7 +25,7 @@ async function matchesOf(context: CommandContext, { raw }: JobText): Promise<Why
   try {
     return await whyNot(context, raw)
   } catch (thrown) {
-    context.output.progress(`nobody says what it would match: ${asRoostError(thrown).message}`)
+    context.output.progress(`cannot check for matching nodes: ${asRoostError(thrown).message}`)
     return undefined
   }
 }

@@ -3,14 +3,14 @@ import { elementIdOf, indexesOf } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { findJob } from './daemon.ts'
 
-/** What has units of its own: a job, or an element of an array. */
+/** A job or an array element, either of which has its own units. */
 export interface Placed {
   readonly job: Job
-  /** Its index in the array, where the array was asked for as a whole. */
+  /** The element's index, if the whole array was requested. */
   readonly element?: number
 }
 
-/** The job; of an array its elements but for those that have not begun, by index. */
+/** Yields the job itself or, for an array, the elements that have left the queue, in index order. */
 export async function* placedOf(context: CommandContext, job: Job): AsyncGenerator<Placed, void, void> {
   if (!job.array) {
     yield { job }
@@ -21,7 +21,9 @@ export async function* placedOf(context: CommandContext, job: Job): AsyncGenerat
     yield { job: await findJob(context, elementIdOf(job.id, element)), element }
 }
 
-/** What a unit is called among others: its index; in an array that of its element, and of a gang there every unit but the first with its own. */
+/**
+ * Returns a unit's display name: its index, or `ELEMENT.INDEX` in an array. An element's first unit is just `ELEMENT`.
+ */
 export function unitName(index: number, element: number | undefined): string {
   if (element === undefined) return String(index)
   return index === 0 ? String(element) : `${element}.${index}`

@@ -9,16 +9,16 @@ import { shortId, time, usageText } from './format.ts'
 export interface EventsOptions {
   readonly follow?: true
   readonly from: number
-  /** Only events that were sent under one of these names, with commas between. */
+  /** Comma-separated names. Only custom events with one of these names are printed. */
   readonly name?: string
-  /** A text for the shell, for each event that is printed. */
+  /** A shell command to run for each printed event. */
   readonly exec?: string
 }
 
-/** `roost events JOB`: a line for each event; with `--json` each is one line of JSON, as the log has it. */
+/** `roost events JOB`: prints one line per event. With `--json`, each line is the event as recorded in the job log. */
 export async function events(context: CommandContext, job: string, options: EventsOptions): Promise<void> {
   const { follow, from, name, exec } = options
-  if (!(from >= 1)) throw new RoostError('USAGE', '--from is a whole number from 1')
+  if (!(from >= 1)) throw new RoostError('USAGE', '--from must be a whole number of at least 1')
   const names = name?.split(',')
   const isMeant = (event: JobEvent): boolean =>
     names === undefined || (event.type === 'sent' && names.includes(event.name))
@@ -34,7 +34,7 @@ export async function events(context: CommandContext, job: string, options: Even
   }
 }
 
-/** What it fails with is told, and the next event is waited for. */
+/** Runs the `--exec` command for an event. A failure is reported but does not stop the stream. */
 async function runFor(context: CommandContext, command: string, event: JobEvent): Promise<void> {
   const sent = event.type === 'sent' ? event : undefined
   const child = spawn('/bin/sh', ['-c', command], {
@@ -47,14 +47,15 @@ async function runFor(context: CommandContext, command: string, event: JobEvent)
     },
   })
   const [status] = (await once(child, 'close')) as [number | null]
-  if (status !== 0) context.output.progress(`the command for event ${event.number} ended with ${status ?? 'a signal'}`)
+  if (status !== 0)
+    context.output.progress(`the --exec command for event ${event.number} exited with ${status ?? 'a signal'}`)
 }
 
 function words(event: JobEvent): string {
   return `${time(event.atMs)}  ${event.type.padEnd(12)}  ${about(event)}`
 }
 
-/** What happened, in words: where and why. */
+/** Describes an event in one line. */
 export function about(event: JobEvent): string {
   switch (event.type) {
     case 'submitted':
@@ -64,7 +65,7 @@ export function about(event: JobEvent): string {
     case 'matched':
       return `attempt ${event.attempt}: ${event.nodes.map(shortId).join(' ')}`
     case 'placed':
-      return `attempt ${event.attempt}: every node has confirmed`
+      return `attempt ${event.attempt}: confirmed by all nodes`
     case 'unit-started':
       return `unit ${event.unit} on ${shortId(event.node)}`
     case 'unit-exited':
@@ -77,7 +78,7 @@ export function about(event: JobEvent): string {
     case 'resized':
       return resizeText(event)
     case 'joining':
-      return `${event.nodes.map(shortId).join(' ')}: asked for more units`
+      return `requested more units from ${event.nodes.map(shortId).join(' ')}`
     case 'joined':
       return `unit ${event.units.join(', ')}`
     case 'awaited':
@@ -92,15 +93,15 @@ export function about(event: JobEvent): string {
     case 'sent':
       return `${event.name}${event.fromUnit === undefined ? '' : ` by unit ${event.fromUnit}`}: ${event.data}`
     case 'retrying':
-      return `attempt ${event.attempt} is given up, another follows: ${event.reason}`
+      return `retrying after attempt ${event.attempt}: ${event.reason}`
     case 'moved':
-      return `${timesText(event.reserved)}: every node has confirmed`
+      return `${timesText(event.reserved)}: confirmed by all nodes`
     case 'checkpointing':
       return `checkpoint ${event.checkpoint}: ${event.reason}`
     case 'checkpointed':
-      return `checkpoint ${event.checkpoint}: ${bytesText(event.bytes)} of ${unitsText(event.unitsCount)}`
+      return `checkpoint ${event.checkpoint}: ${bytesText(event.bytes)} from ${unitsText(event.unitsCount)}`
     case 'checkpoint-failed':
-      return `checkpoint ${event.checkpoint}, and the job goes on: ${event.reason}`
+      return `checkpoint ${event.checkpoint} failed, the job continues: ${event.reason}`
     case 'delayed':
     case 'held':
     case 'suspended':
@@ -109,19 +110,19 @@ export function about(event: JobEvent): string {
     case 'ended':
       return `${event.state}, exit status ${event.exitCode}: ${event.reason}`
     case 'elements':
-      return `of ${new Set(event.events.map(({ element }) => element)).size} elements`
+      return `events from ${new Set(event.events.map(({ element }) => element)).size} elements`
   }
 }
 
 function unitsText(count: number): string {
-  return count === 1 ? 'one unit' : `${count} units`
+  return count === 1 ? '1 unit' : `${count} units`
 }
 
 function resizeText({ missing, units, fromUnit }: Extract<JobEvent, { type: 'resized' }>): string {
   const told = [
-    missing === 0 ? '' : `${missing} more wanted`,
-    units.length === 0 ? '' : `unit ${units.join(', ')} given back`,
-    missing + units.length === 0 ? 'no more wanted' : '',
+    missing === 0 ? '' : `${missing} more requested`,
+    units.length === 0 ? '' : `unit ${units.join(', ')} released`,
+    missing + units.length === 0 ? 'no more units requested' : '',
   ]
   const what = told.filter((part) => part !== '').join('; ')
   return fromUnit === undefined ? what : `${what}, by unit ${fromUnit}`

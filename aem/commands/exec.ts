@@ -6,11 +6,11 @@ import { encodeStatement } from './statement.ts'
 
 export interface ExecOptions {
   readonly unit?: number
-  /** `false` where `--no-terminal` stands. */
+  /** `false` if `--no-terminal` is given. */
   readonly terminal: boolean
 }
 
-/** A shell that a person likes, or any. */
+/** The default command: bash if it is installed, otherwise sh. */
 const SHELL = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh']
 
 interface Told {
@@ -20,14 +20,17 @@ interface Told {
   readonly exitCode?: number
 }
 
-/** `roost exec JOB [COMMAND...]`: beside the programs of a running unit, with a terminal where there is one here. Exits as the command does. */
+/**
+ * `roost exec JOB [COMMAND...]`: runs a command inside a running unit, with a terminal if the caller has one. Exits
+ * with the command's status.
+ */
 export async function exec(
   context: CommandContext,
   name: string,
   words: readonly string[],
   { unit = 0, terminal: mayHaveTerminal }: ExecOptions,
 ): Promise<void> {
-  if (Number.isNaN(unit)) throw new RoostError('USAGE', '--unit is the index of a unit, from 0')
+  if (Number.isNaN(unit)) throw new RoostError('USAGE', '--unit must be a unit index, counted from 0')
   const { id } = await findJob(context, name)
   const hasTerminal = mayHaveTerminal && process.stdin.isTTY && process.stdout.isTTY
   const command = words.length === 0 ? SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
@@ -60,9 +63,9 @@ export async function exec(
   } finally {
     input.end()
   }
-  throw new RoostError('CONNECTION_LOST', 'the connection to the unit broke', {
+  throw new RoostError('CONNECTION_LOST', 'lost the connection to the unit', {
     certain: false,
-    hint: `what you began has ended with it; \`roost show ${id}\` says how the job stands`,
+    hint: `your command was terminated; check the job with \`roost show ${id}\``,
   })
 }
 
@@ -72,7 +75,7 @@ interface Said {
   readonly terminal?: { readonly rows: number; readonly columns: number }
 }
 
-/** What is typed here, or comes through a pipe, in order and no faster than it is taken. */
+/** Forwards standard input to an exec session, in order and with backpressure. */
 class Input {
   readonly #say: (told: Said) => Promise<unknown>
   readonly #mutex = new Mutex()
@@ -87,7 +90,7 @@ class Input {
     this.#isOpen = true
     this.#hasTerminal = hasTerminal
     if (hasTerminal) {
-      // Ctrl-C and the like are for the program there.
+      // Pass control characters such as Ctrl-C to the remote program.
       process.stdin.setRawMode(true)
       process.stdout.on('resize', this.#onResize)
     }
@@ -115,7 +118,10 @@ class Input {
 
   readonly #onResize = (): void => this.#send({ terminal: terminalSize() })
 
-  /** A program that has ended takes nothing more, and its end is told otherwise. */
+  /**
+   * Queues a message. Errors are ignored: a program that has exited accepts no input, and the output stream reports its
+   * exit.
+   */
   #send(told: Said): void {
     void this.#mutex.run(() => this.#say(told)).catch(() => undefined)
   }

@@ -4,8 +4,8 @@ import { ask } from './daemon.ts'
 import { duration, shortId } from './format.ts'
 
 /**
- * `roost forgive NODE...`: jobs of this machine go to these nodes again, though others have failed there. Without a node: which are avoided
- * at the moment.
+ * `roost forgive NODE...`: removes nodes from this machine's blocklist of nodes on which jobs have failed. Without
+ * arguments, prints the blocklist.
  */
 export async function forgive(context: CommandContext, names: readonly string[]): Promise<void> {
   const { output } = context
@@ -13,12 +13,12 @@ export async function forgive(context: CommandContext, names: readonly string[])
     const response = await context.fetch(`http://roost/nodes/${encodeURIComponent(name)}`)
     const { id } = (await response.json()) as { readonly id: string }
     const { wasAvoided } = await ask<{ wasAvoided: boolean }>(context, `/avoided/${id}`, { method: 'DELETE' })
-    output.progress(wasAvoided ? `${name} gets jobs again` : `${name} was not avoided`)
+    output.progress(wasAvoided ? `removed ${name} from the blocklist` : `${name} was not on the blocklist`)
   }
   const avoided = await ask<AvoidedNodes>(context, '/avoided')
   output.document(avoided)
   if (names.length > 0) return
-  if (avoided.nodes.length === 0) return output.progress('no node is avoided')
+  if (avoided.nodes.length === 0) return output.progress('the blocklist is empty')
   const rows = avoided.nodes.map(({ id, name, jobs, leftMs }) => ({
     node: shortId(id),
     name,

@@ -1,17 +1,17 @@
 import { cpuMsOf, splitElement } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 
-/** What people see of an id: enough to be the only one that begins so on any grid that they look at. */
+/** Shortens a job or peer id for display, to a prefix that is unique in practice. */
 export function shortId(id: string): string {
   if (id.startsWith(COMMON_PREFIX)) return id.slice(0, COMMON_PREFIX.length + 6)
   const { submitted, element } = splitElement(id)
   return `${submitted.slice(0, 10)}${element}`
 }
 
-/** What peer ids of ed25519 keys all begin with. */
+/** The prefix shared by all Ed25519 peer ids. */
 const COMMON_PREFIX = '12D3KooW'
 
-/** `12s ago`, by this machine's clock. */
+/** Formats a past time relative to the local clock, such as `12s ago`. */
 export function ago(atMs: number): string {
   return `${duration(Math.max(0, Date.now() - atMs))} ago`
 }
@@ -36,7 +36,7 @@ function quoted(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }
 
-/** `+0.120s`, `+1m05s`: how long after the first event. */
+/** Formats the time since a job's first event, such as `+0.120s` or `+1m05s`. */
 export function after(lengthMs: number): string {
   const ms = Math.max(0, lengthMs)
   if (ms < 60_000) return `+${(ms / 1_000).toFixed(3)}s`
@@ -48,7 +48,7 @@ export function after(lengthMs: number): string {
   return `+${Math.floor(minutes / 1_440)}d${two(Math.floor(minutes / 60) % 24)}h`
 }
 
-/** `1.4 GiB`, `512 B`. */
+/** Formats a size, such as `1.4 GiB` or `512 B`. */
 export function sizeText(bytes: number): string {
   const power = Math.min(SIZES.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
   const count = bytes / 1_024 ** power
@@ -57,7 +57,7 @@ export function sizeText(bytes: number): string {
 
 const SIZES = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 
-/** `cpu 1.25s, memory 80.1 MiB, read 0 B, written 24.0 MiB`: as far as it is known. */
+/** Formats the measured usage, such as `cpu 1.25s, memory 80.1 MiB, read 0 B, written 24.0 MiB`. */
 export function usageText(usage: NonNullable<Job['units'][number]['usage']>): string {
   const { memoryBytes, readBytes, writtenBytes } = usage
   const cpuMs = cpuMsOf(usage)

@@ -21,9 +21,8 @@ export interface GetOptions {
 }
 
 /**
- * `roost get JOB [NAME...]`: output files into a directory; with several units each into a directory named by its index, and in an array
- * each element into one named by its own.
- * A file that is there already is not written over.
+ * `roost get JOB [NAME...]`: downloads output files. Each array element, and each unit if there are several, gets a
+ * subdirectory named after its index. Existing files are only overwritten with `--force`.
  */
 export async function get(
   context: CommandContext,
@@ -31,8 +30,8 @@ export async function get(
   names: readonly string[],
   options: GetOptions,
 ): Promise<void> {
-  if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit is a whole number')
-  if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt is a whole number')
+  if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit must be a whole number')
+  if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt must be a whole number')
   const query = options.attempt === undefined ? '' : `?attempt=${options.attempt}`
   const job = await findJob(context, name)
   const headers = await readingHeaders(context, job.id)
@@ -77,7 +76,7 @@ export async function get(
   const [missing] = wanted
   if (missing !== undefined)
     throw new RoostError('RECORD_NOT_FOUND', `no unit has an output file ${JSON.stringify(missing)}`, {
-      hint: 'only files that `stage: { out: [...] }` of the job names can be fetched',
+      hint: "only files listed in the job's `stage: { out: [...] }` can be fetched",
     })
   if (fetched.length === 0) context.output.progress('the job has no output files')
   else if (names.length === 0)
@@ -96,11 +95,14 @@ interface UnitPlace {
   readonly id: string
   readonly index: number
   readonly element: number | undefined
-  /** Where its files go. */
+  /** The local directory for the unit's files. */
   readonly directory: string
 }
 
-/** Every unit that is wanted. One that never had a node has left nothing, which is no failure among elements of an array, or where it never joined. */
+/**
+ * Yields the selected units. Skips a unit that was never placed if it belongs to an array or was released before it
+ * joined the job.
+ */
 async function* unitsOf(context: CommandContext, job: Job, { unit, to }: GetOptions): AsyncGenerator<UnitPlace, void> {
   for await (const { job: placed, element } of placedOf(context, job)) {
     const isSeveral = placed.units.length > 1 && unit === undefined
@@ -126,7 +128,7 @@ async function fetchFile(
   { directory, name, options, headers }: FetchOptions,
 ): Promise<string> {
   // The name comes from another machine.
-  if (!isSafeName(name)) throw new RoostError('MESSAGE_MALFORMED', `${JSON.stringify(name)} is no name for a file`)
+  if (!isSafeName(name)) throw new RoostError('MESSAGE_MALFORMED', `${JSON.stringify(name)} is not a valid file name`)
   const path = join(directory, name)
   const response = await context.fetch(`http://roost/aem${source}`, { headers })
   // Replace by renaming: this never writes through a link, and a failed download leaves the old file intact.
@@ -139,10 +141,10 @@ async function fetchFile(
     if (target !== path) await rename(target, path)
     return path
   } catch (thrown) {
-    // Half a file looks like a whole one.
+    // Remove the partial file, which could be mistaken for a complete one.
     if (isMade) await rm(target, { force: true })
     if ((thrown as NodeJS.ErrnoException).code === 'EEXIST')
-      throw new RoostError('CONFLICT', `${path} is there already`, { cause: thrown, hint: '--force writes over it' })
+      throw new RoostError('CONFLICT', `${path} already exists`, { cause: thrown, hint: 'use --force to overwrite it' })
     throw diskError(thrown, `${path} could not be written`, 'DIRECTORY_UNWRITABLE')
   }
 }

@@ -2,7 +2,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { shortId } from './format.ts'
 import { wishAll } from './wish.ts'
 
-/** `roost hold JOB...`: keeps jobs that wait from looking for nodes. */
+/** `roost hold JOB...`: prevents queued jobs from being scheduled. */
 export async function hold(
   context: CommandContext,
   names: readonly string[],

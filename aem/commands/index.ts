@@ -14,7 +14,7 @@ import type { UsageOptions } from './usage.ts'
 
 export { submitJob } from './submission.ts'
 
-/** Words, arguments and options. What a command does is loaded when it is used. */
+/** Declares the job commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
   register(program, context) {
     registerSubmit(program, context)
@@ -31,9 +31,9 @@ function registerSubmit(program: Command, context: CommandContext): void {
   program
     .command('submit')
     .description('submit a job file, and go on')
-    .argument('<file>', 'YAML, JSON, JSDL, JDL, or a script with directives; `-` reads it from standard input')
-    .option('--key <key>', 'submit it once, however often this is repeated with the same key')
-    .option('--dry-run', 'show the job and what it would match, and submit nothing')
+    .argument('<file>', 'YAML, JSON, JSDL, JDL or a script with directives; `-` reads standard input')
+    .option('--key <key>', 'idempotency key; submitting the same job with the same key returns the original id')
+    .option('--dry-run', 'show the job and the nodes it would match, without submitting it')
     .action(async (file: string, options: SubmitOptions) =>
       (await import('./submit.ts')).submit(context, file, options),
     )
@@ -41,8 +41,8 @@ function registerSubmit(program: Command, context: CommandContext): void {
     .command('job')
     .description('write a job file in another format')
     .command('convert')
-    .description('write a job file in another format')
-    .argument('<file>', 'as `submit` takes it')
+    .description('convert a job file to another format')
+    .argument('<file>', 'a job file in any format that `roost submit` accepts')
     .requiredOption('--to <format>', 'yaml, jsdl or jdl')
     .action(async (file: string, options: { to: string }) =>
       (await import('./convert.ts')).convert(context, file, options),
@@ -53,38 +53,38 @@ function registerRun(program: Command, context: CommandContext): void {
   program
     .command('run')
     .description('run a command on the grid: wait for it, show its output, exit as it does')
-    .argument('<command...>', 'a program and its arguments; one argument alone is a shell text')
-    .option('-w, --where <expression>', 'only nodes for which this is true')
-    .option('--rank <expression>', 'a number; nodes with a higher one come first')
-    .option('-n, --nodes <count>', 'units, one a node, that start together', wholeNumber)
-    .option('--spread <attribute>', 'on nodes that differ in this as far as they can: Site')
-    .option('--pack <attribute>', 'on nodes that have the same of this as far as there are')
-    .option('-a, --array <indexes>', 'run it once for each index: 1-100, 0-99:2, 1-10000%50 (50 at once)')
-    .option('-c, --cores <count>', 'cores promised to each unit', wholeNumber)
-    .option('--memory <size>', 'memory promised to each unit: 8GiB')
-    .option('--memory-limit <size>', 'the most memory that each unit may take')
-    .option('--time <duration>', 'the most time that each unit may take: 90s, 2h')
-    .option('--disk-limit <size>', 'the most that the sandbox of each unit may take on the disk')
-    .option('--processes <count>', 'the most processes and threads that each unit may have', wholeNumber)
-    .option('--isolate', 'see only the system, read-only, and the sandbox; no network')
-    .option('--network', 'with --isolate: keep the network')
-    .option('--container <image>', 'see this image instead of the system: one that nodes offer, or a file of --in')
-    .option('--retry <count>', 'how often to begin anew when a unit fails', wholeNumber)
-    .option('--retry-codes <codes>', 'with --retry: only after these exit codes, with commas between')
-    .option('--retry-node-loss <count>', 'how often to begin anew when a node is lost', wholeNumber)
+    .argument('<command...>', 'a program and its arguments; a single argument is run by the shell')
+    .option('-w, --where <expression>', 'use only nodes that match this expression')
+    .option('--rank <expression>', 'prefer nodes for which this expression is highest')
+    .option('-n, --nodes <count>', 'number of units to start together, one per node', wholeNumber)
+    .option('--spread <attribute>', 'spread units across values of this attribute if possible, for example Site')
+    .option('--pack <attribute>', 'keep units on nodes with the same value of this attribute if possible')
+    .option('-a, --array <indexes>', 'run once per index, for example 1-100, 0-99:2 or 1-10000%50 (50 at a time)')
+    .option('-c, --cores <count>', 'cores to allocate to each unit', wholeNumber)
+    .option('--memory <size>', 'memory to allocate to each unit, for example 8GiB')
+    .option('--memory-limit <size>', 'memory limit for each unit')
+    .option('--time <duration>', 'time limit for each unit, for example 90s or 2h')
+    .option('--disk-limit <size>', "disk space limit for each unit's sandbox")
+    .option('--processes <count>', 'limit on processes and threads for each unit', wholeNumber)
+    .option('--isolate', 'restrict the job to its sandbox and read-only system files, with no network')
+    .option('--network', 'allow network access with --isolate')
+    .option('--container <image>', 'run in a container image that nodes offer or that is passed with --in')
+    .option('--retry <count>', 'number of retries after a unit fails', wholeNumber)
+    .option('--retry-codes <codes>', 'with --retry, retry only on these comma-separated exit codes')
+    .option('--retry-node-loss <count>', 'number of retries after a node is lost', wholeNumber)
     .option('--on-node-loss <what>', '`rerun` the job elsewhere, or `wait` for the node')
-    .option('--priority <number>', 'higher comes first where units wait; 0 without it', anyWholeNumber)
-    .option('--queue-timeout <duration>', 'the most time that it may wait for nodes')
-    .option('--checkpoint', 'its program can go on in a sandbox that it has left')
-    .option('--checkpoint-every <duration>', 'the same, and it is saved so often')
-    .option('--reservation <reservation>', 'run in the room of a reservation')
-    .option('--sample <duration>', 'put what each unit uses into the log so often: 30s')
-    .option('--name <name>', 'what to call it')
-    .option('--in <file>', 'a file that every unit finds where it starts, also VOLUME:/PATH (again for more)', collect)
-    .option('--out <pattern>', 'files to keep for `roost get` (again for more)', collect)
-    .option('--to <directory>', 'put them into this new directory of a volume, as home:/results/{job}')
-    .option('--env <name=value>', 'an environment variable (again for more)', collect)
-    .option('--label', 'begin each line of output with its unit, also where it goes into a file')
+    .option('--priority <number>', 'queue priority; higher runs first (default: 0)', anyWholeNumber)
+    .option('--queue-timeout <duration>', 'maximum time to wait for nodes')
+    .option('--checkpoint', 'enable checkpoints; the program must be able to resume from the files in its sandbox')
+    .option('--checkpoint-every <duration>', 'enable checkpoints and take one at this interval')
+    .option('--reservation <reservation>', 'run on the resources of this reservation')
+    .option('--sample <duration>', "record each unit's resource usage in the job log at this interval, for example 30s")
+    .option('--name <name>', 'job name')
+    .option('--in <file>', "copy a local file or VOLUME:/PATH into each unit's sandbox (repeatable)", collect)
+    .option('--out <pattern>', 'output files to keep for `roost get` (repeatable)', collect)
+    .option('--to <directory>', 'store output files in a new directory on a volume, for example home:/results/{job}')
+    .option('--env <name=value>', 'set an environment variable (repeatable)', collect)
+    .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
 }
 
@@ -92,24 +92,24 @@ function registerLists(program: Command, context: CommandContext): void {
   program
     .command('ps')
     .description('list jobs')
-    .option('-a, --all', 'also those that have ended')
-    .option('--state <states>', 'only those that stand so: queued,running')
-    .option('--user <id>', 'only those of the user with this key id; `me` is you')
-    .option('--label <name=value>', 'only those with this label (again for more)', collect)
-    .option('--since <time>', 'only those submitted since then: 2h, 2026-11-22T08:00')
-    .option('--watch', 'look again every two seconds, until ctrl-c')
+    .option('-a, --all', 'include finished jobs')
+    .option('--state <states>', 'filter by state, for example queued,running')
+    .option('--user <id>', "filter by the owner's key id, or `me`")
+    .option('--label <name=value>', 'filter by label (repeatable)', collect)
+    .option('--since <time>', 'show jobs submitted since this time, for example 2h or 2026-11-22T08:00')
+    .option('--watch', 'refresh every 2 s until interrupted')
     .action(async (options: ListOptions) => (await import('./list.ts')).list(context, options))
   program
     .command('show')
     .description('show a job, its units, its attempts and what happened to it')
     .argument('<job>', JOB)
-    .option('--watch', 'until the job has ended')
+    .option('--watch', 'refresh until the job ends')
     .action(async (job: string, options: { watch?: true }) => (await import('./show.ts')).show(context, job, options))
   program
     .command('why')
     .description('say why a job does not run: what stands in the way at each node')
-    .argument('<job|file>', `${JOB}; or a job file that was not submitted (with a \`.\` or \`/\` in it, or \`-\`)`)
-    .option('-a, --all', 'every node, not only how many there are of a kind')
+    .argument('<job|file>', `${JOB}; or a job file (a path containing \`.\` or \`/\`, or \`-\`)`)
+    .option('-a, --all', 'list every node instead of grouping by reason')
     .action(async (subject: string, options: { all?: true }) =>
       (await import('./why.ts')).why(context, subject, options),
     )
@@ -119,19 +119,19 @@ function registerUse(program: Command, context: CommandContext): void {
   program
     .command('top')
     .description('show how machines and the units on them do at this moment')
-    .option('--every <duration>', 'look again so often, until ctrl-c; on a terminal every 2s without it')
-    .option('--once', 'look once')
+    .option('--every <duration>', 'refresh at this interval until interrupted (default on a terminal: 2s)')
+    .option('--once', 'print once and exit')
     .action(async (options: TopOptions) => (await import('./top.ts')).top(context, options))
   program
     .command('usage')
     .description('sum up what jobs have used, once their units have ended')
-    .option('--by <what>', 'user, job, node, day or month; user without it')
-    .option('--user <id>', 'only of the user with this key id; `me` is you')
-    .option('--job <job>', `only of this job: ${JOB}`)
-    .option('--node <node>', 'only on this node: its name, its id, or the beginning of that')
-    .option('--since <time>', 'only what ended since then: 30d, 2026-11-01')
-    .option('--until <time>', 'only what ended before')
-    .option('--records <format>', 'the signed records instead: json (one a line), csv, or xml (OGF Usage Record 2.0)')
+    .option('--by <what>', 'group by user, job, node, day or month (default: user)')
+    .option('--user <id>', "filter by the owner's key id, or `me`")
+    .option('--job <job>', `filter by ${JOB}`)
+    .option('--node <node>', 'filter by node name, id or id prefix')
+    .option('--since <time>', 'count units that ended since this time, for example 30d or 2026-11-01')
+    .option('--until <time>', 'count units that ended before this time')
+    .option('--records <format>', 'export the signed records as json (one per line), csv or xml (OGF Usage Record 2.0)')
     .action(async (options: UsageOptions) => (await import('./usage.ts')).usage(context, options))
 }
 
@@ -140,19 +140,19 @@ function registerWatching(program: Command, context: CommandContext): void {
     .command('logs')
     .description("print what a job's units wrote")
     .argument('<job>', JOB)
-    .option('-f, --follow', 'go on until the job has ended')
-    .option('--unit <index>', 'of this unit alone', wholeNumber)
-    .option('--attempt <number>', 'of an earlier attempt', wholeNumber)
-    .option('--label', 'begin each line with its unit')
+    .option('-f, --follow', 'stream output until the job ends')
+    .option('--unit <index>', 'show only this unit', wholeNumber)
+    .option('--attempt <number>', 'show an earlier attempt', wholeNumber)
+    .option('--label', 'prefix each line with its unit')
     .action(async (job: string, options: LogsOptions) => (await import('./logs.ts')).logs(context, job, options))
   program
     .command('events')
     .description('print what happened to a job')
     .argument('<job>', JOB)
-    .option('-f, --follow', 'go on until the job has ended')
+    .option('-f, --follow', 'stream events until the job ends')
     .option('--from <number>', 'the first event to print', wholeNumber, 1)
-    .option('--name <names>', 'only what was sent under these names: half,done')
-    .option('--exec <command>', 'run this for each, with ROOST_EVENT, ROOST_DATA and ROOST_UNIT')
+    .option('--name <names>', 'show only custom events with these names, for example half,done')
+    .option('--exec <command>', 'run a shell command for each event, with ROOST_EVENT, ROOST_DATA and ROOST_UNIT set')
     .action(async (job: string, options: EventsOptions) => (await import('./events.ts')).events(context, job, options))
   program
     .command('wait')
@@ -166,9 +166,9 @@ function registerActing(program: Command, context: CommandContext): void {
     .command('exec')
     .description('run a command where a unit of a job runs: a shell where none is given')
     .argument('<job>', JOB)
-    .argument('[command...]', 'a program and its arguments; one argument alone is a shell text')
-    .option('--unit <index>', 'beside this unit; 0 without it', wholeNumber)
-    .option('--no-terminal', 'pipes, also where there is a terminal here')
+    .argument('[command...]', 'a program and its arguments; a single argument is run by the shell (default: a shell)')
+    .option('--unit <index>', 'the unit to run in (default: 0)', wholeNumber)
+    .option('--no-terminal', 'do not allocate a terminal')
     .action(async (job: string, words: string[], options: ExecOptions) =>
       (await import('./exec.ts')).exec(context, job, words, options),
     )
@@ -210,8 +210,8 @@ function registerActing(program: Command, context: CommandContext): void {
     .command('signal')
     .description('send a signal to the units of a running job')
     .argument('<job>', JOB)
-    .argument('<signal>', 'its name or number: USR1, TERM, 10')
-    .option('--unit <index>', 'to this unit alone (again for more)', (value, before: number[] = []) => [
+    .argument('<signal>', 'signal name or number, for example USR1, TERM or 10')
+    .option('--unit <index>', 'signal only this unit (repeatable)', (value, before: number[] = []) => [
       ...before,
       wholeNumber(value),
     ])
@@ -222,8 +222,8 @@ function registerActing(program: Command, context: CommandContext): void {
     .command('event')
     .description('send an event to the programs of a job')
     .argument('<job>', JOB)
-    .argument('<name>', 'what they listen for')
-    .argument('[data]', 'any text')
+    .argument('<name>', 'event name')
+    .argument('[data]', 'text to send with the event')
     .action(async (job: string, name: string, data?: string) =>
       (await import('./event.ts')).event(context, job, { name, data }),
     )
@@ -231,7 +231,7 @@ function registerActing(program: Command, context: CommandContext): void {
     .command('resize')
     .description('give a running job more units, or fewer')
     .argument('<job>', JOB)
-    .argument('<size>', 'how many units: 4; or how many more or fewer: +2, -1')
+    .argument('<size>', 'the new number of units (4), or a change (+2, -1)')
     .action(async (job: string, size: string) => (await import('./resize.ts')).resize(context, job, size))
   program
     .command('checkpoint')
@@ -245,7 +245,7 @@ function registerActing(program: Command, context: CommandContext): void {
     .command('migrate')
     .description('save a running job, and have it go on with that on other nodes')
     .argument('<job>', JOB)
-    .option('--to <node>', 'there, if it has room: a name, an id or what it begins with')
+    .option('--to <node>', 'prefer this node if it has capacity (name, id or id prefix)')
     .option('--reason <text>', 'why')
     .action(async (job: string, options: { to?: string; reason?: string }) =>
       (await import('./checkpoint.ts')).migrate(context, job, options),
@@ -254,31 +254,31 @@ function registerActing(program: Command, context: CommandContext): void {
     .command('restart')
     .description('have a job begin anew with a checkpoint; one that has ended goes on as another')
     .argument('<job>', JOB)
-    .option('--from <checkpoint>', 'its number; the newest without it', wholeNumber)
+    .option('--from <checkpoint>', 'checkpoint number (default: the latest)', wholeNumber)
     .action(async (job: string, options: { from?: number }) =>
       (await import('./checkpoint.ts')).restart(context, job, options),
     )
   program
     .command('attach')
     .description('make a process of this machine a job: seen, metered, suspended and ended as others are')
-    .argument('<pid>', 'its id', wholeNumber)
-    .option('--name <name>', 'a name for people; that of its program without it')
-    .option('-c, --cores <count>', 'cores that are kept for it', wholeNumber)
+    .argument('<pid>', 'process id', wholeNumber)
+    .option('--name <name>', "job name (default: the program's name)")
+    .option('-c, --cores <count>', 'cores to allocate to the process', wholeNumber)
     .action(async (pid: number, options: AttachOptions) => (await import('./attach.ts')).attach(context, pid, options))
   program
     .command('forgive')
     .description('give jobs again to a node where others have failed; without a node, show which are avoided')
-    .argument('[nodes...]', 'names, or ids or what they begin with')
+    .argument('[nodes...]', 'node names, ids or id prefixes; omit to print the blocklist')
     .action(async (nodes: string[]) => (await import('./forgive.ts')).forgive(context, nodes))
   program
     .command('get')
     .description('fetch output files of a job: those that `stage: { out: [...] }` names')
     .argument('<job>', JOB)
-    .argument('[names...]', 'these alone')
-    .option('--unit <index>', 'of this unit alone', wholeNumber)
-    .option('--attempt <number>', 'of an earlier attempt', wholeNumber)
-    .option('--to <directory>', 'where to put them', '.')
-    .option('--force', 'write over files that are there')
+    .argument('[names...]', 'files to download (default: all that the job lists in `stage: { out: [...] }`)')
+    .option('--unit <index>', 'download only from this unit', wholeNumber)
+    .option('--attempt <number>', 'download from an earlier attempt', wholeNumber)
+    .option('--to <directory>', 'destination directory', '.')
+    .option('--force', 'overwrite existing files')
     .action(async (job: string, names: string[], options: GetOptions) =>
       (await import('./get.ts')).get(context, job, names, options),
     )
@@ -288,41 +288,41 @@ function registerReserve(program: Command, context: CommandContext): void {
   const reserve = program.command('reserve').description('reserve nodes for a time to come')
   reserve
     .command('create')
-    .description('reserve nodes: all of them, or none where they are not free then')
-    .requiredOption('--for <duration>', 'how long: 2h')
-    .option('--from <time>', 'from when on: 2h from now, or 2026-11-22T08:00; now without it')
-    .option('-w, --where <expression>', 'only nodes for which this is true')
-    .option('--rank <expression>', 'a number; nodes with a higher one come first')
-    .option('-n, --nodes <count>', 'how many; one without it', wholeNumber)
-    .option('-c, --cores <count>', 'cores of each; one without it', wholeNumber)
-    .option('--memory <size>', 'memory of each: 8GiB')
-    .option('--spread <attribute>', 'nodes that differ in this as far as they can: Site')
-    .option('--pack <attribute>', 'nodes that have the same of this as far as there are')
-    .option('--name <name>', 'what to call it')
+    .description('reserve nodes; fails unless all of them are free for that period')
+    .requiredOption('--for <duration>', 'length of the reservation, for example 2h')
+    .option('--from <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
+    .option('-w, --where <expression>', 'use only nodes that match this expression')
+    .option('--rank <expression>', 'prefer nodes for which this expression is highest')
+    .option('-n, --nodes <count>', 'number of nodes (default: 1)', wholeNumber)
+    .option('-c, --cores <count>', 'cores per node (default: 1)', wholeNumber)
+    .option('--memory <size>', 'memory per node, for example 8GiB')
+    .option('--spread <attribute>', 'spread nodes across values of this attribute if possible, for example Site')
+    .option('--pack <attribute>', 'choose nodes with the same value of this attribute if possible')
+    .option('--name <name>', 'reservation name')
     .action(async (options: ReserveOptions) => (await import('./reserve.ts')).createReservation(context, options))
   reserve
     .command('ls')
-    .description("list reservations, everybody's")
-    .option('-a, --all', 'also those that are over')
+    .description("list all users' reservations")
+    .option('-a, --all', 'include reservations that have ended')
     .action(async (options: { all?: true }) => (await import('./reserve.ts')).listReservations(context, options))
   reserve
     .command('show')
-    .description('show a reservation, its nodes and what happened to it')
+    .description("show a reservation's nodes and history")
     .argument('<reservation>', RESERVATION)
     .action(async (name: string) => (await import('./reserve.ts')).showReservation(context, name))
   reserve
     .command('modify')
-    .description('give a reservation another time, or another number of nodes')
+    .description("change a reservation's period or number of nodes")
     .argument('<reservation>', RESERVATION)
-    .option('--from <time>', 'from when on')
-    .option('--for <duration>', 'how long')
-    .option('-n, --nodes <count>', 'how many nodes', wholeNumber)
+    .option('--from <time>', 'new start time')
+    .option('--for <duration>', 'new length')
+    .option('-n, --nodes <count>', 'new number of nodes', wholeNumber)
     .action(async (name: string, options: { from?: string; for?: string; nodes?: number }) =>
       (await import('./reserve.ts')).modifyReservation(context, name, options),
     )
   reserve
     .command('cancel')
-    .description('cancel reservations, with what runs in them')
+    .description('cancel reservations and the jobs running in them')
     .argument('<reservations...>', RESERVATION)
     .option('--reason <text>', 'why')
     .action(async (names: string[], options: { reason?: string }) =>
@@ -330,15 +330,15 @@ function registerReserve(program: Command, context: CommandContext): void {
     )
 }
 
-const RESERVATION = 'its id, the beginning of that, its name, or @last'
+const RESERVATION = 'reservation id, id prefix, name or @last'
 
-const JOB = 'an id, the beginning of one, or @last; with _7 behind it, element 7 of an array'
+const JOB = 'job id, id prefix or @last (append _7 for array element 7)'
 
 function collect(value: string, before: string[] = []): string[] {
   return [...before, value]
 }
 
-/** `NaN` where it is none: the command says so, naming the option. */
+/** Parses a whole number. Returns `NaN` for invalid input, so that the command can report it with the option's name. */
 function wholeNumber(value: string): number {
   return /^\d{1,9}$/.test(value) ? Number(value) : NaN
 }

@@ -3,12 +3,12 @@ import { RoostError } from '../../overlay/index.ts'
 import { JOB_TEXT_BYTES_MAX, jobTextTooLong, parseJobText, parseJobTexts, type JobText } from '../description/index.ts'
 import { unreadable } from './submission.ts'
 
-/** Reads a job file of one job; `-` is standard input. */
+/** Reads a file that contains one job. `-` is standard input. */
 export async function readJob(file: string): Promise<JobText> {
   return parseJobText(await readText(file), nameOf(file))
 }
 
-/** The same of one that may have several. */
+/** Reads a file that contains one or more jobs. `-` is standard input. */
 export async function readJobs(file: string): Promise<readonly JobText[]> {
   return parseJobTexts(await readText(file), nameOf(file))
 }
@@ -33,7 +33,7 @@ async function readJobFile(file: string): Promise<string> {
   }
 }
 
-/** Reads no further than to know that it is too long. */
+/** Reads a stream as text, and throws as soon as it exceeds the size limit for job files. */
 async function readBounded(chunks: AsyncIterable<Uint8Array>, file: string): Promise<string> {
   const parts: Uint8Array[] = []
   let bytesCount = 0
@@ -46,11 +46,11 @@ async function readBounded(chunks: AsyncIterable<Uint8Array>, file: string): Pro
   try {
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes)
   } catch (cause) {
-    throw new RoostError('JOB_MALFORMED', `${file}: a job file is text in UTF-8`, { cause, file })
+    throw new RoostError('JOB_MALFORMED', `${file}: a job file must be UTF-8 text`, { cause, file })
   }
 }
 
-/** Editors on Windows save as UTF-16 what they call Unicode, and mark it. */
+/** Detects a UTF-16 byte order mark, which Windows editors write when saving as "Unicode". */
 function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
   return bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : 'utf-8'

@@ -16,10 +16,10 @@ export interface ListOptions {
   readonly watch?: true
 }
 
-/** Between two looks with `--watch`: a list asks every node that has jobs. */
+/** The refresh interval of `--watch`. Each refresh queries every node that has jobs. */
 const WATCH_MS = 2_000
 
-/** `roost ps`: jobs of this node and of others that can be reached, the newest first. */
+/** `roost ps`: lists the jobs of all reachable nodes, newest first. */
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
   const query = await queryOf(context, options)
   if (options.watch) return watchList(context, query, options)
@@ -43,8 +43,8 @@ function states(text: string): string {
   const names = text.split(',').map((name) => name.trim())
   const unknown = names.find((name) => !(JOB_STATES as readonly string[]).includes(name))
   if (unknown !== undefined)
-    throw new RoostError('USAGE', `--state ${unknown}: there is no such state`, {
-      hint: `one or more of ${JOB_STATES.join(', ')}, with commas between`,
+    throw new RoostError('USAGE', `--state ${unknown}: unknown state`, {
+      hint: `use a comma-separated list of ${JOB_STATES.join(', ')}`,
     })
   return names.join(',')
 }
@@ -53,18 +53,21 @@ function label(text: string): string {
   const equals = text.indexOf('=')
   const name = text.slice(0, Math.max(0, equals))
   if (!isLabelName(name))
-    throw new RoostError('USAGE', `--label ${text}: a label is given as name=value`, {
-      hint: `a name has ${LABEL_NAME_RULE}`,
+    throw new RoostError('USAGE', `--label ${text}: expected name=value`, {
+      hint: `a label name consists of ${LABEL_NAME_RULE}`,
     })
   return `${name}=${encodeURIComponent(text.slice(equals + 1))}`
 }
 
-/** `2h` ago, or a time as ISO 8601 has it; without a zone it is this machine's. */
+/**
+ * Parses a duration before now (`2h`) or an ISO 8601 time into Unix milliseconds. A time of day without a zone is
+ * local.
+ */
 export function pastMs(option: string, text: string): number {
   const agoMs = /^[0-9.]+$/.test(text) ? undefined : parseDurationMs(text)
   const atMs = agoMs === undefined ? isoMs(text) : Date.now() - agoMs
   if (Number.isNaN(atMs))
-    throw new RoostError('USAGE', `${option} ${text}: neither a duration nor a time`, {
+    throw new RoostError('USAGE', `${option} ${text}: expected a duration or a time`, {
       hint: 'write `2h`, `1d12h`, `2026-11-22` or `2026-11-22T08:00`',
     })
   return Math.max(0, Math.floor(atMs))
@@ -74,7 +77,7 @@ function isoMs(text: string): number {
   return /^\d{4}-\d{2}-\d{2}([T ]|$)/.test(text) ? Date.parse(text) : NaN
 }
 
-/** A look every two seconds. Where there is no terminal, what has changed is printed below what stands there. */
+/** Refreshes the job list until interrupted. If output is not a terminal, prints only the changes. */
 async function watchList(context: CommandContext, query: URLSearchParams, options: ListOptions): Promise<void> {
   const screen = new Screen(context.output)
   let before: ReadonlyMap<string, string> | undefined
@@ -95,7 +98,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
     } else {
       if (changed.length > 0) screen.begin()
       if (changed.length > 0) show(context, changed)
-      for (const id of gone) context.output.line(`${shortId(id)} is no longer one of these`)
+      for (const id of gone) context.output.line(`${shortId(id)} is no longer listed`)
     }
     if (screen.isTerminal || gaps !== gapsBefore) warnUnreached(context, reply)
     gapsBefore = gaps
@@ -120,16 +123,18 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[]): void {
 }
 
 function emptyText({ all, state }: ListOptions): string {
-  return all || state !== undefined ? 'no jobs' : 'no jobs wait or run; `roost ps --all` lists those that have ended'
+  return all || state !== undefined
+    ? 'no jobs'
+    : 'no queued or running jobs; use `roost ps --all` to include finished jobs'
 }
 
 function showList(context: CommandContext, reply: JobList, options: ListOptions): void {
   if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
   else show(context, reply.jobs)
-  if (!reply.isWhole) context.output.progress('there are more jobs; these are the newest')
+  if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs')
 }
 
-/** The key id of who runs this command. Nothing is sent: the signature is thrown away. */
+/** Returns the user's key id, by signing a request that is never sent. */
 export async function ownId(context: CommandContext): Promise<string> {
   return (await context.sign('job.list', {})).signer
 }

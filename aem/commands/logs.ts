@@ -13,15 +13,16 @@ export interface LogsOptions {
   readonly label?: true
 }
 
-/** `roost logs JOB`: what the units wrote, one after another; with `--follow` all of them as they write, to the job's end. */
+/** `roost logs JOB`: prints each unit's output in turn. With `--follow`, streams all units until the job ends. */
 export async function logs(context: CommandContext, name: string, options: LogsOptions): Promise<void> {
-  if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit is a whole number')
-  if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt is a whole number')
+  if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit must be a whole number')
+  if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt must be a whole number')
   const { unit, attempt } = options
-  if (options.follow && attempt !== undefined) throw new RoostError('USAGE', '--follow goes on to the last attempt')
+  if (options.follow && attempt !== undefined)
+    throw new RoostError('USAGE', '--follow cannot be combined with --attempt')
   const job = await findJob(context, name)
   if (unit !== undefined && !job.array && unit >= job.units.length)
-    throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has ${job.units.length} units, and none with index ${unit}`)
+    throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
   const label = options.label === true || (isSeveral && process.stdout.isTTY === true)
   if (options.follow) {
@@ -56,7 +57,7 @@ async function printUnit(context: CommandContext, unit: UnitName, { mayFail, ...
         writer.write(chunk)
       }
     } catch (thrown) {
-      // One unit whose node is gone hides the others' output no more than it must.
+      // One unreachable node must not hide the output of the other units.
       if (!mayFail) throw thrown
       context.output.progress(`unit ${unitName(unit.index, shown.element)}: ${asRoostError(thrown).message}`)
       return

@@ -5,19 +5,19 @@ import { unitName } from './elements.ts'
 export interface WriterOptions {
   readonly stream: OutputStream
   readonly unit: number
-  /** Of an array's element, where those of others are shown too. */
+  /** The array element, if several elements are shown together. */
   readonly element?: number | undefined
-  /** Begins each line with `[name] `. */
+  /** Prefixes each line with `[name] `. */
   readonly label: boolean
-  /** With `--json`, each piece as a record of a stream: `{ element, unit, stream, offset, base64 }`. */
+  /** With `--json`, prints each chunk as a record: `{ element, unit, stream, offset, base64 }`. */
   readonly record?: boolean
 }
 
-/** A line longer than this is shown in parts, each with its label. */
+/** Longer lines are split, and each part gets its own prefix. */
 const LINE_BYTES_MAX = 64 * 1024
 const NEWLINE = 0x0a
 
-/** The output of one unit on ours: bytes as they are, or whole lines under a label, so that units do not mix within a line. */
+/** Copies a unit's output to this process. Prefixed output is buffered by line, so that units never share a line. */
 export class OutputWriter {
   readonly #output: Output
   readonly #options: WriterOptions
@@ -49,7 +49,7 @@ export class OutputWriter {
     this.#rest = rest
   }
 
-  /** What came after the last newline. */
+  /** Flushes any output after the last newline. */
   end(): void {
     if (this.#rest.length > 0) this.#line(Buffer.concat([this.#rest, Uint8Array.of(NEWLINE)]))
     this.#rest = new Uint8Array(0)

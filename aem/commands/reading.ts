@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { READ_ACTION, submittedIdOf } from '../protocol/index.ts'
 import { nowMs } from './clock.ts'
 
-/** How long a signature is used again: well below the five minutes that nodes take it for. */
+/** How long a signed read request is reused. Nodes accept it for 5 minutes. */
 const SIGNED_MS = 180_000
 
 interface Signed {
@@ -11,12 +11,12 @@ interface Signed {
   readonly atMs: number
 }
 
-/** For each command that runs, by job: as many as it names. */
+/** Caches signed read requests by command and job id. A command has one entry for each job that it names. */
 const signatures = new WeakMap<CommandContext['sign'], Map<string, Signed>>()
 
 /**
- * The headers with which the user may read what is a job's owner's alone, signed once in a while, and once for all elements of an array. None where the user is no member of the
- * grid, and so owns nothing there.
+ * Returns the headers that let a job's owner read its private data. The signature is cached, and shared by all elements
+ * of an array. Returns no headers if the user is not a member of the grid.
  */
 export function readingHeaders(context: CommandContext, jobId: string): Promise<Readonly<Record<string, string>>> {
   const id = submittedIdOf(jobId)
@@ -26,7 +26,7 @@ export function readingHeaders(context: CommandContext, jobId: string): Promise<
   if (before !== undefined && nowMs() - before.atMs < SIGNED_MS) return before.headers
   const headers = sign(context, id)
   signed.set(id, { headers, atMs: nowMs() })
-  // What failed once may do better the next time.
+  // Do not cache a failure.
   headers.catch(() => signed.delete(id))
   return headers
 }

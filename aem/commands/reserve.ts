@@ -23,7 +23,10 @@ export interface ReserveOptions {
   readonly name?: string
 }
 
-/** `roost reserve create`: returns when all of its nodes have confirmed, and fails with `CONFLICT` where it cannot be had then. */
+/**
+ * `roost reserve create`: returns once all nodes have confirmed. Throws `CONFLICT` if the nodes are not available for
+ * that period.
+ */
 export async function createReservation(context: CommandContext, options: ReserveOptions): Promise<void> {
   const { from = '0s', for: length, spread, pack, ...asked } = options
   const fromMs = timeOf(from, '--from')
@@ -34,7 +37,7 @@ export async function createReservation(context: CommandContext, options: Reserv
   const { id } = submitted
   for await (const event of jobEvents(context, id, { from: 1, follow: true })) {
     if (event.type === 'ended')
-      throw new RoostError('CONFLICT', event.reason, { hint: '`roost reserve ls` shows what is reserved' })
+      throw new RoostError('CONFLICT', event.reason, { hint: 'list existing reservations with `roost reserve ls`' })
     if (event.type !== 'placed') continue
     tellOfFewCopies(context, submitted)
     return tell(context, await findReservation(context, id))
@@ -56,7 +59,7 @@ export async function listReservations(context: CommandContext, { all }: { reado
     until: isoText(one.reserved!.untilMs),
     owner: shortId(one.owner),
   }))
-  if (rows.length === 0) reportEmpty(context, coverage, 'nothing is reserved')
+  if (rows.length === 0) reportEmpty(context, coverage, 'no reservations')
   else output.table(rows, ['id', 'name', 'state', 'nodes', 'from', 'until', 'owner'])
   requireCoverage(context, coverage, 'the reservation list')
 }
@@ -66,15 +69,18 @@ export async function showReservation(context: CommandContext, name: string): Pr
   await show(context, (await findReservation(context, name)).id)
 }
 
-/** `roost reserve modify RESERVATION`: another time, which all of its nodes confirm or it stays as it is; more nodes, or fewer. */
+/**
+ * `roost reserve modify RESERVATION`: changes the period or the number of nodes. The period only changes if all nodes
+ * confirm.
+ */
 export async function modifyReservation(
   context: CommandContext,
   name: string,
   { from, for: length, nodes }: { readonly from?: string; readonly for?: string; readonly nodes?: number },
 ): Promise<void> {
   if (from === undefined && length === undefined && nodes === undefined)
-    throw new RoostError('USAGE', 'nothing is to be modified', { hint: 'say --from, --for or --nodes' })
-  if (Number.isNaN(nodes)) throw new RoostError('USAGE', '--nodes is a whole number')
+    throw new RoostError('USAGE', 'nothing to modify', { hint: 'use --from, --for or --nodes' })
+  if (Number.isNaN(nodes)) throw new RoostError('USAGE', '--nodes must be a whole number')
   let job = await findReservation(context, name)
   const { id } = job
   if (from !== undefined || length !== undefined) {
@@ -87,7 +93,7 @@ export async function modifyReservation(
   tell(context, job)
 }
 
-/** `roost reserve cancel RESERVATION...`: what runs in them ends with them. */
+/** `roost reserve cancel RESERVATION...`: cancels reservations and the jobs running in them. */
 export async function cancelReservations(
   context: CommandContext,
   names: readonly string[],
@@ -97,7 +103,7 @@ export async function cancelReservations(
   const reservations: { id: string; state: string }[] = []
   for (const { id } of found) {
     const { state } = await wish(context, 'cancel', { id, reason })
-    context.output.line(`${shortId(id)} ${isFinal(state) ? `is over: ${state}` : 'is being cancelled'}`)
+    context.output.line(`${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}`)
     reservations.push({ id, state })
   }
   context.output.document({ reservations })
@@ -110,17 +116,20 @@ function tell({ output }: CommandContext, job: Job): void {
 }
 
 function stateOf({ state, reserved }: JobSummary): string {
-  if (isFinal(state)) return state === 'done' ? 'over' : state
-  if (state !== 'running') return 'asked for'
-  return reserved!.fromMs <= Date.now() ? 'on' : 'confirmed'
+  if (isFinal(state)) return state === 'done' ? 'ended' : state
+  if (state !== 'running') return 'pending'
+  return reserved!.fromMs <= Date.now() ? 'active' : 'confirmed'
 }
 
-/** `2h` from now, or a time as ISO 8601 has it, of this machine where it names no zone; whole seconds. */
+/**
+ * Parses a duration from now (`2h`) or an ISO 8601 time into Unix milliseconds, rounded down to a second. A time of day
+ * without a zone is local.
+ */
 function timeOf(text: string, flag: string): number {
   const aheadMs = /^[0-9.]+$/.test(text) ? undefined : parseDurationMs(text)
   const atMs = aheadMs === undefined ? (/^\d{4}-\d{2}-\d{2}/.test(text) ? Date.parse(text) : NaN) : Date.now() + aheadMs
   if (!Number.isNaN(atMs)) return Math.floor(atMs / 1_000) * 1_000
-  throw new RoostError('USAGE', `${flag} ${text}: neither a duration from now nor a time`, {
+  throw new RoostError('USAGE', `${flag} ${text}: expected a duration from now or a time`, {
     hint: 'write `2h`, `2026-11-22T08:00` or `2026-11-22T08:00Z`',
   })
 }
@@ -128,10 +137,10 @@ function timeOf(text: string, flag: string): number {
 function lengthOf(text: string): number {
   const forMs = parseDurationMs(text)
   if (forMs !== undefined && forMs > 0) return forMs
-  throw new RoostError('USAGE', `--for ${text}: no duration`, { hint: 'write `90m` or `2h`' })
+  throw new RoostError('USAGE', `--for ${text}: expected a duration`, { hint: 'write `90m` or `2h`' })
 }
 
-/** `2026-11-22T08:00:00Z` */
+/** Formats a time as `2026-11-22T08:00:00Z`. */
 function isoText(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
 }

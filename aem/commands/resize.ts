@@ -4,7 +4,9 @@ import type { Job } from '../service/index.ts'
 import { shortId } from './format.ts'
 import { wishAll } from './wish.ts'
 
-/** `roost resize JOB COUNT|+N|-N`: it is in the job's log; units join as there is room for them. */
+/**
+ * `roost resize JOB COUNT|+N|-N`: records the new size in the job log. Units are added as capacity becomes available.
+ */
 export async function resize(context: CommandContext, job: string, size: string): Promise<void> {
   await wishAll(context, 'resize', { names: [job], ...sizeOf(size), tell })
 }
@@ -12,8 +14,8 @@ export async function resize(context: CommandContext, job: string, size: string)
 function sizeOf(text: string): { count: number } | { change: number } {
   const [, sign, digits] = /^([+-]?)(\d{1,4})$/.exec(text) ?? []
   if (digits === undefined)
-    throw new RoostError('USAGE', `${JSON.stringify(text)} is no size`, {
-      hint: 'write how many units the job is to have, 4, or how many more or fewer, +2 or -1',
+    throw new RoostError('USAGE', `${JSON.stringify(text)} is not a valid size`, {
+      hint: 'give the new number of units (4), or a change (+2, -1)',
     })
   return sign === '' ? { count: Number(digits) } : { change: Number(`${sign}${digits}`) }
 }
@@ -22,6 +24,6 @@ function tell({ id, units, growth }: Job): string {
   const isThere = ({ isGivenBack, state }: Job['units'][number]): boolean =>
     !isGivenBack && (state === 'starting' || state === 'running')
   const count = units.filter(isThere).length
-  const wanted = growth === undefined ? '' : `, and looks for ${growth.count} more`
+  const wanted = growth === undefined ? '' : ` and is waiting for ${growth.count} more`
   return `${shortId(id)} has ${count} ${count === 1 ? 'unit' : 'units'}${wanted}`
 }

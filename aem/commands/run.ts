@@ -42,8 +42,8 @@ export interface RunOptions {
 }
 
 /**
- * `roost run [options] -- CMD...`: output as it comes, exit status of the job. The first ctrl-c cancels the job and waits
- * for its end; the second ends this command alone.
+ * `roost run [options] -- CMD...`: streams the job's output and exits with its status. The first Ctrl-C cancels the job
+ * and waits for it to end; the second exits at once.
  */
 export async function run(context: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
   const inputs = (options.in ?? []).filter((file) => !volumePathOf(file)).map(inputSource)
@@ -56,7 +56,7 @@ export async function run(context: CommandContext, words: readonly string[], opt
   context.output.progress(`job ${id}`)
   const leaving = new AbortController()
   const onInterrupt = async (): Promise<void> => {
-    // One that cannot be cancelled might run for ever: it is left to itself.
+    // If the cancellation fails, the job might never end, so stop waiting for it.
     if (!(await cancelAfterInterrupt(context, id))) leaving.abort()
   }
   context.signal.addEventListener('abort', () => void onInterrupt(), { once: true })
@@ -71,7 +71,7 @@ export async function run(context: CommandContext, words: readonly string[], opt
   context.exit(ended.exitCode)
 }
 
-/** What the options say, as a job file would; a field that is not given stays absent. */
+/** Converts command-line options into a job description. Options that were not given are omitted. */
 export function descriptionFrom(words: readonly string[], options: RunOptions, inputs: readonly InputSource[]): Plain {
   const { out = [], env = [] } = options
   const limits = {
@@ -85,7 +85,7 @@ export function descriptionFrom(words: readonly string[], options: RunOptions, i
     ...(options.retryCodes !== undefined && { codes: options.retryCodes.split(',').map(Number) }),
     ...given('node-loss', options.retryNodeLoss, '--retry-node-loss'),
   }
-  if (options.network && !options.isolate) throw new RoostError('USAGE', '--network goes with --isolate')
+  if (options.network && !options.isolate) throw new RoostError('USAGE', '--network requires --isolate')
   const remote = (options.in ?? []).flatMap((file) => {
     const { volume, path } = volumePathOf(file) ?? {}
     return volume === undefined ? [] : [[basename(path!) || volume, file] as const]
@@ -93,8 +93,8 @@ export function descriptionFrom(words: readonly string[], options: RunOptions, i
   const names = remote.map(([name]) => name)
   const twice = names.find((name, index) => names.indexOf(name) !== index)
   if (twice !== undefined)
-    throw new RoostError('USAGE', `two files of --in are called ${twice}`, {
-      hint: 'a job file gives them other names',
+    throw new RoostError('USAGE', `two --in files are named ${twice}`, {
+      hint: 'use a job file with `stage: { from: { NAME: SOURCE } }` to rename one',
     })
   const stage = {
     ...(inputs.length > 0 && { in: inputs.map(({ name }) => name) }),
@@ -135,17 +135,20 @@ function given(
   flag = `--${name}`,
 ): Readonly<Record<string, string | number>> {
   if (value === undefined) return {}
-  if (Number.isNaN(value)) throw new RoostError('USAGE', `${flag} is a whole number`)
+  if (Number.isNaN(value)) throw new RoostError('USAGE', `${flag} must be a whole number`)
   return { [name]: value }
 }
 
 function variable(text: string): [string, string] {
   const equals = text.indexOf('=')
-  if (equals < 1) throw new RoostError('USAGE', `--env ${text}: an environment variable is given as name=value`)
+  if (equals < 1) throw new RoostError('USAGE', `--env ${text}: expected name=value`)
   return [text.slice(0, equals), text.slice(equals + 1)]
 }
 
-/** A file below this directory keeps its path in the sandbox; any other lies there under its own name. */
+/**
+ * Chooses an input's name in the sandbox: its relative path if it is below the working directory, otherwise its base
+ * name.
+ */
 function inputSource(file: string): InputSource {
   const path = normalize(file)
   const isBelow = !isAbsolute(path) && path.split(sep)[0] !== '..'
@@ -153,7 +156,7 @@ function inputSource(file: string): InputSource {
 }
 
 async function cancelAfterInterrupt(context: CommandContext, id: string): Promise<boolean> {
-  context.output.progress(`cancelling job ${id}; once more leaves without waiting for it`)
+  context.output.progress(`cancelling job ${id}; press Ctrl-C again to exit without waiting`)
   try {
     await wish(context, 'cancel', { id, reason: 'interrupted at the terminal' }, { signal: NEVER })
     return true
@@ -164,5 +167,5 @@ async function cancelAfterInterrupt(context: CommandContext, id: string): Promis
   }
 }
 
-/** Requests that go on after ctrl-c. */
+/** A signal that never aborts, for requests that must be sent after Ctrl-C. */
 const NEVER = new AbortController().signal

@@ -1,6 +1,6 @@
 import type { Output } from '../../overlay/contract/index.ts'
 
-/** What is shown again and again: on a terminal in the place of what stood there. */
+/** A display that is refreshed repeatedly. On a terminal, each frame replaces the previous one. */
 export class Screen {
   readonly #output: Output
   readonly isTerminal: boolean
@@ -11,7 +11,7 @@ export class Screen {
     this.isTerminal = isTerminal && !output.json
   }
 
-  /** Before each time: empties the terminal, or leaves a line between. */
+  /** Starts a frame: clears the terminal, or prints a blank line if output is redirected. */
   begin(): void {
     if (this.isTerminal) this.#output.write('stdout', new TextEncoder().encode(CLEAR))
     else if (!this.#isFirst) this.#output.line('')
@@ -19,5 +19,5 @@ export class Screen {
   }
 }
 
-/** To the upper left corner, and everything from there on (ECMA-48: CUP, ED). */
+/** Moves the cursor to the top left and erases the screen (ECMA-48: CUP, ED). */
 const CLEAR = '\u001b[H\u001b[J'

@@ -16,12 +16,12 @@ import { after, commandText, duration, shortId, time, usageText } from './format
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'
 
-/** Between two looks with `--watch` on a terminal. */
+/** The refresh interval of `--watch` on a terminal. */
 const WATCH_MS = 1_000
 
-/** What `--json` prints: the job, its names elsewhere, and how it came to stand so. */
+/** The `--json` output: the job, the names of its state in other systems, and its history. */
 interface Shown extends Job {
-  /** Of a job that has nodes and has not begun: what keeps it. */
+  /** The reason why a job that has been matched to nodes has not started. */
   readonly why?: string
   readonly names: StateNames
   readonly attempts: readonly Attempt[]
@@ -29,7 +29,7 @@ interface Shown extends Job {
 }
 
 /**
- * `roost show JOB`: how it stands, each unit, each attempt to place it, and everything that happened to it; of an array its elements by
+ * `roost show JOB`: prints the job's state, units, attempts and events. For an array, prints its elements grouped by
  * state.
  */
 export async function show(
@@ -45,14 +45,17 @@ export async function show(
 
 async function look(context: CommandContext, name: string): Promise<Shown> {
   const job = await showJob(context, name)
-  // Those of an array are as many as its elements make: `roost events` has them.
+  // An array has too many events to show here; `roost events` prints them.
   const events = job.array ? [] : await allEvents(context, job.id)
-  // It has its nodes, and one of them may wait itself.
+  // A matched job may still be waiting on one of its nodes.
   const why = job.state === 'matched' && job.description ? (await whyJob(context, job.id)).headline : undefined
   return { ...job, ...(why && { why }), names: STATE_NAMES[job.state], attempts: attemptsOf(events), events }
 }
 
-/** To the job's end: on a terminal all of it again and again, in a file what happens as it happens, as JSON whenever it has changed. */
+/**
+ * Shows a job until it ends. Redraws a terminal, appends events to redirected output, or prints a JSON record on each
+ * change.
+ */
 async function watch(context: CommandContext, name: string): Promise<void> {
   const screen = new Screen(context.output)
   if (!screen.isTerminal && !context.output.json) return append(context, name)
@@ -74,8 +77,8 @@ async function append(context: CommandContext, name: string): Promise<void> {
   for (const line of facts(job)) output.line(line)
   output.line('')
   for await (const event of jobEvents(context, job.id, { from: 1, follow: true })) {
-    const { time: at, event: type, what } = eventRow(event, job.submittedAtMs)
-    output.line(`${at.padStart(10)}  ${type.padEnd(12)}  ${what}`)
+    const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs)
+    output.line(`${at.padStart(10)}  ${type.padEnd(12)}  ${detail}`)
   }
 }
 
@@ -101,14 +104,14 @@ function print({ output }: CommandContext, shown: Shown): void {
     output.line('')
     output.table(
       shown.attempts.map((attempt) => attemptRow(attempt, shown.submittedAtMs)),
-      ['attempt', 'time', 'nodes', 'what'],
+      ['attempt', 'time', 'nodes', 'detail'],
     )
   }
   if (shown.events.length === 0) return
   output.line('')
   output.table(
     shown.events.map((event) => eventRow(event, shown.submittedAtMs)),
-    ['time', 'event', 'what'],
+    ['time', 'event', 'detail'],
   )
 }
 
@@ -119,18 +122,18 @@ function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submitte
     ends.set(words, (ends.get(words) ?? 0) + 1)
   }
   const told = [...ends].map(([words, count]) => (units.length === 1 ? words : `${count} ${words}`)).join(', ')
-  const what = {
-    asking: 'its nodes are asked',
+  const detail = {
+    asking: 'waiting for nodes to confirm',
     placed: told,
-    'given-up': `given up: ${reason}`,
-    retried: `failed, another follows: ${told}`,
-    continued: `another goes on with what was saved: ${reason}`,
+    'given-up': `aborted: ${reason}`,
+    retried: `failed and retried: ${told}`,
+    continued: `resumed from a checkpoint in the next attempt: ${reason}`,
   }[outcome]
-  return { attempt, time: after(atMs - submittedAtMs), nodes: units.map(({ node }) => shortId(node)).join(' '), what }
+  return { attempt, time: after(atMs - submittedAtMs), nodes: units.map(({ node }) => shortId(node)).join(' '), detail }
 }
 
-function eventRow(event: JobEvent, submittedAtMs: number): { time: string; event: string; what: string } {
-  return { time: after(event.atMs - submittedAtMs), event: event.type, what: about(event) }
+function eventRow(event: JobEvent, submittedAtMs: number): { time: string; event: string; detail: string } {
+  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: about(event) }
 }
 
 function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description']>['array']>): string {
@@ -139,7 +142,7 @@ function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description
 
 function checkpointsText({ kept, making }: NonNullable<Job['checkpoints']>): string {
   const told = kept.map(({ number, atMs, bytes }) => `${number} (${time(atMs)}, ${bytesText(bytes)})`)
-  return [...told, ...(making ? [`one is being made: ${making.reason}`] : [])].join(', ') || 'none yet'
+  return [...told, ...(making ? [`in progress: ${making.reason}`] : [])].join(', ') || 'none yet'
 }
 
 function facts(job: Job & Pick<Shown, 'why'>): string[] {
@@ -152,7 +155,7 @@ function facts(job: Job & Pick<Shown, 'why'>): string[] {
     ['state', job.state],
     ['reason', job.reason],
     ['why', job.why],
-    ['growth', job.growth && `${job.growth.count} more wanted: ${job.growth.reason}`],
+    ['growth', job.growth && `${job.growth.count} more requested: ${job.growth.reason}`],
     ['exit', job.exitCode === undefined ? undefined : String(job.exitCode)],
     ['array', description?.array && arrayText(description.array)],
     ['checkpoints', job.checkpoints && checkpointsText(job.checkpoints)],
@@ -167,6 +170,6 @@ function facts(job: Job & Pick<Shown, 'why'>): string[] {
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
     ['inputs', inputs.map((input) => `${input.name} (${input.bytes} bytes)`).join(', ') || undefined],
   ]
-  if (description === undefined) told.push(['details', 'what it runs and writes is for its owner alone'])
+  if (description === undefined) told.push(['details', "only the job's owner can see its command and output"])
   return told.filter(([, value]) => value !== undefined).map(([label, value]) => `${label.padEnd(12)}${value}`)
 }

@@ -4,26 +4,26 @@ import { SIGNAL_NUMBERS } from '../protocol/index.ts'
 import { shortId } from './format.ts'
 import { wishAll } from './wish.ts'
 
-/** `roost signal JOB NAME`: to all units that run, or to some. */
+/** `roost signal JOB NAME`: signals all running units, or those selected with `--unit`. */
 export async function signal(
   context: CommandContext,
   name: string,
   signalName: string,
   { unit: units }: { readonly unit?: readonly number[] },
 ): Promise<void> {
-  if (units?.some(Number.isNaN)) throw new RoostError('USAGE', '--unit is the index of a unit, from 0')
+  if (units?.some(Number.isNaN)) throw new RoostError('USAGE', '--unit must be a unit index, counted from 0')
   const known = signalNamed(signalName)
-  const tell = ({ id }: { id: string }): string => `${known} is sent to ${shortId(id)}`
+  const tell = ({ id }: { id: string }): string => `sent ${known} to ${shortId(id)}`
   await wishAll(context, 'signal', { names: [name], signal: known, units, tell })
 }
 
-/** `USR1`, `SIGUSR1`, `usr1` and `10` are the same. */
+/** Normalises a signal argument: `USR1`, `SIGUSR1`, `usr1` and `10` all give `USR1`. */
 function signalNamed(text: string): string {
   const name = text.toUpperCase().replace(/^SIG/, '')
   const found = Object.entries(SIGNAL_NUMBERS).find(([known, number]) => known === name || String(number) === name)
   if (found) return found[0]
   const guess = nearest(name, Object.keys(SIGNAL_NUMBERS))
-  throw new RoostError('USAGE', `there is no signal ${JSON.stringify(text)}`, {
-    hint: guess === undefined ? 'HUP, INT, USR1, USR2 and TERM are the usual ones' : `did you mean ${guess}?`,
+  throw new RoostError('USAGE', `unknown signal ${JSON.stringify(text)}`, {
+    hint: guess === undefined ? 'common signals are HUP, INT, USR1, USR2 and TERM' : `did you mean ${guess}?`,
   })
 }

@@ -14,28 +14,28 @@ import type { Submitted } from '../service/index.ts'
 import { ask } from './daemon.ts'
 import { encodeStatement } from './statement.ts'
 
-/** All input files of one job: what fits one request. Larger data belongs into files of the grid. */
+/** The limit on a job's input files in total, which must fit in one request. Larger data belongs on a volume. */
 export const INPUT_BYTES_MAX = 7 * 1024 * 1024
 
 export interface InputSource {
-  /** Its name in the sandbox. */
+  /** The file's name in the sandbox. */
   readonly name: string
-  /** Where it lies here. */
+  /** The local path. */
   readonly file: string
 }
 
 interface Submittable {
   readonly raw: Plain
   readonly inputs: readonly InputSource[]
-  /** The same job under the same key is submitted once. */
+  /** An idempotency key: the same job with the same key is only created once. */
   readonly key?: string
   /** Volumes that the job may use. Default: those that its description names. */
   readonly volumes?: readonly string[] | undefined
-  /** As what `@last` stands for it; a job where it is not given. */
+  /** Which `@last` to update. Default: `job`. */
   readonly kind?: 'job' | 'reservation'
 }
 
-/** Reads the input files, signs and submits. Resolves when the job is kept. */
+/** Submits a job from the CLI, updates `@last` and prints any warning. Resolves once the job is stored. */
 export async function submitDescription(
   context: CommandContext,
   { kind = 'job', ...job }: Submittable,
@@ -54,7 +54,7 @@ export async function submitJob(
   const files = await readInputs(inputs)
   const loans = await lend(context, volumes ?? volumesOf(readDescription(raw)))
   const body = {
-    // It will control the job, and the signature says so.
+    // The signature binds the job to the node that will control it.
     controller: await context.node(),
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
@@ -65,7 +65,10 @@ export async function submitJob(
   return ask<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(statement, files) })
 }
 
-/** A form only where there are files: it takes longer to write and to read than all else of a submission. */
+/**
+ * Builds the request body. Uses a multipart form only if there are files, because a form is the slowest part of a
+ * submission.
+ */
 function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput[]): RequestInit {
   if (files.length === 0) return { headers: { 'content-type': 'application/cbor' }, body: statement }
   const form = new FormData()
@@ -74,7 +77,9 @@ function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput
   return { body: form }
 }
 
-/** What lets the nodes that run a job use volumes as its owner does. */
+/**
+ * Signs the grants that let a job's nodes use volumes on its owner's behalf, and adds the keys of encrypted volumes.
+ */
 function lend(
   { sign, keys }: Pick<CommandContext, 'sign' | 'keys'>,
   volumes: readonly string[],
@@ -87,17 +92,17 @@ function lend(
   )
 }
 
-/** Says what a grid that is small cannot survive. */
+/** Warns if the grid is too small to replicate the job log fully. */
 export function tellOfFewCopies({ output }: CommandContext, { copies, copiesWanted }: Submitted): void {
   if (copies >= copiesWanted) return
   const now =
     copies === 1
-      ? 'only this machine keeps the job: while it is away the job waits, and what runs elsewhere is stopped'
-      : `${copies} machines keep the job`
-  output.progress(`${now}; ${copiesWanted} keep it as soon as the grid has so many`)
+      ? 'the job log is stored only on this machine; if it goes down, the job waits and units on other machines are stopped'
+      : `the job log is stored on ${copies} machines`
+  output.progress(`${now} (${copiesWanted} replicas once the grid has enough machines)`)
 }
 
-/** The files that a description names, below this directory. */
+/** Resolves a description's input files against `directory`. */
 export function inputsOf(description: JobDescription, directory: string): InputSource[] {
   return description.stage.in.map((name) => ({ name, file: resolve(directory, name) }))
 }
@@ -108,14 +113,14 @@ interface ReadInput {
   readonly sha256: string
 }
 
-/** Whether they are there, and not too large together. */
+/** Throws unless all input files exist and together fit within `INPUT_BYTES_MAX`. */
 export async function checkInputs(inputs: readonly InputSource[]): Promise<void> {
   let bytesLeft = INPUT_BYTES_MAX
   for (const { file } of inputs) {
     bytesLeft -= await sizeOf(file)
     if (bytesLeft < 0)
-      throw new RoostError('MESSAGE_TOO_LARGE', `the input files have more than ${INPUT_BYTES_MAX} bytes together`, {
-        hint: 'put large files on a web server, and name them under `stage: { from: { NAME: URL } }`',
+      throw new RoostError('MESSAGE_TOO_LARGE', `the input files exceed ${INPUT_BYTES_MAX} bytes in total`, {
+        hint: 'put large files on a volume or a web server, and list them under `stage: { from: { NAME: URL } }`',
       })
   }
 }
@@ -130,7 +135,7 @@ async function readInputs(inputs: readonly InputSource[]): Promise<ReadInput[]> 
   return files
 }
 
-/** Asked before it is read: a file may be larger than memory. */
+/** Returns a file's size without reading it, since it may not fit in memory. */
 async function sizeOf(file: string): Promise<number> {
   const found = await stat(file).catch(unreadable(file))
   if (!found.isFile()) throw new RoostError('FILE_UNREADABLE', `the input ${file} is not a file`)
@@ -140,7 +145,7 @@ async function sizeOf(file: string): Promise<number> {
 const UNREADABLE: Readonly<Record<string, string>> = {
   ENOENT: 'does not exist',
   EISDIR: 'is a directory',
-  EACCES: 'may not be read by you',
+  EACCES: 'cannot be read: permission denied',
 }
 
 export function unreadable(file: string): (cause: NodeJS.ErrnoException) => never {

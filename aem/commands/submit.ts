@@ -17,9 +17,9 @@ export interface SubmitOptions {
 }
 
 /**
- * `roost submit FILE|-`: prints the id of each job, in the order of the file. Input files are looked for beside it. Everything that can be
- * wrong with a file is found before the first job is submitted; where a later one is not taken, those before it are cancelled, unless they have a key. With `--dry-run`
- * nothing is submitted, and the jobs are shown.
+ * `roost submit FILE|-`: prints each job's id in file order. Input paths are relative to the job file. The whole file
+ * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
+ * only shows the jobs.
  */
 export async function submit(
   context: CommandContext,
@@ -51,9 +51,12 @@ export async function submit(
       taken.set(job.text, submitted)
     } catch (thrown) {
       const ids = [...taken.values()].map(({ id }) => id)
-      // A key may have found jobs that have long been running; and it would find what is cancelled here again, for good.
+      // With a key, these may be existing jobs that have run for a long time. A retry with that key would also return
+      // the cancelled jobs instead of creating new ones.
       if (key === undefined) await takeBack(context, ids)
-      else for (const id of ids) context.output.progress(`job ${id} stays: the same key finds it again`)
+      else
+        for (const id of ids)
+          context.output.progress(`job ${id} was not cancelled; submitting again with the same key reuses it`)
       throw thrown
     }
   const submitted = jobs.map((job) => ({ ...taken.get(job)!, name: job.description.name }))
@@ -62,7 +65,7 @@ export async function submit(
   for (const { id } of submitted) context.output.line(id)
 }
 
-/** The whole ids of jobs that were submitted before, by what the file calls them. */
+/** Maps the file's references to previously submitted jobs to their full ids. */
 async function findOthers(context: CommandContext, jobs: readonly OrderedJob[]): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>()
   for (const { after, files, text } of jobs)
@@ -73,13 +76,13 @@ async function findOthers(context: CommandContext, jobs: readonly OrderedJob[]):
       } catch (thrown) {
         const { code, message } = asRoostError(thrown)
         if (code !== 'JOB_NOT_FOUND' && code !== 'ID_AMBIGUOUS') throw thrown
-        throw text.placed(malformedJob(path, `no job of this file is called \`${name}\`; ${message}`))
+        throw text.placed(malformedJob(path, `this file has no job named \`${name}\`; ${message}`))
       }
     }
   return ids
 }
 
-/** A description that speaks of other jobs by their whole ids. */
+/** Replaces a description's references to other jobs with their full ids. */
 function withLinks(raw: Plain, { after, files }: OrderedJob, idOf: (link: Link) => string): Plain {
   const fields = raw as Fields
   const stage = fields['stage'] as Fields
@@ -97,12 +100,12 @@ function withLinks(raw: Plain, { after, files }: OrderedJob, idOf: (link: Link) 
 
 type Fields = Readonly<Record<string, Plain>>
 
-/** Half of what belongs together is worse than nothing. */
+/** Cancels the jobs submitted so far, so that a file is not left partly submitted. */
 async function takeBack(context: CommandContext, ids: readonly string[]): Promise<void> {
   for (const id of ids.toReversed())
     try {
-      await wish(context, 'cancel', { id, reason: 'a job after it could not be submitted' })
-      context.output.progress(`job ${id} is cancelled again`)
+      await wish(context, 'cancel', { id, reason: 'a later job in the same file could not be submitted' })
+      context.output.progress(`cancelled job ${id}`)
     } catch (thrown) {
       context.output.progress(
         `job ${id} was not cancelled: ${asRoostError(thrown).message}; try \`roost cancel ${id}\``,

@@ -2,7 +2,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { shortId } from './format.ts'
 import { wishAll } from './wish.ts'
 
-/** `roost suspend JOB...`: what runs stands still, and keeps its memory. */
+/** `roost suspend JOB...`: pauses running jobs. They keep their memory. */
 export async function suspend(
   context: CommandContext,
   names: readonly string[],
@@ -13,5 +13,5 @@ export async function suspend(
 
 /** `roost resume JOB...` */
 export async function resume(context: CommandContext, names: readonly string[]): Promise<void> {
-  await wishAll(context, 'resume', { names, tell: ({ id, state }) => `${shortId(id)} goes on: ${state}` })
+  await wishAll(context, 'resume', { names, tell: ({ id, state }) => `${shortId(id)} is resumed: ${state}` })
 }

@@ -12,12 +12,12 @@ export interface TopOptions {
   readonly once?: true
 }
 
-/** `roost top`: how machines and units do at this moment; on a terminal, and where it is asked for, again and again. */
+/** `roost top`: shows the current resource usage of machines and units. Refreshes on a terminal or with `--every`. */
 export async function top(context: CommandContext, { every, once }: TopOptions): Promise<void> {
   const { output } = context
   const everyMs = every === undefined ? EVERY_MS : parseDurationMs(every)
   if (everyMs === undefined || everyMs < 1_000)
-    throw new RoostError('USAGE', `--every ${every}: a duration of at least 1s is expected`)
+    throw new RoostError('USAGE', `--every ${every}: expected a duration of at least 1s`)
   const screen = new Screen(output)
   if (once || (!screen.isTerminal && every === undefined)) {
     const seen = await ask<Top>(context, '/top')
@@ -37,7 +37,7 @@ export async function top(context: CommandContext, { every, once }: TopOptions):
 
 const EVERY_MS = 2_000
 
-/** Units that take most of the processors come first. */
+/** Prints the machines, then their units in order of CPU usage. */
 function show({ output }: CommandContext, { nodes }: Top): void {
   const machines = nodes.map(({ id, name, cores, busyCores, load, memoryBytes, freeMemoryBytes, units }) => ({
     node: name || shortId(id),

@@ -17,7 +17,7 @@ export interface UsageOptions {
   readonly records?: string
 }
 
-/** `roost usage`: what units have used that have ended, in sums, or record by record. */
+/** `roost usage`: reports the resources used by finished units, as totals or as individual records. */
 export async function usage(context: CommandContext, options: UsageOptions): Promise<void> {
   const { output } = context
   const query = await queryOf(context, options)
@@ -26,7 +26,7 @@ export async function usage(context: CommandContext, options: UsageOptions): Pro
   const by = oneOf('--by', options.by ?? 'user', GROUPINGS)
   const sums = await ask<UsageSums>(context, `/usage?by=${by}&${query}`)
   output.document(sums)
-  if (sums.totals.length === 0) reportEmpty(context, sums, 'nothing that ran there has ended')
+  if (sums.totals.length === 0) reportEmpty(context, sums, 'no matching units have finished')
   else show(context, by, sums.totals)
   requireCoverage(context, sums, 'the usage report')
 }
@@ -51,13 +51,15 @@ async function fetchNode(context: CommandContext, name: string): Promise<{ id: s
 
 function oneOf(option: string, value: string, known: readonly string[]): string {
   if (known.includes(value)) return value
-  throw new RoostError('USAGE', `${option} ${value}: there is no such thing`, { hint: `one of ${known.join(', ')}` })
+  throw new RoostError('USAGE', `${option} ${value}: unknown value`, { hint: `use one of ${known.join(', ')}` })
 }
 
 async function writeRecords(context: CommandContext, format: string, query: URLSearchParams): Promise<void> {
   const { output } = context
   if (output.json && format !== 'json')
-    throw new RoostError('USAGE', `--records ${format} is no JSON`, { hint: 'leave out --json' })
+    throw new RoostError('USAGE', `--records ${format} cannot be combined with --json`, {
+      hint: 'remove --json, or use --records json',
+    })
   const response = await context.fetch(`http://roost/aem/usage/records?format=${format}&${query}`)
   if (output.json) for await (const line of linesOf(response.body)) output.record(JSON.parse(line))
   else for await (const bytes of response.body ?? []) output.write('stdout', bytes)
@@ -87,7 +89,9 @@ function show({ output }: CommandContext, by: string, totals: UsageSums['totals'
   output.table(rows, [by, ...names, ...sums])
 }
 
-/** `12.34s`, `5m08s`, `117h03m`: a bill is in hours, a trial in seconds. */
+/**
+ * Formats a duration as `12.34s`, `5m08s` or `117h03m`. Hours are the largest unit, because usage is billed in hours.
+ */
 function timeText(ms: number): string {
   const seconds = ms / 1_000
   if (seconds < 60) return `${seconds.toFixed(2)}s`

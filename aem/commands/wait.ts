@@ -2,9 +2,9 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { jobEnd, findJob } from './daemon.ts'
 import { shortId } from './format.ts'
 
-/** `roost wait JOB...`: exits as the first of them, in the order given, that did not succeed. */
+/** `roost wait JOB...`: exits with the status of the first unsuccessful job, in argument order. */
 export async function wait(context: CommandContext, names: readonly string[]): Promise<void> {
-  // Every name is looked up before any is waited for: a typing error in the last one shows at once.
+  // Look up all jobs before waiting, so that a mistyped id is reported at once.
   const found = await Promise.all(names.map((name) => findJob(context, name)))
   const jobs = await Promise.all(
     found.map(async (job) => {

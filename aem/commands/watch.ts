@@ -9,19 +9,20 @@ import { OutputWriter } from './output-writer.ts'
 
 export interface WatchOptions {
   readonly label: boolean
-  /** Whether output is the result, and so printed with `--json` too. */
+  /** Whether unit output is the command's result, and so is also printed with `--json`. */
   readonly record?: boolean
-  /** Of this unit alone. */
+  /** Follows only the unit with this index. */
   readonly unit?: number
   readonly signal: AbortSignal
 }
 
 type Ended = Extract<JobEvent, { type: 'ended' }>
 
-/** Follows a job to its end: what happens on stderr, what its units write as they write it. Gives the last event. */
+/** Follows a job until it ends, printing progress on stderr and streaming unit output. Returns the final event. */
 export async function watchJob(context: CommandContext, id: string, options: WatchOptions): Promise<Ended> {
   const followers = new UnitFollowers(context, options)
-  // Signed while the job is on its way, once its events are asked for; who cannot sign is told so where output is asked for.
+  // Sign the read request while the job is starting, after the event request has gone out. A signing error is reported
+  // later, when output is requested.
   setImmediate(() => readingHeaders(context, id).catch(() => {}))
   let lastReason = ''
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
@@ -33,13 +34,13 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
     await followers.done()
     return event
   }
-  throw new RoostError('CANCELLED', `given up before job ${id} ended`)
+  throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
 }
 
-/** Units of an array whose output is followed at one time. The others wait, and nothing of theirs is lost: it is on their nodes. */
+/** The most units whose output is streamed at once. The others wait, and their output stays on their nodes. */
 const FOLLOWED_COUNT_MAX = 64
 
-/** All units of a job or an array. */
+/** Streams the output of all units of a job or array. */
 class UnitFollowers {
   readonly #context: CommandContext
   readonly #options: WatchOptions
@@ -51,12 +52,12 @@ class UnitFollowers {
     this.#options = options
   }
 
-  /** Something happened to the job, or to this element of it. */
+  /** Handles an event of the job or of one array element. */
   take(id: string, event: JobEvent, element?: number): void {
     const { output } = this.#context
     if (event.type === 'retrying') {
       const whose = element === undefined ? '' : ` of element ${element}`
-      output.progress(`attempt ${event.attempt}${whose} is given up, another follows: ${event.reason}`)
+      output.progress(`retrying after attempt ${event.attempt}${whose}: ${event.reason}`)
     }
     if (!('unit' in event)) return
     const unit = this.#unitOf({ id, index: event.unit, attempt: event.attempt, element })
@@ -64,7 +65,7 @@ class UnitFollowers {
       case 'unit-started':
         return unit?.follow()
       case 'unit-exited':
-        // One that was quick, or whose start was never reported, has its output all the same.
+        // A unit has output even if it exited before its start was reported.
         return event.exit.kind === 'unstartable' ? undefined : unit?.follow(event.empty)
       case 'unit-lost':
         output.progress(`unit ${unitName(event.unit, element)} lost: ${event.reason}`)
@@ -79,7 +80,7 @@ class UnitFollowers {
     await Promise.all([...this.#units.values()].map((unit) => unit.done))
   }
 
-  /** Of this attempt: what it wrote is not mixed up with what the next one writes. */
+  /** Returns a unit's follower. Each attempt has its own, so that their output is not mixed up. */
   #unitOf({ id, ...unitOfJob }: FollowedUnit): UnitFollower | undefined {
     const { index, attempt, element } = unitOfJob
     if (this.#options.unit !== undefined && this.#options.unit !== index) return undefined
@@ -96,9 +97,9 @@ interface FollowedUnit extends UnitName {
   readonly element: number | undefined
 }
 
-/** Both streams of a unit. That they cannot be read ends neither the job nor this command. */
+/** Streams a unit's stdout and stderr. A read error is reported, but ends neither the job nor the command. */
 class UnitFollower {
-  /** Resolves when nothing more will be printed, unless it is told to follow again. */
+  /** Resolves once all output is printed. `follow` replaces it. */
   done: Promise<unknown> = Promise.resolve()
   readonly #context: CommandContext
   readonly #unit: FollowedUnit
@@ -115,14 +116,14 @@ class UnitFollower {
     this.#options = options
   }
 
-  /** Prints from where it stopped, to the unit's end; but for streams that are known to be empty. */
+  /** Prints from the last position until the unit ends. Skips the streams in `empty`. */
   follow(empty?: readonly OutputStream[]): void {
     this.#empty = empty ?? this.#empty
     if (this.#following) return
     this.#following = new AbortController()
     const signal = AbortSignal.any([this.#options.signal, this.#following.signal])
     const printing = this.#semaphore.run(async () => {
-      // The end of a quick unit comes with its beginning.
+      // A short unit's exit arrives together with its start. Wait for it, because it says which streams are empty.
       await turn()
       const streams = OUTPUT_STREAMS.filter((stream) => !this.#empty.includes(stream))
       await Promise.all(streams.map((stream) => this.#print(stream, signal)))
@@ -130,7 +131,7 @@ class UnitFollower {
     this.done = Promise.all([this.done, printing])
   }
 
-  /** The node is gone; it may come back. */
+  /** Stops streaming because the node is lost. `follow` resumes if the node returns. */
   giveUp(): void {
     this.#following?.abort()
     this.#following = undefined
@@ -151,7 +152,7 @@ class UnitFollower {
       for await (const chunk of chunks) writer.write(chunk)
     } catch (thrown) {
       if (!signal.aborted)
-        output.progress(`unit ${unitName(index, element)}: ${stream} broke off: ${asRoostError(thrown).message}`)
+        output.progress(`unit ${unitName(index, element)}: cannot read ${stream}: ${asRoostError(thrown).message}`)
     } finally {
       writer.end()
     }

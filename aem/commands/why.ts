@@ -6,12 +6,12 @@ import { shortId } from './format.ts'
 import { readJob } from './job-file.ts'
 import { readingHeaders } from './reading.ts'
 
-/** Nodes of one reason that are named; the others are counted. */
+/** The most nodes named for each reason. The rest are only counted. */
 const NAMED_COUNT_MAX = 3
 
 /**
- * `roost why JOB|FILE`: one sentence that says why the job does not run and what would change it, then the nodes by reason. With `--all`
- * every node with its own.
+ * `roost why JOB|FILE`: summarises why a job is not running and what would help, then groups the nodes by reason.
+ * `--all` lists every node.
  */
 export async function why(context: CommandContext, subject: string, options: { readonly all?: true }): Promise<void> {
   const answer = isFile(subject) ? await whyNot(context, (await readJob(subject)).raw) : await whyJob(context, subject)
@@ -24,21 +24,21 @@ export async function why(context: CommandContext, subject: string, options: { r
     if (options.all) showNodes(context, answer)
     else showGroups(context, answer)
   }
-  if (!answer.isWhole) output.progress(`${answer.nodes.length} nodes were asked, and there are more: a sample`)
+  if (!answer.isWhole) output.progress(`based on a sample of ${answer.nodes.length} nodes`)
 }
 
-/** No job's id has one of these. */
+/** Returns whether the argument is a path. A job id never contains a dot or a slash. */
 function isFile(subject: string): boolean {
   return subject === '-' || /[./]/.test(subject)
 }
 
-/** Of a description that is not submitted. */
+/** Asks the daemon which nodes could run a description that has not been submitted. */
 export function whyNot(context: CommandContext, description: Plain): Promise<Why> {
   const body = JSON.stringify({ description })
   return ask<Why>(context, '/why', { method: 'POST', headers: { 'content-type': 'application/json' }, body })
 }
 
-/** Of a job that was submitted. */
+/** Asks the daemon why a submitted job is not running. */
 export async function whyJob(context: CommandContext, name: string): Promise<Why> {
   try {
     const { id } = await findJob(context, name)
@@ -47,7 +47,7 @@ export async function whyJob(context: CommandContext, name: string): Promise<Why
     if (!(thrown instanceof RoostError) || thrown.code !== 'JOB_NOT_FOUND') throw thrown
     throw new RoostError('JOB_NOT_FOUND', thrown.message, {
       cause: thrown,
-      hint: `a file is named by a path: ./${name}`,
+      hint: `if you meant a file, use ./${name}`,
     })
   }
 }
@@ -57,16 +57,16 @@ function showGroups({ output }: CommandContext, { groups, nodes }: Why): void {
   const rows = groups.map((group) => {
     const named = group.nodes.slice(0, NAMED_COUNT_MAX).map((id) => names.get(id) ?? shortId(id))
     const rest = group.count - named.length
-    return { nodes: group.count, reason: group.text, which: rest > 0 ? `${named.join(' ')} +${rest}` : named.join(' ') }
+    return { nodes: group.count, reason: group.text, names: rest > 0 ? `${named.join(' ')} +${rest}` : named.join(' ') }
   })
-  output.table(rows, ['nodes', 'reason', 'which'])
+  output.table(rows, ['nodes', 'reason', 'names'])
 }
 
 function showNodes({ output }: CommandContext, { nodes }: Why): void {
   const rows = nodes.map(({ id, name, reason, failed }) => ({
     node: shortId(id),
     name,
-    reason: failed.length < 2 ? reason : `${reason}; nor ${failed.slice(1).join(', ')}`,
+    reason: failed.length < 2 ? reason : `${reason}; also fails ${failed.slice(1).join(', ')}`,
   }))
   output.table(rows, ['node', 'name', 'reason'])
 }

@@ -4,7 +4,8 @@ import type { Job } from '../service/index.ts'
 import { ask, findJob } from './daemon.ts'
 import { encodeStatement } from './statement.ts'
 
-/** What is signed beside the job's id. */
+
+/** The parameters of a job action, which are signed together with the job id. */
 export interface Wished {
   readonly reason?: string | undefined
   readonly signal?: string
@@ -18,7 +19,7 @@ export interface Wished {
   readonly checkpoint?: number | undefined
 }
 
-/** What an owner wants of a job that is there: on its controller's disk when this resolves. Gives the job as it then stands. */
+/** Signs and sends a job action. Resolves with the updated job once its controller has stored the action. */
 export async function wish(
   context: CommandContext,
   what: JobAction,
@@ -30,7 +31,7 @@ export async function wish(
   return ask<Job>(context, `/jobs/${id}/${what}`, { ...init, method: 'POST', body: encodeStatement(statement) })
 }
 
-/** The same of several jobs, each of which is found before the first is touched; `tell` says what has become of one. */
+/** Applies an action to several jobs, all of which are looked up first. `describe` formats the result for each. */
 export async function wishAll(
   context: CommandContext,
   what: JobAction,

@@ -1,8 +1,8 @@
 import type { JobView, Notice } from '../protocol/index.ts'
 
-/** What is told of a job, wherever it goes. */
+/** A notification about a job, as sent by mail or webhook. */
 export interface Letter extends Notice {
-  /** The same where it is told again: `JOB/NUMBER`, with `/EVENT` behind. */
+  /** `JOB/NUMBER/EVENT`, followed by the element and unit if any. It stays the same on redelivery. */
   readonly id: string
   readonly job: string
   readonly name: string
@@ -14,5 +14,5 @@ export function letterOf({ id: job, description }: Pick<JobView, 'id' | 'descrip
   return { id: [job, number, event, ...(by === '' ? [] : [by])].join('/'), job, name: description.name, ...notice }
 }
 
-/** Whoever was to be told it will not take it, however often. */
+/** A delivery failure that retrying cannot fix. */
 export class Unwanted extends Error {}

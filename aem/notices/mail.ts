@@ -5,8 +5,8 @@ import type { Letter } from './letter.ts'
 const SEND_MS = 60_000
 
 /**
- * Gives a letter to the operator's command as a message with its headers (RFC 5322), which is what `sendmail -t` reads. Rejects where that does not end
- * with 0.
+ * Pipes a notification to the configured mail command as an RFC 5322 message, which is what `sendmail -t` reads.
+ * Rejects unless the command exits with 0.
  */
 export async function mail(command: string, to: string, letter: Letter, signal: AbortSignal): Promise<void> {
   const child = spawn('/bin/sh', ['-c', command], {
@@ -14,11 +14,11 @@ export async function mail(command: string, to: string, letter: Letter, signal: 
     signal: AbortSignal.any([signal, AbortSignal.timeout(SEND_MS)]),
     killSignal: 'SIGKILL',
   })
-  // Who does not read it to its end says with its status whether that matters.
+  // The command may exit without reading all input. Its exit status decides whether delivery failed.
   child.stdin.on('error', () => {})
   child.stdin.end(messageFor(to, letter))
   const [status] = (await once(child, 'close')) as [number | null]
-  if (status !== 0) throw new Error(`the command for mail ended with ${status ?? 'a signal'}`)
+  if (status !== 0) throw new Error(`the mail command exited with ${status ?? 'a signal'}`)
 }
 
 export function messageFor(to: string, letter: Letter): string {
@@ -36,7 +36,7 @@ export function messageFor(to: string, letter: Letter): string {
   const text = Object.entries(lines).flatMap(([what, value]) => (value === undefined ? [] : [`${what}: ${value}`]))
   return [
     `To: ${to}`,
-    `Subject: ${header(`${name}: ${state ?? (event === 'begin' ? 'begins' : event)}`)}`,
+    `Subject: ${header(`${name}: ${state ?? (event === 'begin' ? 'started' : event)}`)}`,
     `Message-ID: <${id.replaceAll('/', '.')}@roost.invalid>`,
     'Auto-Submitted: auto-generated',
     'MIME-Version: 1.0',
@@ -48,7 +48,7 @@ export function messageFor(to: string, letter: Letter): string {
   ].join('\n')
 }
 
-/** Other letters than those of ASCII are encoded words of at most 75 characters (RFC 2047). */
+/** Encodes a non-ASCII header value as RFC 2047 encoded words of at most 75 characters. */
 function header(text: string): string {
   if (/^[ -~]*$/.test(text)) return text
   const words = text.match(/[^]{1,10}/gu) ?? []

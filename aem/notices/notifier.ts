@@ -22,28 +22,29 @@ export interface NotifierDependencies {
   readonly host: Pick<Host, 'log' | 'runtime' | 'trust'>
   readonly service: Pick<JobAgent, 'views' | 'view' | 'events'>
   readonly store: NoticeCursorStore
-  /** What sends mail: a text for the shell that reads a message. Without it none is sent. */
+  /** The shell command that reads a message and mails it. If undefined, no mail is sent. */
   readonly mailCommand: string | undefined
 }
 
-/** How long somebody may be away who is to be told: what is older is given up. */
+/** How long after an event its delivery is retried. */
 const TELL_FOR_MS = 3_600_000
-/** Of a job that another node has controlled until now, what is older than this is taken for told. */
+/** After a failover, events older than this are assumed to have been delivered by the previous controller. */
 const TAKEN_OVER_MS = 600_000
-/** How often it is looked for jobs that have something to tell and have not said so: after a restart, or since another node controlled them. */
+/** The interval between scans for undelivered notifications, which a restart or a failover can leave behind. */
 const LOOK_MS = 30_000
 const AT_ONCE_COUNT = 16
 const AGAIN = { firstMs: 2_000, lastMs: 300_000 }
 
 /**
- * Tells of jobs that this node controls whom they name, at least once. The log of the job says what there is to tell, and a number on the disk how far that was done: so a restart goes on where it
- * was, and who takes over tells the last minutes again.
+ * Delivers notifications for the jobs that this node controls, at least once. Notifications are derived from the job
+ * log, and a cursor on disk records progress. A restart resumes from the cursor; after a failover, the new controller
+ * resends the last 10 minutes.
  */
 export class Notifier {
   readonly #dependencies: NotifierDependencies
   readonly #semaphore = new Semaphore(AT_ONCE_COUNT)
   readonly #telling = new Map<JobId, { isLate: boolean }>()
-  /** Up to which event nothing is left to tell. */
+  /** The number of the last fully processed event of each job. */
   readonly #done = new Map<JobId, number>()
   readonly #stopping = new AbortController()
   readonly #timer: NodeJS.Timeout
@@ -58,7 +59,7 @@ export class Notifier {
     this.#stopping.abort()
   }
 
-  /** All jobs that may have something to tell. */
+  /** Checks all jobs that may have undelivered notifications. */
   look(): void {
     const { service, host } = this.#dependencies
     const { wallMs } = host.runtime
@@ -69,7 +70,7 @@ export class Notifier {
       if (!isFinal(view.state) || wallMs - (view.endedAtMs ?? wallMs) < TELL_FOR_MS) this.happened(view)
   }
 
-  /** Something has happened to a job of this node. */
+  /** Starts delivery for a job that has new events. */
   happened({ id, description, lastNumber }: JobView): void {
     const { notify } = description
     if (!notify || this.#stopping.signal.aborted || (this.#done.get(id) ?? 0) >= lastNumber) return
@@ -96,7 +97,7 @@ export class Notifier {
         if (events.length === 0) return
         for (const event of events) {
           const isOld = event.atMs < sinceMs
-          // Written down before anything is told: from here on it is this node's to tell, however long that takes.
+          // Store the cursor before the first delivery, so that a restart does not skip these events as too old.
           if (!isOld && !isKept) await store.put(id, cursor, host.runtime)
           isKept ||= !isOld
           const next = noticesIn(event, notify, cursor)
@@ -109,8 +110,8 @@ export class Notifier {
         }
       }
     } catch (error) {
-      // The next look tries again.
-      if (!this.#stopping.signal.aborted) host.log.warn({ job: id, error }, 'a job could not tell of itself')
+      // The next scan retries.
+      if (!this.#stopping.signal.aborted) host.log.warn({ job: id, error }, 'failed to send job notifications')
     }
   }
 
@@ -120,7 +121,8 @@ export class Notifier {
     if (!view) return
     const letter = letterOf(view, notice)
     const { signal } = this.#stopping
-    // Who runs the node may have his jobs tell it; others would reach what is meant for this machine alone.
+    // Only the node's owner may post to local addresses. Other members could otherwise reach private services on this
+    // machine.
     const isOutsideOnly = view.owner !== host.trust.user
     await Promise.all([
       web === undefined ? undefined : this.#until(letter, () => post(web, letter, { isOutsideOnly, signal })),
@@ -130,7 +132,7 @@ export class Notifier {
     ])
   }
 
-  /** Tries again and again, until it is told, or too old, or unwanted. */
+  /** Retries a delivery with backoff until it succeeds, expires or fails permanently. */
   async #until({ job, event, atMs }: Letter, tell: () => Promise<void>): Promise<void> {
     const { log, runtime } = this.#dependencies.host
     const { signal } = this.#stopping
@@ -141,7 +143,10 @@ export class Notifier {
       } catch (error) {
         if (signal.aborted) return
         const isGivenUp = error instanceof Unwanted || runtime.wallMs - atMs > TELL_FOR_MS
-        log[isGivenUp ? 'warn' : 'debug']({ job, event, error }, isGivenUp ? 'an event is not told' : 'told again soon')
+        log[isGivenUp ? 'warn' : 'debug'](
+          { job, event, error },
+          isGivenUp ? 'dropping undeliverable notification' : 'notification failed; will retry',
+        )
         if (isGivenUp) return
         await sleep(backoff.next(), undefined, { signal }).catch(() => {})
       }

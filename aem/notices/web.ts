@@ -2,14 +2,14 @@ import { RoostError } from '../../overlay/index.ts'
 import { HttpClient } from '../../http/index.ts'
 import { Unwanted, type Letter } from './letter.ts'
 
-/** How long a server may take to answer. */
+/** The timeout for a webhook request. */
 const ANSWER_MS = 10_000
-/** Answers below 500 that another attempt may change: Request Timeout, Too Early, Too Many Requests. */
+/** Statuses below 500 that are worth retrying: Request Timeout, Too Early and Too Many Requests. */
 const PASSING_STATUSES: readonly number[] = [408, 425, 429]
 
 /**
- * Posts a letter as JSON. Rejects where the server does not take it, with `Unwanted` where it never will. `isOutsideOnly`: servers of this very machine, and what its own link leads to, are out of
- * reach.
+ * Posts a notification as JSON. Rejects if the server does not accept it, with `PermanentDeliveryError` if a retry
+ * cannot help. `isOutsideOnly` blocks this machine's own and link-local addresses.
  */
 export async function post(
   url: string,
@@ -31,7 +31,7 @@ export async function post(
     })
     if (statusCode < 300) return
     const isLasting = statusCode < 500 && !PASSING_STATUSES.includes(statusCode)
-    throw new (isLasting ? Unwanted : Error)(`it answers ${statusCode}`)
+    throw new (isLasting ? Unwanted : Error)(`the webhook returned HTTP ${statusCode}`)
   } catch (thrown) {
     if (thrown instanceof RoostError) throw new Unwanted(thrown.message, { cause: thrown })
     throw thrown

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import type { Session } from './session.ts'
 
-/** A command's flags by their names in camel case: text, or true; a list where a flag may stand several times. */
+/** A command's flags by camel-case name. A switch is `true`, and a repeatable flag is a list. */
 export type Flags = Readonly<Record<string, string | true | readonly string[] | undefined>>
 
-/** What a command does, with its arguments, its flags and the whole command line around it. */
+/** A command's implementation. `program` is the root of the command tree. */
 export type Action = (session: Session, args: readonly string[], flags: Flags, program: Command) => Promise<void>

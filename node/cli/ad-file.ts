@@ -14,7 +14,9 @@ import {
 import { withSource } from './expression.ts'
 
 /**
- * Attributes out of a file, or standard input for `-`: a JSON object, such as what `roost node show --json` prints, an ad in brackets, or lines of `name = expression`. `FILE_UNREADABLE`, or what the parser says, with the file.
+ * Reads attributes from a file, or from standard input for `-`. Accepts a JSON object (such as the output of `roost
+ * node show --json`), a ClassAd in brackets, or `name = expression` lines. Throws `FILE_UNREADABLE`, or a parse error
+ * that names the file.
  */
 export async function readAdFile(file: string): Promise<Scope> {
   const text = await readText(file)
@@ -41,28 +43,28 @@ function scopeOfJson(text: string, file: string): Scope {
     throw jsonError(cause as Error, text, file)
   }
   try {
-    // What a node could say of itself is seen as find sees it, with the names and units of GLUE and JSDL.
+    // Treat valid node attributes as `roost find` does, including the GLUE and JSDL aliases and units.
     return scopeOf(checkAttributes(attributesIn(value)))
   } catch {
     return Ad.of(Object.entries(value as object).map(([name, entry]) => [name, expressionOf(entry)]))
   }
 }
 
-/** A whole report of `roost node show --json` stands for the attributes in it. */
+/** Extracts the attributes from the output of `roost node show --json`. Returns any other value unchanged. */
 function attributesIn(value: unknown): unknown {
   const { id, attributes } = value as { readonly id?: unknown; readonly attributes?: unknown }
   return typeof id === 'string' && typeof attributes === 'object' && attributes !== null ? attributes : value
 }
 
-/** V8 tells the place in its message. */
+/** Converts a JSON syntax error, taking the line and column from V8's message. */
 function jsonError(cause: Error, source: string, file: string): RoostError {
   const [, line, column] = /\(line (\d+) column (\d+)\)/.exec(cause.message) ?? []
   const message = cause.message.replace(/ \(line.*| at position.*/s, '')
-  return new RoostError('EXPRESSION_MALFORMED', `${file}: not JSON: ${message}`, {
+  return new RoostError('EXPRESSION_MALFORMED', `${file}: invalid JSON: ${message}`, {
     cause,
     file,
     data: { source },
-    hint: 'an ad is a JSON object, [ name = expression; ... ], or lines of name = expression',
+    hint: 'use a JSON object, [ name = expression; ... ], or lines of name = expression',
     ...(line !== undefined && { line: Number(line), column: Number(column) }),
   })
 }

@@ -8,7 +8,7 @@ import { createSession, type CommandLineHost, type Session } from './session.ts'
 
 export type { CommandLineHost } from './session.ts'
 
-/** Runs one command line and gives its exit status. Never rejects: a failure is told on stderr. */
+/** Runs one command line and returns its exit status. Never rejects: errors are printed on stderr. */
 export async function runCommandLine(args: readonly string[], host: CommandLineHost): Promise<number> {
   let globals: Globals = { json: args.includes('--json'), verbose: args.includes('--verbose') }
   try {
@@ -60,7 +60,7 @@ function explain(program: Command, words: readonly string[]): void {
   command.outputHelp()
 }
 
-/** The words that lead to the command in question, for the hint. */
+/** Returns the full name of the invoked command, such as `node label`. */
 function commandPath(program: Command, words: readonly string[]): string {
   const path: string[] = []
   for (let command = program; ;) {
@@ -75,7 +75,7 @@ function childOf(command: Command, word: string): Command | undefined {
   return command.commands.find((child) => child.name() === word)
 }
 
-/** What a command finds wrong with its own arguments leads to its own help. */
+/** Replaces the generic hint of a usage error with a pointer to the command's own help. */
 function withHelpOf(path: string, error: unknown): unknown {
   const isGeneral = error instanceof RoostError && error.code === 'USAGE' && error.hint === ERROR_CODES.USAGE.hint
   if (!isGeneral || path === '') return error

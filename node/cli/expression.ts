@@ -1,11 +1,11 @@
 import { parseExpression, RoostError, type Expression, type ParseOptions } from '../../overlay/index.ts'
 
-/** The expression, parsed. One that is malformed is told with its text, so that a mark can stand under the column. */
+/** Parses an expression. A syntax error carries the source text, so that a caret can mark the column. */
 export function checkExpression(text: string, options?: ParseOptions): Expression {
   return withSource(text, () => parseExpression(text, options))
 }
 
-/** Runs a parser; its error carries the text that was parsed, and the name of its file. */
+/** Runs a parser, and adds the source text and file name to any error. */
 export function withSource<Result>(source: string, parse: () => Result, file?: string): Result {
   try {
     return parse()

@@ -4,13 +4,13 @@ import { printable } from './printable.ts'
 
 export interface FailureOptions {
   readonly json: boolean
-  /** Adds the stack and the causes. */
+  /** Also prints the stack trace and the causes. */
   readonly verbose: boolean
 }
 
 /**
- * Tells of a failure on stderr, in one line that says what happened and one that says what to do; with `--json` as one line
- * with the error's record. Returns the command's exit status.
+ * Prints an error on stderr: one line for what failed and one for what to do, or a JSON record with `--json`. Returns
+ * the exit status.
  */
 export function reportFailure(thrown: unknown, stderr: Writable, { json, verbose }: FailureOptions): number {
   if (thrown instanceof QuietExit) return thrown.status
@@ -21,30 +21,30 @@ export function reportFailure(thrown: unknown, stderr: Writable, { json, verbose
   return error.exitCode
 }
 
-/** What Node's own functions throw after ctrl-c. */
+/** Recognises the error that Node.js functions throw when Ctrl-C aborts their signal. */
 function isAbort(thrown: unknown): boolean {
   return thrown instanceof Error && thrown.name === 'AbortError'
 }
 
 function describeFailure(error: RoostError): string {
-  const doubt = error.certain || error.code === 'INTERNAL' ? '' : '; it may have happened all the same'
+  const doubt = error.certain || error.code === 'INTERNAL' ? '' : '; the operation may still have taken effect'
   const caret = caretUnder(error)
   return [`roost: ${error.message} (${error.code}${doubt})`, ...(caret ? [caret] : []), error.hint].join('\n')
 }
 
-/** The line of the input with a mark under the column, where the error brings its input along. */
+/** Returns the offending source line with a caret under the column, if the error includes its source. */
 function caretUnder(error: RoostError): string | undefined {
   const source = error.data?.['source']
   if (typeof source !== 'string' || error.column === undefined) return undefined
   const line = source.split('\n')[(error.line ?? 1) - 1]
-  // Under an empty line a mark says nothing.
+  // A caret under an empty line would not help.
   if (line === undefined || line.trim() === '') return undefined
   const start = Math.max(0, error.column - 1 - CARET_CONTEXT_CHARS)
   const shown = line.slice(start, start + 2 * CARET_CONTEXT_CHARS).replace(/\t/g, ' ')
   return `  ${shown}\n  ${' '.repeat(error.column - 1 - start)}^`
 }
 
-/** How much of a long line is shown on either side of its mark. */
+/** How many characters of a long line are shown on each side of the caret. */
 const CARET_CONTEXT_CHARS = 60
 
 function stackOf(error: Error): string {
@@ -52,7 +52,7 @@ function stackOf(error: Error): string {
   return error.cause instanceof Error ? `${stack}\ncaused by ${stackOf(error.cause)}` : stack
 }
 
-/** Ends a command with a status when everything has been said: a job's own exit status, a failed check. */
+/** Exits with a status and no further message, for example after a failed job or check. */
 export class QuietExit extends Error {
   readonly status: number
 
@@ -62,7 +62,7 @@ export class QuietExit extends Error {
   }
 }
 
-/** What commander throws, as ours: its messages begin with `error: ` and may end with a suggestion in brackets. */
+/** Converts a Commander error. Its message starts with `error: ` and may end with a suggestion in parentheses. */
 export function fromCommander(
   error: { readonly code: string; readonly message: string; readonly exitCode: number },
   command: string,

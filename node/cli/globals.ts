@@ -1,6 +1,6 @@
 import { RoostError } from '../../overlay/index.ts'
 
-/** What every command understands, wherever it stands among its words. */
+/** The flags that every command accepts, in any position. */
 export interface Globals {
   readonly json: boolean
   readonly verbose: boolean
@@ -10,17 +10,17 @@ export interface Globals {
 
 export interface Scan {
   readonly globals: Globals
-  /** The command's first word; undefined where there is none. After `help`, the word that help is asked for. */
+  /** The top-level command name, if any. For `help COMMAND`, this is COMMAND. */
   readonly word?: string
-  /** Everything before `--` that is no flag: the words of the command, its arguments and values of its flags. */
+  /** The arguments before `--` that are not flags: command names, positional arguments and flag values. */
   readonly words: readonly string[]
 }
 
 const WITH_VALUE = ['--data', '--config'] as const
 
 /**
- * Reads the global flags and the command's word before the command line is parsed: which plugin has the word, and how a
- * failure is told, must be known by then. Nothing after `--` is read. `USAGE` where a flag lacks its value.
+ * Extracts the global flags and the command name before full parsing, because they decide which plugin to load and how
+ * to print errors. Stops at `--`. Throws `USAGE` if a flag has no value.
  */
 export function scanGlobals(args: readonly string[]): Scan {
   const values: { data?: string; config?: string } = {}

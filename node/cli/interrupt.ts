@@ -1,8 +1,8 @@
 let interrupt: AbortController | undefined
 
 /**
- * Aborted by the first ctrl-c, so that a command can end well; a second one ends the process at once. Only who asks for it
- * changes what ctrl-c does: a daemon in the foreground has its own way.
+ * Returns a signal that the first Ctrl-C aborts, so that a command can clean up. A second Ctrl-C kills the process. The
+ * handlers are installed on first use, because a foreground daemon has its own.
  */
 export function interruptSignal(): AbortSignal {
   if (!interrupt) {

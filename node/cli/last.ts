@@ -7,8 +7,8 @@ export interface Last {
 }
 
 /**
- * The ids that `@last` stands for, kept in a small file of the user's. It is a convenience: a file that cannot be read or
- * written makes `@last` unknown, and nothing else fails.
+ * Stores the ids behind `@last` in a small per-user file. If the file cannot be read or written, `@last` is unset and
+ * nothing else fails.
  */
 export function lastIds(file: string): Last {
   const read = (): Record<string, unknown> => {
@@ -30,7 +30,7 @@ export function lastIds(file: string): Last {
         mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
         writeFileSync(file, JSON.stringify({ ...read(), [kind]: id }), { mode: 0o600 })
       } catch {
-        // As said above.
+        // `@last` is only a convenience, so the command still succeeds.
       }
     },
   }

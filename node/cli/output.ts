@@ -9,8 +9,8 @@ export interface Streams {
 }
 
 /**
- * Results on stdout, all else on stderr. With `--json` stdout holds the command's one document and stderr nothing but the
- * record of an error, so that a program can read both.
+ * Creates a command's output: results go to stdout and everything else to stderr. With `--json`, stdout has only JSON
+ * and stderr only an error record, so that programs can parse both.
  */
 export function createOutput({ stdout, stderr }: Streams, { json }: { readonly json: boolean }): Output {
   return {

@@ -4,25 +4,25 @@ import type { Output } from '../../overlay/contract/index.ts'
 import type { Environment, Settings } from '../config/index.ts'
 import { SOCKET_NAME } from '../data/index.ts'
 
-/** A daemon of this machine, and the user that its grid knows. */
+/** The directories of a local daemon and of the user identity for its grid. */
 export interface Place {
   readonly dataDir: string
   readonly userDir: string
-  /** The directory of the dev grid that the daemon belongs to; absent for the user's own daemon. */
+  /** The dev grid's directory. Absent for the user's own daemon. */
   readonly dev?: string
 }
 
 export interface PlaceOptions {
   readonly env: Environment
-  /** Whether the user named the data directory. */
+  /** Whether the user specified the data directory. */
   readonly isExplicit: boolean
   readonly output: Output
 }
 
 /**
- * Which daemon commands talk to: the one whose directory the user named; else the first that runs of the grid in
- * `ROOST_DEV_DIR`; else the user's own; and where that was never started, the first of a dev grid that runs in its usual
- * place, which is said, since somebody who tries roost out should not have to export a variable first.
+ * Chooses the daemon that commands use. In order of precedence: an explicit data directory, the dev grid in
+ * `ROOST_DEV_DIR`, the user's own daemon, and the dev grid in the default directory. The last prints a notice, and lets
+ * new users try roost without setting a variable. In a dev grid, the first running daemon is used.
  */
 export async function findPlace(settings: Settings, { env, isExplicit, output }: PlaceOptions): Promise<Place> {
   const own: Place = { dataDir: settings.dataDir, userDir: settings.userDir }
@@ -34,6 +34,6 @@ export async function findPlace(settings: Settings, { env, isExplicit, output }:
   const daemon = await firstRunning(dir)
   if (!daemon) return chosen ? { ...own, dataDir: join(dir, '1'), userDir: join(dir, 'user'), dev: dir } : own
   if (!chosen)
-    output.progress(`no daemon of yours runs here; this is daemon ${daemon.number} of the dev grid in ${dir}`)
+    output.progress(`your own daemon is not running; using daemon ${daemon.number} of the dev grid in ${dir}`)
   return { dataDir: daemon.dataDir, userDir: join(dir, 'user'), dev: dir }
 }

@@ -3,24 +3,27 @@ import type { Plugin } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { Session } from './session.ts'
 
-/** A plugin, or why it did not load: another plugin's words must work all the same. */
+/** A loaded plugin or its load error. One broken plugin must not disable the others' commands. */
 type Loaded = { readonly name: string; readonly plugin: Plugin } | { readonly name: string; readonly error: RoostError }
 
-/** Adds the words of every plugin for `roost help`; their modules are not loaded. */
+/** Adds every plugin's command names for `roost help`, without loading the command modules. */
 export async function addPluginWords(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
     if ('plugin' in loaded) addWords(program, loaded.plugin)
     else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`)
 }
 
-/** Adds every command of every plugin, with its flags: their modules are loaded. */
+/** Loads and registers every plugin's commands, including their flags. */
 export async function addAllPluginCommands(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
     if ('plugin' in loaded) (await loaded.plugin.commands?.load())?.register(program, session)
     else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`)
 }
 
-/** Adds the commands of the plugin that has this word; where none has it, all words, so that a near one can be named. */
+/**
+ * Registers the commands of the plugin that provides `word`. If none does, adds all command names so that a similar one
+ * can be suggested.
+ */
 export async function addPluginCommands(program: Command, session: Session, word: string): Promise<void> {
   const all = await loadPlugins(session)
   const owner = all.find((loaded) => 'plugin' in loaded && Object.hasOwn(loaded.plugin.commands?.words ?? {}, word))
@@ -33,7 +36,7 @@ export async function addPluginCommands(program: Command, session: Session, word
   if (broken && 'error' in broken)
     throw new RoostError(
       'PLUGIN_FAILED',
-      `no command "${word}", but the plugin ${broken.name} did not load: ${broken.error.message}`,
+      `unknown command "${word}"; it may belong to plugin ${broken.name}, which failed to load: ${broken.error.message}`,
       {
         cause: broken.error,
         hint: broken.error.hint,
@@ -42,7 +45,7 @@ export async function addPluginCommands(program: Command, session: Session, word
   await addPluginWords(program, session)
 }
 
-/** The built-in plugins first. Importing a plugin is cheap by its contract; what it runs on is not loaded here. */
+/** Imports the configured plugins, built-in ones first. The plugin contract requires this to be cheap. */
 async function loadPlugins({ host, settings }: Session): Promise<Loaded[]> {
   const { loadPlugin } = await import('../host/index.ts')
   const { plugins, dataDir } = await settings()

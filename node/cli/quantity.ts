@@ -1,7 +1,7 @@
 import { RoostError } from '../../overlay/index.ts'
 import { durationMs } from '../config/index.ts'
 
-/** `500ms`, `5s`, `90m`, `24h`, `7d` in milliseconds. `USAGE` where it is none of these, naming the flag. */
+/** Parses a duration such as `500ms`, `90m` or `7d` into milliseconds. Throws a `USAGE` error that names the flag. */
 export function parseDurationMs(text: string, flag: string): number {
   const ms = durationMs(text)
   if (ms === undefined)
@@ -9,20 +9,25 @@ export function parseDurationMs(text: string, flag: string): number {
   return ms
 }
 
-/** `2h` from now, or a time as ISO 8601 has it, of this machine where it names no zone; in Unix time. `USAGE` otherwise, naming the flag. */
+/**
+ * Parses a duration from now (`2h`) or an ISO 8601 time into Unix milliseconds. A time of day without a zone is local.
+ * Throws a `USAGE` error that names the flag.
+ */
 export function parseTimeMs(text: string, flag: string): number {
   const isSpan = /^([\d.]+[a-z]+)+$/.test(text)
   const atMs = isSpan ? Date.now() + parseDurationMs(text, flag) : Date.parse(text)
   if (isSpan || (/^\d{4}-\d{2}-\d{2}/.test(text) && !Number.isNaN(atMs))) return atMs
-  throw new RoostError('USAGE', `${flag}: "${text}" is no time`, { hint: 'write 2h, 2026-11-22 or 2026-11-22T08:00' })
+  throw new RoostError('USAGE', `${flag}: "${text}" is not a valid time`, {
+    hint: 'write 2h, 2026-11-22 or 2026-11-22T08:00',
+  })
 }
 
-/** `2026-11-22 08:00:00 UTC` */
+/** Formats a time as `2026-11-22 08:00:00 UTC`. */
 export function formatTime(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
 }
 
-/** A whole number from `min` to `max`. `USAGE` otherwise, naming the flag. */
+/** Parses a whole number from `min` to `max`. Throws a `USAGE` error that names the flag. */
 export function parseCount(
   text: string,
   flag: string,
@@ -34,7 +39,7 @@ export function parseCount(
   return count
 }
 
-/** A span for people: the two largest units that matter, such as `3m 20s` or `2d 4h`. */
+/** Formats a duration with its two largest units, such as `3m 20s` or `2d 4h`. */
 export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1_000))
   const parts: [number, string][] = [
@@ -52,7 +57,7 @@ export function formatDuration(ms: number): string {
     .join(' ')
 }
 
-/** Bytes for people, in the units that queries take: `23.5GiB`. */
+/** Formats a size in the syntax that queries accept, such as `23.5GiB`. */
 export function formatBytes(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
   let value = bytes

@@ -1,11 +1,11 @@
 import type { Session } from './session.ts'
 
-/** A GET to the daemon, as JSON. */
+/** Sends a GET request to the daemon and returns the JSON reply. */
 export async function get<Reply>(session: Pick<Session, 'fetch'>, path: string): Promise<Reply> {
   return (await (await session.fetch(path)).json()) as Reply
 }
 
-/** JSON to the daemon, or nothing, and its answer. */
+/** Sends a request with an optional JSON body to the daemon and returns the JSON reply. */
 export async function send<Reply>(
   session: Pick<Session, 'fetch'>,
   method: 'POST' | 'PUT' | 'DELETE',

@@ -12,30 +12,30 @@ import { lastIds, type Last } from './last.ts'
 import { createOutput, type Streams } from './output.ts'
 import { findPlace, type Place } from './place.ts'
 
-/** What the executable brings along, so that the command line knows neither plugins nor the daemon. */
+/** Dependencies injected by the executable, so that the CLI imports neither the plugins nor the daemon. */
 export interface CommandLineHost extends Streams {
-  /** The script that Node.js runs, for commands that start daemons. */
+  /** The path of roost's entry script, for commands that start daemons. */
   readonly entry: string
   readonly version: string
   readonly env: Environment
   readonly builtInPlugins: BuiltInPlugins
-  /** Runs a daemon until it ends; gives its exit status. */
+  /** Runs a daemon until it stops, and returns its exit status. */
   runDaemon(options: DaemonOptions): Promise<number>
-  /** Runs `roost sim` with these arguments; gives its exit status. */
+  /** Runs `roost sim` with these arguments, and returns its exit status. */
   runSimulator(args: readonly string[]): Promise<number>
 }
 
-/** What roost's own commands work with: what plugins get, and this machine's settings and directories. */
+/** The context of a built-in command: the plugin command context plus local settings and directories. */
 export interface Session extends CommandContext {
   readonly host: CommandLineHost
   readonly globals: Globals
-  /** What flags, environment and files say. */
+  /** Loads the settings from flags, environment variables and configuration files. */
   settings(flags?: SettingTexts): Promise<Settings>
-  /** The daemon that commands talk to. */
+  /** Locates the daemon that commands use. */
   place(): Promise<Place>
 }
 
-/** A session. Settings are read, the daemon is looked for and ctrl-c is heeded when a command first asks for them. */
+/** Creates a session. Settings, the daemon's location and the Ctrl-C handler are all set up on first use. */
 export function createSession(host: CommandLineHost, globals: Globals): Session {
   const output = createOutput(host, globals)
   const settingsWith = (flags: SettingTexts): Promise<Settings> =>
@@ -92,12 +92,12 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
   }
 }
 
-/** Somebody who names a directory means that one, whatever grids there are besides. */
+/** Returns whether the user specified a data directory, which takes precedence over any dev grid. */
 export function isDataExplicit(globals: Globals, env: Environment): boolean {
   return globals.data !== undefined || Boolean(env['ROOST_DATA'])
 }
 
-/** State that outlives a command but matters to nobody else (XDG Base Directory Specification); a dev grid has its own. */
+/** Returns the path of the `@last` file: in the dev grid if one is selected, otherwise in the XDG state directory. */
 function lastFile(env: Environment): string {
   if (env['ROOST_DEV_DIR']) return join(env['ROOST_DEV_DIR'], 'last.json')
   const stateHome = env['XDG_STATE_HOME']
@@ -105,7 +105,7 @@ function lastFile(env: Environment): string {
   return join(home, 'roost', 'last.json')
 }
 
-/** What has failed is tried again: a daemon may be back. */
+/** Memoises an async function. Failures are not cached, because the daemon may come back. */
 function once<Value>(make: () => Promise<Value>): () => Promise<Value> {
   let made: Promise<Value> | undefined
   return () =>

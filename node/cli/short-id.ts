@@ -1,11 +1,11 @@
-/** What peer ids of ed25519 keys all begin with (the multihash header of an identity-hashed key): no help to people. */
+/** The prefix shared by all Ed25519 peer ids (the identity multihash header). */
 const COMMON_PREFIX = '12D3KooW'
 
 const CHARS_MIN = 6
 
 /**
- * The shortest ends of ids that tell these apart, at least six characters after what all have in common. Any of them, and
- * any other unique prefix, names its node.
+ * Maps each id to its shortest unique prefix, with at least 6 characters after the common prefix. Commands accept any
+ * unique prefix.
  */
 export function shortIds(ids: readonly string[]): Map<string, string> {
   const sorted = [...new Set(ids)].toSorted()

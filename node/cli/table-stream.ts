@@ -3,12 +3,12 @@ import { formatTable, type Cell } from './table.ts'
 
 type Row = Readonly<Record<string, Cell>>
 
-/** How long rows are gathered before they are shown: those that come together stand in one table that fits them all. */
+/** How long rows are buffered, so that rows that arrive together get the same column widths. */
 const GATHER_MS = 50
 
 /**
- * A table whose rows come one after another. Columns are as wide as the longest cell so far, so that rows that come later
- * stand under those before them unless they need more room.
+ * Prints a table incrementally. Each column is as wide as its longest cell so far, so later rows line up unless they
+ * are wider.
  */
 export class TableStream<Item> {
   readonly #output: Output
@@ -16,7 +16,7 @@ export class TableStream<Item> {
   readonly #rowsOf: (items: readonly Item[]) => readonly Row[]
   #waiting: Item[] = []
   #timer: NodeJS.Timeout | undefined
-  /** The longest cells so far; undefined before the first row. */
+  /** The longest cell so far in each column. Undefined before the first row. */
   #longest: Row | undefined
 
   constructor(output: Output, columns: readonly string[], rowsOf: (items: readonly Item[]) => readonly Row[]) {
@@ -30,14 +30,14 @@ export class TableStream<Item> {
     this.#timer ??= setTimeout(() => this.flush(), GATHER_MS)
   }
 
-  /** Shows what has come by now. */
+  /** Prints the buffered rows. */
   flush(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
     if (this.#waiting.length === 0) return
     const rows = this.#rowsOf(this.#waiting)
     this.#waiting = []
-    // A row of the longest cells, which is not shown, makes the columns at least that wide.
+    // A hidden row of the longest cells sets the minimum column widths.
     const model = this.#longest === undefined ? [] : [this.#longest]
     const lines = formatTable([...model, ...rows], this.#columns).split('\n')
     this.#output.line(lines.slice(model.length * 2).join('\n'))

@@ -4,7 +4,7 @@ import { printable } from './printable.ts'
 
 export type Cell = string | number
 
-/** Rows under upper-case headers, as wide as their content, numbers to the right. No line is drawn; two spaces stand between columns. */
+/** Formats a table with upper-case headers, right-aligned numbers and two spaces between columns. */
 export function formatTable(rows: readonly Readonly<Record<string, Cell>>[], columns: readonly string[]): string {
   const padded = columns.map((column) => {
     const texts = [column.toUpperCase(), ...rows.map((row) => cellText(row[column]))]
@@ -20,17 +20,17 @@ export function formatTable(rows: readonly Readonly<Record<string, Cell>>[], col
   return lines.map((line) => line.trimEnd()).join('\n')
 }
 
-/** Loaded with the first text that is not ASCII, which most commands never meet. */
+/** The string-width package. It is only loaded for non-ASCII text, which most commands never print. */
 let measure: typeof stringWidth | undefined
 
-/** In columns of a terminal. */
+/** Returns the width of a string in terminal columns. */
 function widthOf(text: string): number {
   if (/^[ -~]*$/.test(text)) return text.length
   measure ??= (createRequire(import.meta.url)('string-width') as { default: typeof stringWidth }).default
   return measure(text)
 }
 
-/** A missing value shows as `-`, so that columns can be counted by programs too. */
+/** Formats a cell on one line. An empty cell becomes `-`, so that scripts can split on whitespace. */
 function cellText(cell: Cell | undefined): string {
   const text = printable(String(cell ?? '')).replace(/\s+/g, ' ')
   return text === '' ? '-' : text

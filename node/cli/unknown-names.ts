@@ -11,13 +11,13 @@ import {
 
 export interface UnknownName {
   readonly name: string
-  /** The name that was most likely meant. */
+  /** The closest known name. */
   readonly guess?: string
 }
 
 /**
- * What an expression reads that is neither a known attribute, nor an alias of one, nor a label of any of these machines: it is
- * `undefined` at all of them. That is no error, since a machine with such a label may come; but mostly it is a slip.
+ * Returns the names in an expression that are not known attributes, aliases or labels of these machines. Such a name is
+ * valid, since a machine with that label may join, but it is usually a typo.
  */
 export function unknownNames(expression: Expression, machines: readonly Attributes[]): UnknownName[] {
   const isLabel = (name: string): boolean =>

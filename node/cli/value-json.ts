@@ -1,8 +1,8 @@
 import { evaluateAttribute, formatValue, isError, isList, type Ad, type Value } from '../../overlay/index.ts'
 
 /**
- * A value as JSON has it. `undefined` and errors are null (the type tells them apart); integers and reals that JSON cannot
- * hold without loss, and times, are text as an expression would write them.
+ * Converts a ClassAd value to JSON. `undefined` and errors become null. Times, and numbers that JSON cannot represent
+ * exactly, become strings.
  */
 export function plainValue(value: Value): unknown {
   switch (typeof value) {

@@ -3,15 +3,15 @@ import { errorFromRecord, RoostError } from '../../overlay/index.ts'
 import type { FindLine, FindRequest } from '../surface/index.ts'
 import { linesOf } from './lines.ts'
 
-/** What a search says while it goes on: nodes as they answer, and at last the rest. */
+/** An item of a streamed search: a matching node, or the final summary. */
 export type FindNews = Exclude<FindLine, { type: 'error' }>
 
-/** What may be left out of a request has its default at the daemon. */
+/** A search request. The daemon supplies defaults for omitted fields. */
 export type FindQuery = Pick<FindRequest, 'where'> & Partial<FindRequest>
 
 /**
- * Searches, and gives each node the moment it has answered; the last is of type `end`. Whoever stops reading, or aborts the signal,
- * ends the search at the daemon. A failure is thrown as a `RoostError`.
+ * Searches for nodes and yields each as it responds. The last item has type `end`. Leaving the loop or aborting the
+ * signal cancels the search. Failures are thrown as `RoostError`.
  */
 export async function* findStream(
   fetch: Fetch,
@@ -30,5 +30,5 @@ export async function* findStream(
     yield line
     if (line.type === 'end') return
   }
-  throw new RoostError('CONNECTION_LOST', 'the search broke off before its end', { hint: 'run it again' })
+  throw new RoostError('CONNECTION_LOST', 'the connection closed before the search finished', { hint: 'try again' })
 }

@@ -3,7 +3,7 @@ import type { Plain } from '../../overlay/index.ts'
 import type { Invite } from '../surface/index.ts'
 import { signAsUser } from './sign.ts'
 
-/** A ticket that lets one machine join the grid of the daemon behind `fetch`, asked for in the user's name. */
+/** Requests a single-use join ticket from the daemon, signed with the user's key. */
 export async function requestInvite(
   userDir: string,
   fetch: Fetch,

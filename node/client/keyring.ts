@@ -8,7 +8,7 @@ const DIRECTORY = 'keys'
 const KEY_FILE_BYTES_MAX = 1_024
 const STATUS_TIMEOUT_MS = 10_000
 
-/** Keys in files of the user's configuration directory, for the grid of the daemon behind `fetch`. */
+/** Opens the user's keyring for the daemon's grid. Keys are files in the user's configuration directory. */
 export function keyringOf(userDir: string, fetch: Fetch): Keyring {
   const pathOf = async (name: string): Promise<string> => {
     const { grid } = (await (
@@ -18,7 +18,7 @@ export function keyringOf(userDir: string, fetch: Fetch): Keyring {
   }
   return {
     async get(name) {
-      // Most users have none, and need not ask which grid this is.
+      // Most users have no keys, so skip the request for the grid's fingerprint.
       if ((await readdir(join(userDir, DIRECTORY)).catch(() => [])).length === 0) return undefined
       const { readPrivateFile } = await import('../keys/index.ts')
       const text = readPrivateFile(await pathOf(name), KEY_FILE_BYTES_MAX)
@@ -29,7 +29,7 @@ export function keyringOf(userDir: string, fetch: Fetch): Keyring {
       const path = await pathOf(name)
       await makePrivateDirectory(join(path, '..'))
       if (await createFileAtomic(path, `${Buffer.from(key).toString('base64url')}\n`, { mode: 0o600 })) return
-      throw new RoostError('CONFLICT', `there is a key named ${name} already: ${path}`)
+      throw new RoostError('CONFLICT', `a key named ${name} already exists: ${path}`)
     },
     remove: async (name) => rm(await pathOf(name), { force: true }),
   }

@@ -1,4 +1,4 @@
-/** A body of NDJSON, line by line as it comes. */
+/** Yields the lines of an NDJSON body as they arrive. */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array> | null): AsyncGenerator<string, void, void> {
   const decoder = new TextDecoder()
   let rest = ''

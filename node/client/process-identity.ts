@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
-/** A process that is not taken for a later one with the same number. */
+/** Identifies a process even if its pid is later reused. */
 export interface ProcessIdentity {
   readonly pid: number
-  /** When it started, in a form of the system's own: only to be compared. */
+  /** The start time in an opaque, platform-specific format. */
   readonly started: string
 }
 
-/** The process with this number as it is now; undefined where there is none. A zombie has ended. */
+/** Returns the identity of the process with this pid, or undefined if there is none or it is a zombie. */
 export function describeProcess(pid: number): ProcessIdentity | undefined {
   const started = process.platform === 'linux' ? startTicks(pid) : startDate(pid)
   return started === undefined ? undefined : { pid, started }
@@ -18,7 +18,10 @@ export function isSameProcess(identity: ProcessIdentity): boolean {
   return describeProcess(identity.pid)?.started === identity.started
 }
 
-/** proc_pid_stat(5): field 3 is the state, field 22 the start in ticks since boot. The second field may hold anything. */
+/**
+ * Reads the start time in ticks since boot: field 22 of proc_pid_stat(5). Field 3 is the state, and field 2 may contain
+ * any character.
+ */
 function startTicks(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')

@@ -4,27 +4,30 @@ import type { Status } from '../surface/index.ts'
 
 type Unsigned = { readonly action: string; readonly body: Plain }
 
-/** Signs with the user's key, for the grid of the daemon behind `fetch`. `NOT_MEMBER` where the user is no member of it. */
+/** Signs a request with the user's key for the daemon's grid. Throws `NOT_MEMBER` if the user is not a member. */
 export async function signAsUser(userDir: string, fetch: Fetch, statement: Unsigned): Promise<SignedStatement> {
-  // Asked first: where no daemon runs, no key is made either.
+  // Fetch the status first, so that no key is created if the daemon is not running.
   return (await signerFor(userDir, await askStatus(fetch)))(statement)
 }
 
-/** The same for who signs several times: the key is read once. */
+/** Returns a function that signs requests for this grid. The user's key is read once. */
 export async function signerFor(
   userDir: string,
   { grid }: Status,
 ): Promise<(statement: Unsigned) => Promise<SignedStatement>> {
-  // Most commands sign nothing, and do without keys and their encoding.
+  // Loaded on demand, because most commands sign nothing.
   const { openUser, signStatement } = await import('../keys/index.ts')
   const user = await openUser(userDir)
   return (statement) => signStatement(user, grid.fingerprint, statement)
 }
 
-/** Which node the daemon behind `fetch` is, and of which grid. */
+/** Fetches the daemon's status, which identifies its node and grid. */
 export async function askStatus(fetch: Fetch): Promise<Status> {
   return (await (await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })).json()) as Status
 }
 
-/** A signal of its own: after ctrl-c a command may still have a cancellation to sign. */
+/**
+ * The status request has a timeout instead of the Ctrl-C signal, because an interrupted command may still need to sign
+ * a cancellation.
+ */
 const STATUS_TIMEOUT_MS = 10_000

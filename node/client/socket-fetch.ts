@@ -11,24 +11,24 @@ import { disposerOf, errorFromRecord, RoostError } from '../../overlay/index.ts'
 import { SocketResponse } from './socket-response.ts'
 
 export interface SocketFetchOptions {
-  /** Ends the requests that are under way, which then fail with `CANCELLED`; not those that bring a signal of their own. */
+  /** Aborts requests in flight with `CANCELLED`, except those that have their own signal. */
   readonly signal: AbortSignal
-  /** What to do where no daemon answers. */
+  /** The hint to show if the daemon is not running. */
   readonly unreachableHint: string
 }
 
-/** Bytes of an error's body that are read; what is longer is cut and will not parse. */
+/** The most characters of an error body that are parsed. A longer body is reported as `INTERNAL`. */
 const ERROR_BODY_CHARS_MAX = 262_144
 
 /**
- * HTTP over a daemon's Unix socket, whatever the host in the URL. `node:http` and not undici: it is part of Node and there
- * in half the time. A failed status is thrown as the error that it carries; no daemon is `DAEMON_UNREACHABLE`; a connection
- * that breaks is `CONNECTION_LOST`, in the middle of a body too. Each request has a connection of its own, so that it is certain whether a
- * daemon was there, unless it says `connection: keep-alive`.
+ * Returns a `fetch` that uses a daemon's Unix socket and ignores the URL's host. It uses `node:http`, which loads in
+ * half the time of undici. An error response is thrown as the error that it contains, a missing daemon as
+ * `DAEMON_UNREACHABLE`, and a broken connection as `CONNECTION_LOST`, even in the middle of a body. Unless it sets
+ * `connection: keep-alive`, each request opens a new connection, which shows for certain whether it reached a daemon.
  */
 export function socketFetch(socketPath: string, options: SocketFetchOptions): Fetch {
   return async (input, init) => {
-    // Who brings a signal may have something to ask after ctrl-c: that a job be cancelled.
+    // A request with its own signal can be sent after Ctrl-C, for example to cancel a job.
     const signal = init?.signal ?? options.signal
     const incoming = await send(socketPath, outgoingOf(input, init), { ...options, signal })
     const response = new SocketResponse(incoming, (cause) =>
@@ -42,13 +42,13 @@ export function socketFetch(socketPath: string, options: SocketFetchOptions): Fe
 interface Outgoing {
   readonly url: URL
   readonly method: string
-  /** Names in lower case. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>
-  /** What is whole goes out with its length; the rest as it is read. */
+  /** Strings and bytes are sent with a content length; a stream is sent in chunks. */
   readonly body: string | Uint8Array | ReadableStream<Uint8Array> | null
 }
 
-/** The web's `Request` knows every kind of body and headers. The plain kinds do without it, for the reason that `SocketResponse` does. */
+/** Normalises fetch arguments. Simple requests avoid the `Request` class, because using it loads undici. */
 function outgoingOf(input: Parameters<Fetch>[0], init: RequestInit = {}): Outgoing {
   const { method = 'GET', headers = {}, body = null } = init
   const target = typeof input === 'string' ? new URL(input, 'http://roost') : input
@@ -74,7 +74,7 @@ function send(
     const outgoing = httpRequest(
       {
         socketPath,
-        // Of a name it is asked whether it is an IPv6 address, by an expression that takes milliseconds to compile.
+        // Node.js tests a host name against an IPv6 regular expression that takes milliseconds to compile.
         host: '127.0.0.1',
         ...(headers['connection'] === 'keep-alive'
           ? { agent: keepingAgent() }
@@ -94,7 +94,10 @@ function send(
   })
 }
 
-/** All connections read to this one place, from which HTTP's parser copies what it keeps: a buffer for each 64 KiB is half of what a download costs. */
+/**
+ * A read buffer shared by all connections; the HTTP parser copies what it needs. Allocating a buffer per 64 KiB would
+ * double the cost of a download.
+ */
 const READ = Buffer.allocUnsafeSlow(1_048_576)
 
 function connectTo(path: string): Socket {
@@ -105,7 +108,7 @@ function connectTo(path: string): Socket {
 
 let keeping: Agent | undefined
 
-/** Connections are given up long before the daemon would. */
+/** Returns the keep-alive agent, which closes idle connections well before the daemon would. */
 function keepingAgent(): Agent {
   return (keeping ??= Object.assign(new Agent({ keepAlive: true, timeout: 200 }), {
     createConnection: ({ socketPath }: ClientRequestArgs) => connectTo(socketPath!),
@@ -113,8 +116,8 @@ function keepingAgent(): Agent {
 }
 
 /**
- * Writes a body as fast as it is taken, and reads no more of it when the connection goes. It is not cancelled: undici's stream of a form,
- * which holds nothing but memory, then throws where nobody can catch it.
+ * Streams a request body with backpressure, and stops if the connection closes. The stream is not cancelled, because
+ * undici's form stream would then throw an uncatchable error. It only holds memory.
  */
 async function sendBody(body: ReadableStream<Uint8Array>, outgoing: ClientRequest): Promise<void> {
   const reader = body.getReader()
@@ -134,20 +137,20 @@ function connectionError(cause: Error, socketPath: string, options: SocketFetchO
   const code = (cause as NodeJS.ErrnoException).code
   const hint = options.unreachableHint
   if (code === 'ENOENT' || code === 'ECONNREFUSED' || code === 'ENOTDIR')
-    return new RoostError('DAEMON_UNREACHABLE', 'no daemon runs here', { cause, hint, data: { socketPath } })
+    return new RoostError('DAEMON_UNREACHABLE', 'the daemon is not running', { cause, hint, data: { socketPath } })
   if (code === 'EACCES')
     return new RoostError('DAEMON_UNREACHABLE', `the daemon's socket ${socketPath} belongs to another user`, {
       cause,
-      hint: 'run the command as that user, or a daemon of your own: `roost up`',
+      hint: 'run the command as that user, or start your own daemon with `roost up`',
     })
   return connectionLost(cause)
 }
 
 function connectionLost(cause: unknown): RoostError {
-  return new RoostError('CONNECTION_LOST', 'the daemon ended or broke the connection before its answer was complete', {
+  return new RoostError('CONNECTION_LOST', 'the connection to the daemon closed before the response was complete', {
     cause,
     certain: false,
-    hint: '`roost status` shows whether it still runs',
+    hint: 'check that it is running with `roost status`',
   })
 }
 
@@ -157,7 +160,9 @@ async function errorOf(response: Response): Promise<RoostError> {
     const { error } = JSON.parse(text) as { error?: unknown }
     if (error) return errorFromRecord(error)
   } catch {
-    // Not ours: said below.
+    // The body is not a roost error record.
   }
-  return new RoostError('INTERNAL', `the daemon answered ${response.status} without saying why`, { certain: false })
+  return new RoostError('INTERNAL', `the daemon returned HTTP ${response.status} without an error record`, {
+    certain: false,
+  })
 }

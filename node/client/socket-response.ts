@@ -1,11 +1,11 @@
 import type { IncomingMessage } from 'node:http'
 
-/** Statuses for which the web's `Response` takes no body. */
+/** Statuses for which a `Response` must not have a body. */
 const BODILESS = new Set([101, 204, 205, 304])
 
 /**
- * A daemon's answer as the web's `Response`, but none of Node's own: to touch that, or `Headers`, loads all of undici, which takes longer than
- * a short job. So what most commands want, the status and the body, does without. A body arrives as it is read, no faster.
+ * A lightweight implementation of `Response`. The built-in `Response` and `Headers` load undici, which takes longer
+ * than a short job, so the status and body are available without them. The body is read with backpressure.
  */
 export class SocketResponse implements Response {
   readonly type = 'default'
@@ -18,11 +18,11 @@ export class SocketResponse implements Response {
   #body: ReadableStream<Uint8Array<ArrayBuffer>> | undefined
   #isRead = false
 
-  /** `brokenBy` gives the error with which reading fails where the connection does. */
+  /** `toError` converts a connection failure into the error that reading the body throws. */
   constructor(incoming: IncomingMessage, brokenBy: (cause: unknown) => Error) {
     this.#incoming = incoming
     this.#brokenBy = brokenBy
-    // Whoever reads it is told, however late.
+    // Avoid an uncaught error. A later read of the body still reports it.
     incoming.on('error', () => {})
     if (BODILESS.has(this.status)) incoming.resume()
   }
@@ -79,9 +79,9 @@ export class SocketResponse implements Response {
     return new Response(other, { status: this.status, headers: this.headers })
   };
 
-  /** The body without a `ReadableStream` around it, which takes as long to load as a short job to run. */
+  /** Iterates over the body without a `ReadableStream`, which takes as long to load as a short job takes to run. */
   [Symbol.asyncIterator](): AsyncIterator<Uint8Array<ArrayBuffer>> {
-    if (this.bodyUsed) throw new TypeError('the body was read already')
+    if (this.bodyUsed) throw new TypeError('the body has already been read')
     this.#isRead = true
     return (this.#body ?? this.#chunks())[Symbol.asyncIterator]()
   }
@@ -95,7 +95,7 @@ export class SocketResponse implements Response {
   }
 }
 
-/** The same as an instance of Node's own class, for programs that hand it on. */
+/** Converts to the built-in `Response` class, for programs that pass the response to other code. */
 export function nativeResponse({ body, status, headers }: Response): Response {
   return new Response(body, { status, headers })
 }

@@ -8,13 +8,13 @@ import { LOG_NAME, SOCKET_NAME } from '../data/index.ts'
 import { socketFetch } from './socket-fetch.ts'
 
 export interface StartOptions {
-  /** The script that Node.js runs: the one that runs now. */
+  /** The path of roost's entry script. */
   readonly entry: string
-  /** The flags of `roost up`, but for `--data` and `--detach`. */
+  /** The flags for `roost up`, except `--data` and `--detach`. */
   readonly args: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly dataDir: string
-  /** Gives up waiting; the daemon is then ended. */
+  /** Aborts the wait and terminates the daemon. */
   readonly signal: AbortSignal
 }
 
@@ -24,45 +24,51 @@ export interface StartedDaemon {
 }
 
 /**
- * How long a daemon may take until it answers. It makes keys, joins and listens; most are there within two seconds, and one of forty
- * on a busy machine within a minute.
+ * How long a daemon may take to create keys, join and listen. This usually takes under 2 s, but up to a minute with 40
+ * daemons on a busy machine.
  */
 const READY_MS_MAX = 180_000
 
-/** How often it is asked whether it is ready. */
+/** The interval between readiness checks. */
 const POLL_MS = 25
 
 /**
- * Either half of the young generation, in MiB. V8 lets them grow to 32 while a daemon starts, and what they grew to stays
- * resident. Smaller ones are collected more often: at 4, a saturated daemon needs a quarter more CPU.
+ * The size of each semi-space of V8's young generation, in MiB. By default they grow to 32 during start-up and stay
+ * resident. Smaller ones are collected more often: at 4, a saturated daemon needs 25% more CPU.
  */
 const YOUNG_HALF_MIB_MAX = 8
 
-/** How much garbage gathers beside what lives until it is collected. Left to itself V8 allows 300 on a large machine, whose memory is meant for jobs. */
+/**
+ * How far the heap may grow beyond live data before a collection. V8 allows 300% on a large machine, whose memory is
+ * meant for jobs.
+ */
 const HEAP_GROWTH_PERCENT = 30
 
-/** The script `roost` has the same for a daemon in the foreground. */
+/**
+ * The V8 flags of a detached daemon. Keep them in sync with the `roost` script, which sets them for a foreground
+ * daemon.
+ */
 export const DAEMON_NODE_FLAGS = [
   `--max-semi-space-size=${YOUNG_HALF_MIB_MAX}`,
   `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
-  // Helper threads save a small young generation nothing, and where many processes share few cores they are waited for. They do help to mark the
-  // old one: no young garbage is collected meanwhile, and a busy daemon that marks alone gathers 100 MB of it.
+  // Parallel scavenging does not help a small young generation, and stalls if many processes share few cores. Marking
+  // stays parallel, because a busy daemon accumulates 100 MB of young garbage while it marks on one thread.
   '--no-parallel-scavenge',
-  // Without it V8 keeps the pages that it has emptied, a third of its heap after a rush of jobs.
+  // Without this flag V8 keeps empty pages, which are a third of the heap after a burst of jobs.
   '--memory-saver-mode',
 ]
 
-/** glibc gives each thread memory of its own, and keeps what that has freed for it: 25 MB after a rush. */
+/** Limits glibc's per-thread arenas, which otherwise retain about 25 MB of freed memory after a burst. */
 const DAEMON_ENV = { MALLOC_ARENA_MAX: '2' }
 
 /**
- * Starts a daemon in a session of its own, so that it outlives this process and its terminal, and resolves when it answers.
- * What it fails with is thrown here as it is; when it says nothing, that is `DAEMON_START_FAILED`.
+ * Starts a daemon in a new session, so that it outlives this process and its terminal, and resolves once it is ready.
+ * Rethrows the daemon's start-up error, or throws `DAEMON_START_FAILED` if it reported none.
  */
 export async function startDaemon(options: StartOptions): Promise<StartedDaemon> {
   const logFile = join(options.dataDir, LOG_NAME)
   const log = openLog(options.dataDir, logFile)
-  // The room that the script `roost` gives a command would stay resident in a daemon.
+  // The larger young generation that the `roost` script gives commands would stay resident in a daemon.
   const inherited = process.execArgv.filter((flag) => !flag.startsWith('--min-semi-space-size'))
   const child = spawn(
     process.execPath,
@@ -89,7 +95,7 @@ export function describeFailedPlugins({ plugins }: Status): string[] {
     .map(({ name, error }) => `plugin ${name} failed to start: ${error}`)
 }
 
-/** The daemon is told to send its error over the channel that it has with us (`up` does); its log has the rest. */
+/** Polls until the daemon responds. If it fails to start, `roost up` sends the error over the IPC channel. */
 async function ready(child: ChildProcess, options: StartOptions, logFile: string): Promise<StartedDaemon> {
   let failure: RoostError | undefined
   let hasEnded = false
@@ -98,10 +104,10 @@ async function ready(child: ChildProcess, options: StartOptions, logFile: string
     failure ??= new RoostError('DAEMON_START_FAILED', `cannot run ${process.execPath}: ${cause.message}`, { cause })
     hasEnded = true
   })
-  // `close`, not `exit`: by then the channel has given all that was sent.
+  // Unlike `exit`, `close` fires after all IPC messages have been delivered.
   child.on('close', () => (hasEnded = true))
 
-  const hint = `its log says why: ${logFile}`
+  const hint = `see the daemon's log: ${logFile}`
   const deadlineMs = performance.now() + READY_MS_MAX
   while (!hasEnded) {
     const status = await askStatus(options)
@@ -111,7 +117,7 @@ async function ready(child: ChildProcess, options: StartOptions, logFile: string
       throw new RoostError('DAEMON_START_FAILED', `the daemon was not ready after ${READY_MS_MAX / 1000} s`, { hint })
     await sleep(POLL_MS)
   }
-  throw failure ?? new RoostError('DAEMON_START_FAILED', 'the daemon ended before it was ready', { hint })
+  throw failure ?? new RoostError('DAEMON_START_FAILED', 'the daemon exited before it was ready', { hint })
 }
 
 async function askStatus({ dataDir, signal }: StartOptions): Promise<Status | undefined> {
@@ -132,7 +138,7 @@ function openLog(dataDir: string, logFile: string): number {
   }
 }
 
-/** Makes a data directory, for its owner alone, where there is none. `DIRECTORY_UNWRITABLE` where it cannot be made. */
+/** Creates the data directory with mode 0700 if it is missing. Throws `DIRECTORY_UNWRITABLE`. */
 export function makeDataDir(dataDir: string): void {
   try {
     makeDirectory(dataDir)
@@ -141,7 +147,7 @@ export function makeDataDir(dataDir: string): void {
   }
 }
 
-/** With its parents. Node's own recursive way never returns on file systems such as /proc, where nothing can be made. */
+/** Creates a directory and its parents. The recursive `mkdir` of Node.js hangs on file systems such as /proc. */
 function makeDirectory(dir: string): void {
   if (existsSync(dir)) return
   if (!existsSync(dirname(dir))) makeDirectory(dirname(dir))
@@ -149,5 +155,5 @@ function makeDirectory(dir: string): void {
 }
 
 function unwritable(dataDir: string, cause: unknown): RoostError {
-  return new RoostError('DIRECTORY_UNWRITABLE', `cannot write in ${dataDir}: ${(cause as Error).message}`, { cause })
+  return new RoostError('DIRECTORY_UNWRITABLE', `cannot write to ${dataDir}: ${(cause as Error).message}`, { cause })
 }

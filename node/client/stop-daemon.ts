@@ -4,12 +4,12 @@ import { RoostError } from '../../overlay/index.ts'
 import type { Status } from '../surface/index.ts'
 import { describeProcess, isSameProcess, type ProcessIdentity } from './process-identity.ts'
 
-/** How long a daemon may take to end; what it runs outlives it. */
+/** How long to wait for a daemon to exit. It does not wait for its units, which keep running. */
 const STOP_MS_MAX = 30_000
 
 const POLL_MS = 20
 
-/** Asks a daemon to end, by `/shutdown` or `/leave`, and resolves with what it was when its process is gone. */
+/** Stops a daemon through `/shutdown` or `/leave`. Resolves with its last status once the process has exited. */
 export async function stopDaemon(fetch: Fetch, route: '/shutdown' | '/leave'): Promise<Status> {
   const status = (await (await fetch('/status')).json()) as Status
   const identity = describeProcess(status.pid)
@@ -18,15 +18,19 @@ export async function stopDaemon(fetch: Fetch, route: '/shutdown' | '/leave'): P
   return status
 }
 
-/** Resolves when this process has ended; rejects with `TIMEOUT`. */
+/** Waits for a process to exit. Rejects with `TIMEOUT` after 30 s. */
 export async function waitUntilGone(identity: ProcessIdentity): Promise<void> {
   const deadlineMs = performance.now() + STOP_MS_MAX
   while (isSameProcess(identity)) {
     if (performance.now() > deadlineMs)
-      throw new RoostError('TIMEOUT', `the daemon (process ${identity.pid}) still runs after ${STOP_MS_MAX / 1000} s`, {
-        certain: false,
-        hint: `look into its log; \`kill -9 ${identity.pid}\` ends it hard, and loses nothing that was acknowledged`,
-      })
+      throw new RoostError(
+        'TIMEOUT',
+        `the daemon (process ${identity.pid}) is still running after ${STOP_MS_MAX / 1000} s`,
+        {
+          certain: false,
+          hint: `check its log; \`kill -9 ${identity.pid}\` stops it without losing acknowledged data`,
+        },
+      )
     await sleep(POLL_MS)
   }
 }

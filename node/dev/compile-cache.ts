@@ -2,11 +2,11 @@ import { getCompileCacheDir } from 'node:module'
 import { dirname } from 'node:path'
 
 /**
- * The variable that makes processes started here share this one's cache of compiled modules from their first line on: a
- * process that runs from TypeScript then starts in half the time.
+ * Returns the environment variable that shares this process's compile cache with child processes. This halves their
+ * start-up time when running from TypeScript.
  */
 export function compileCacheVariable(): { readonly NODE_COMPILE_CACHE?: string } {
-  // Node.js keeps a directory for each of its versions below the one that it is given.
+  // Node.js adds a per-version subdirectory to the configured path.
   const dir = getCompileCacheDir()
   return dir === undefined ? {} : { NODE_COMPILE_CACHE: dirname(dir) }
 }

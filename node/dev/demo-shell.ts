@@ -8,12 +8,12 @@ import { SOCKET_NAME } from '../data/index.ts'
 import { compileCacheVariable } from './compile-cache.ts'
 import type { DevTools } from './grid.ts'
 
-/** No command of the demonstration takes longer. */
+/** The timeout for each command of the demo. */
 const COMMAND_MS_MAX = 30_000
 
 const POLL_MS = 100
 
-/** Types commands at a dev grid, as a user would, and shows what they print. */
+/** Runs CLI commands against a dev grid and echoes their output. */
 export class DemoShell {
   readonly line: (text: string) => void
   readonly #tools: DevTools
@@ -27,23 +27,23 @@ export class DemoShell {
     this.line = line
     this.#fetch = socketFetch(join(dir, '1', SOCKET_NAME), {
       signal: tools.signal,
-      unreachableHint: 'daemon 1 is gone',
+      unreachableHint: 'daemon 1 has exited; run the demo again',
     })
   }
 
-  /** One line of progress, with the seconds since the beginning. */
+  /** Prints a progress line with the elapsed time. */
   step(text: string): void {
     const seconds = (performance.now() - this.#startedAtMs) / 1000
     this.line(`[${seconds.toFixed(1).padStart(5)} s] ${text}`)
   }
 
-  /** Runs `roost` with these arguments, shows the command and its output, and gives what it printed. */
+  /** Runs `roost`, echoes the command and its output, and returns the output. */
   async roost(...args: readonly string[]): Promise<string> {
     this.line(`$ roost ${args.map((arg) => (/[^\w@./:-]/.test(arg) ? `'${arg}'` : arg)).join(' ')}`)
     return this.#run(args, (text) => this.line(`  ${text}`))
   }
 
-  /** The same with `--json`, and shows nothing. */
+  /** Runs `roost` silently with `--json` and returns the parsed output. */
   async roostJson<Reply>(...args: readonly string[]): Promise<Reply> {
     return JSON.parse(await this.#run([...args, '--json'], () => {})) as Reply
   }
@@ -53,14 +53,14 @@ export class DemoShell {
   }
 
   check(isSo: boolean, what: string): void {
-    if (!isSo) throw new RoostError('INTERNAL', `the demonstration failed: expected that ${what}`)
+    if (!isSo) throw new RoostError('INTERNAL', `demo check failed: ${what}`)
   }
 
-  /** Waits until it is so, or fails after `deadlineMs`. */
+  /** Polls until a condition holds, or throws after `deadlineMs`. */
   async until(deadlineMs: number, what: string, isSo: () => Promise<boolean>): Promise<void> {
     const endMs = performance.now() + deadlineMs
     while (!(await isSo())) {
-      this.check(performance.now() < endMs, `to see ${what} within ${deadlineMs / 1000} s`)
+      this.check(performance.now() < endMs, `${what} within ${deadlineMs / 1000} s`)
       await sleep(POLL_MS, undefined, { signal: this.#tools.signal })
     }
   }
@@ -97,7 +97,7 @@ export class DemoShell {
           reject(
             new RoostError(
               'INTERNAL',
-              `\`roost ${args.join(' ')}\` ended with status ${status}: ${errors.trim() || 'no word'}`,
+              `\`roost ${args.join(' ')}\` exited with status ${status}: ${errors.trim() || 'no error message'}`,
             ),
           )
       })

@@ -10,27 +10,27 @@ import { devDir, isRunning, readGrid, type DevGrid } from './grid-file.ts'
 import { startGrid, stopGrid, type DevTools } from './grid.ts'
 
 export interface DemoOptions {
-  /** Leaves the grid running, in the usual place of dev grids. */
+  /** Leaves the grid running in the dev grid directory. */
   readonly keep: boolean
-  /** A line of the demonstration. */
+  /** Prints a line of the demo's output. */
   line(text: string): void
 }
 
 const DAEMON_COUNT = 5
 
-/** What the demonstration asks the grid for; every machine of the last fifteen years fits. */
+/** A query that any machine matches. */
 const QUERY = 'Cores >= 1 && Memory >= 64MiB'
 
-/** The daemon that dies. Not the first, which the commands talk to. */
+/** The daemon to kill. It must not be the first, which serves the commands. */
 const VICTIM = 4
 
-/** How long membership may take to see that a node has died. */
+/** How long failure detection may take. */
 const DEATH_MS_MAX = 20_000
 const GATHER_MS_MAX = 20_000
 
 /**
- * Starts five daemons, finds machines, runs a job of four units on a real file, kills a daemon, and ends: with the commands
- * that a user would type, each of whose results is checked. Rejects at the first that is not what it should be.
+ * Starts five daemons, finds machines, kills one daemon, runs a four-unit job on a real file, and cleans up. Uses
+ * ordinary CLI commands, and rejects at the first unexpected result.
  */
 export async function runDemo(tools: DevTools, options: DemoOptions): Promise<void> {
   const dir = options.keep ? devDir(tools.env) : await mkdtemp(join(tmpdir(), 'roost-demo-'))
@@ -49,7 +49,7 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<vo
     await showSurvivors(shell, grid)
     isKept = options.keep
   } finally {
-    // Also after a failure: a demonstration leaves nothing behind that nobody asked for.
+    // Clean up after a failure too.
     if (!isKept) await stopGrid(dir, { signal: AbortSignal.timeout(DEATH_MS_MAX) }).catch(() => 0)
   }
   if (options.keep) tellHowToGoOn(shell, dir, tools)
@@ -57,8 +57,8 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<vo
 }
 
 async function showNodes(shell: DemoShell): Promise<void> {
-  shell.step('waiting until every node knows every other')
-  await shell.until(GATHER_MS_MAX, `all ${DAEMON_COUNT} nodes alive at daemon 1`, async () => {
+  shell.step('waiting for the nodes to discover each other')
+  await shell.until(GATHER_MS_MAX, `daemon 1 sees all ${DAEMON_COUNT} nodes alive`, async () => {
     const { nodes } = await shell.get<{ nodes: NodeReport[] }>('/nodes')
     return nodes.filter((node) => node.state === 'alive').length === DAEMON_COUNT
   })
@@ -66,7 +66,7 @@ async function showNodes(shell: DemoShell): Promise<void> {
 }
 
 async function showFind(shell: DemoShell): Promise<void> {
-  shell.step('asking for machines')
+  shell.step('searching for machines')
   const found = await shell.roost('find', QUERY)
   for (let number = 1; number <= DAEMON_COUNT; number++)
     shell.check(found.includes(` dev-${number} `), `find returns daemon ${number}`)
@@ -75,7 +75,7 @@ async function showFind(shell: DemoShell): Promise<void> {
 async function showJob(shell: DemoShell): Promise<void> {
   const job = exampleFile('wordcount.yaml')
   const words = countWords(readFileSync(exampleFile('mariner.txt'), 'utf8'))
-  shell.step(`submitting a job of four units that count the words of a text (there are ${words})`)
+  shell.step(`submitting a job that counts the words of a text on four nodes (expecting ${words})`)
   const { id } = await shell.roostJson<{ id: string }>('submit', job)
   const output = await shell.roost('logs', '-f', id)
   const counts = [...output.matchAll(/unit (\d+) of 4: (\d+) words/g)]
@@ -84,7 +84,7 @@ async function showJob(shell: DemoShell): Promise<void> {
   shell.check(units.size === 4 && counts.length === 4, `four units print their counts, not ${counts.length}`)
   shell.check(sum === words, `the units' counts add up to ${words}, not ${sum}`)
   await shell.roost('wait', id)
-  shell.step(`${counts.map(([, , count]) => count).join(' + ')} = ${sum}: right`)
+  shell.step(`${counts.map(([, , count]) => count).join(' + ')} = ${sum}: correct`)
   const jobs = await shell.roost('ps', '--all')
   shell.check(/ wordcount +done /.test(jobs), 'the job is done')
 }
@@ -92,7 +92,7 @@ async function showJob(shell: DemoShell): Promise<void> {
 /** Waits until daemon 1 considers the killed daemon dead, and returns how many milliseconds that took. */
 async function timeFailureDetection(shell: DemoShell): Promise<number> {
   const killedAtMs = performance.now()
-  await shell.until(DEATH_MS_MAX, `daemon ${VICTIM} dead at daemon 1`, async () => {
+  await shell.until(DEATH_MS_MAX, `daemon 1 marks daemon ${VICTIM} dead`, async () => {
     const { nodes } = await shell.get<{ nodes: NodeReport[] }>('/nodes')
     return nodes.find((node) => node.name === `dev-${VICTIM}`)?.state === 'dead'
   })
@@ -103,31 +103,31 @@ async function showSurvivors(shell: DemoShell, grid: DevGrid): Promise<void> {
   await shell.roost('nodes')
   const found = await shell.roost('find', QUERY)
   for (const { number, name } of grid.daemons)
-    shell.check(found.includes(` ${name} `) === (number !== VICTIM), `find returns the living and not daemon ${VICTIM}`)
-  shell.step(`find returns the ${DAEMON_COUNT - 1} that live`)
+    shell.check(found.includes(` ${name} `) === (number !== VICTIM), `find returns every daemon except ${VICTIM}`)
+  shell.step(`find returns the ${DAEMON_COUNT - 1} remaining nodes`)
 }
 
 async function showEnd(shell: DemoShell, dir: string): Promise<void> {
   const left = (await readGrid(dir))?.daemons.filter(isRunning) ?? []
-  shell.check(left.length === 0 && !existsSync(dir), 'every daemon has ended and its files are gone')
-  shell.step('stopped; all of it happened')
+  shell.check(left.length === 0 && !existsSync(dir), 'all daemons have exited and their files are removed')
+  shell.step('demo passed; the grid is stopped')
 }
 
 function tellHowToGoOn(shell: DemoShell, dir: string, { env }: DevTools): void {
-  shell.step('all of it happened; the grid stays up')
+  shell.step('demo passed; the grid is still running')
   const isUsual = !env['ROOST_DEV_DIR']
-  shell.line(isUsual ? `talk to it:  export ROOST_DEV_DIR=${dir}` : `talk to it (ROOST_DEV_DIR is ${dir}):`)
+  shell.line(isUsual ? `use it:      export ROOST_DEV_DIR=${dir}` : `use it (ROOST_DEV_DIR is ${dir}):`)
   shell.line('             roost nodes')
   shell.line(`             roost run -- hostname`)
   shell.line(`             roost dev restart ${VICTIM}`)
-  shell.line('end it:      roost dev down')
+  shell.line('stop it:     roost dev down')
 }
 
 function countWords(text: string): number {
   return text.split(/\s+/).filter((word) => word !== '').length
 }
 
-/** `examples/` lies one step above what was built, and two above this file in a checkout. */
+/** Locates a file in `examples/`, which is one level above the bundle and two above this source file. */
 function exampleFile(name: string): string {
   const found = ['../examples/', '../../examples/']
     .map((base) => fileURLToPath(new URL(base + name, import.meta.url)))

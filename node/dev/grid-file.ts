@@ -5,15 +5,15 @@ import { Mutex, RoostError } from '../../overlay/index.ts'
 import { isSameProcess, type ProcessIdentity } from '../client/index.ts'
 import type { Environment } from '../config/index.ts'
 
-/** One daemon of a dev grid. Its data directory stays when its process has ended, so that it can be started again. */
+/** A daemon of a dev grid. Its data directory outlives the process, so that it can be restarted. */
 export interface DevDaemon {
-  /** From 1. */
+  /** The daemon's number, starting at 1. */
   readonly number: number
   readonly id: string
   readonly name: string
   readonly address: string
   readonly dataDir: string
-  /** The process as it was started last: nothing else is ever killed. */
+  /** The most recently started process. No other process is ever signalled as this daemon. */
   readonly process: ProcessIdentity
 }
 
@@ -22,14 +22,14 @@ export interface DevGrid {
   readonly daemons: readonly DevDaemon[]
 }
 
-/** Where a dev grid lies: `ROOST_DEV_DIR`, or a directory of the user's own among temporary files. */
+/** Returns the dev grid's directory: `ROOST_DEV_DIR`, or a per-user temporary directory. */
 export function devDir(env: Environment): string {
   return env['ROOST_DEV_DIR']
     ? resolve(env['ROOST_DEV_DIR'])
     : join(tmpdir(), `roost-dev-${process.getuid?.() ?? 'user'}`)
 }
 
-/** The grid that was started in this directory; undefined where there is none. */
+/** Reads the dev grid's state file, or returns undefined if there is none. */
 export async function readGrid(dir: string): Promise<DevGrid | undefined> {
   await refuseForeign(dir)
   const file = gridFile(dir)
@@ -44,14 +44,14 @@ export async function readGrid(dir: string): Promise<DevGrid | undefined> {
     const grid = JSON.parse(text) as DevGrid
     if (grid.version === 1 && Array.isArray(grid.daemons)) return grid
   } catch {
-    // Said below.
+    // Invalid JSON gets the same error as an invalid structure.
   }
-  throw new RoostError('STORE_FAILED', `${file} is not what \`roost dev up\` wrote`, {
-    hint: `make sure that no daemon of it runs, then remove ${dir}`,
+  throw new RoostError('STORE_FAILED', `${file} is not a valid dev grid file`, {
+    hint: `make sure that the grid's daemons have stopped, then remove ${dir}`,
   })
 }
 
-/** Replaces the file in one step: a reader sees the old grid or the new one. */
+/** Replaces the state file atomically. */
 export async function writeGrid(dir: string, grid: DevGrid): Promise<void> {
   await mkdir(dir, { recursive: true, mode: 0o700 })
   const file = gridFile(dir)
@@ -59,7 +59,7 @@ export async function writeGrid(dir: string, grid: DevGrid): Promise<void> {
   await rename(`${file}.new`, file)
 }
 
-/** Notes how one daemon is now. Notes of one process follow each other, however many daemons it starts at once. */
+/** Adds or updates a daemon in the state file. Concurrent calls within one process are serialised. */
 export function noteDaemon(dir: string, daemon: DevDaemon): Promise<void> {
   return mutex.run(async () => {
     const daemons = (await readGrid(dir))?.daemons ?? []
@@ -74,17 +74,20 @@ export function isRunning(daemon: DevDaemon): boolean {
   return isSameProcess(daemon.process)
 }
 
-/** The running daemon with the lowest number. */
+/** Returns the running daemon with the lowest number. */
 export async function firstRunning(dir: string): Promise<DevDaemon | undefined> {
   return (await readGrid(dir))?.daemons.find(isRunning)
 }
 
-/** Among temporary files anybody may have made the directory first, and what it says is acted on: processes are ended. */
+/**
+ * Rejects a symlink or another user's directory. Any user can create a path in /tmp, and the state file decides which
+ * processes get killed.
+ */
 async function refuseForeign(dir: string): Promise<void> {
   const found = await lstat(dir).catch(() => undefined)
   if (found && (found.isSymbolicLink() || (process.getuid && found.uid !== process.getuid())))
-    throw new RoostError('DIRECTORY_UNWRITABLE', `${dir} is not a directory of yours`, {
-      hint: 'choose another for dev grids: ROOST_DEV_DIR',
+    throw new RoostError('DIRECTORY_UNWRITABLE', `${dir} is a symlink or belongs to another user`, {
+      hint: 'set ROOST_DEV_DIR to a directory that you own',
     })
 }
 

@@ -18,38 +18,40 @@ import { compileCacheVariable } from './compile-cache.ts'
 import { isRunning, noteDaemon, readGrid, writeGrid, type DevDaemon, type DevGrid } from './grid-file.ts'
 import { endUnits } from './leftovers.ts'
 
-/** What a dev grid is made with. */
+/** The dependencies and options for managing a dev grid. */
 export interface DevTools {
-  /** The script that Node.js runs for `roost`. */
+  /** The path of roost's entry script. */
   readonly entry: string
   readonly env: Environment
-  /** More settings of all daemons, as a configuration file has them. */
+  /** Extra settings for all daemons, in the format of the configuration file. */
   readonly settings?: Readonly<Record<string, unknown>>
-  /** Gives up; daemons that were started are ended. */
+  /** Aborts the operation and stops the daemons that it started. */
   readonly signal: AbortSignal
   progress(text: string): void
 }
 
-/** More daemons than this are for the simulator: each is a process with some 120 MB. */
+/** The largest dev grid. Each daemon needs about 120 MB, so use the simulator for more. */
 export const DAEMON_COUNT_MAX = 64
 
-/** How many start at the same time: starting takes two seconds of one core, and more than cores only keep the others waiting. */
+/** How many daemons start concurrently. Start-up is CPU-bound, so more than one per core does not help. */
 const STARTS_AT_ONCE = Math.min(4, availableParallelism())
 
-/** All daemons are on one machine, and asking thirty programs for their versions takes longer than the rest of a start. */
+/**
+ * The programs that dev daemons detect. Probing the default list of about 30 takes longer than the rest of start-up.
+ */
 const SOFTWARE = ['bash', 'awk', 'perl', 'python3']
 
-/** How often a daemon asks to be let in, where nobody answers in time. */
+/** The most attempts to join, if attempts time out. */
 const JOIN_TRIES_COUNT = 5
 const SLOW_CODES: readonly string[] = ['PEER_UNREACHABLE', 'CALL_TIMEOUT', 'CONNECTION_LOST']
 
-/** A ticket is used within a minute of being made. */
+/** The lifetime of a dev grid's tickets, which are normally used within a minute. */
 const TICKET_TTL_MS = 600_000
 
 /**
- * Starts a grid of `count` daemons, each a process with its own key and data directory, on loopback and on ports that the
- * system chooses. The first makes the grid, the others join it with tickets. The user is one of the grid's own, so that
- * nothing of the real user's is touched. `CONFLICT` where one runs in `dir` already.
+ * Starts `count` daemons on free loopback ports, each with its own key and data directory. The first creates the grid
+ * and the others join with tickets. The grid has its own user identity, so the real user's files are untouched. Throws
+ * `CONFLICT` if a grid is already running in `dir`.
  */
 export async function startGrid(dir: string, count: number, tools: DevTools): Promise<DevGrid> {
   await refuseRunning(dir)
@@ -59,11 +61,11 @@ export async function startGrid(dir: string, count: number, tools: DevTools): Pr
   try {
     daemons.push(await start(dir, 1, ['--grid', 'dev'], tools))
     await writeGrid(dir, { version: 1, daemons })
-    tools.progress(`1 of ${count} daemons is up and has made the grid`)
+    tools.progress(`1 of ${count} daemons is up and has created the grid`)
     const work = async (): Promise<void> => {
       for (let number = waiting.shift(); number !== undefined; number = waiting.shift()) {
         const daemon = await startJoining(dir, number, daemons[0]!, tools)
-        // After each, so that an interrupted start leaves nothing running that `dev down` does not know.
+        // Record each daemon at once, so that `dev down` can stop it after an interrupted start.
         await noteDaemon(dir, daemon)
         daemons.push(daemon)
         tools.progress(`${daemons.length} of ${count} daemons are up`)
@@ -85,17 +87,17 @@ export async function startGrid(dir: string, count: number, tools: DevTools): Pr
   }
 }
 
-/** Ends daemon number `number` with SIGKILL, as a power cut would, and resolves when it is gone. */
+/** Kills a daemon with SIGKILL and waits for it to exit. */
 export async function killDaemon(dir: string, number: number): Promise<DevDaemon> {
   const daemon = await daemonOf(dir, number)
   if (!isRunning(daemon))
-    throw new RoostError('CONFLICT', `daemon ${number} does not run`, { hint: restartHint(number) })
+    throw new RoostError('CONFLICT', `daemon ${number} is not running`, { hint: restartHint(number) })
   process.kill(daemon.process.pid, 'SIGKILL')
   await waitUntilGone(daemon.process)
   return daemon
 }
 
-/** Starts daemon number `number` again with what it has on disk; one that still runs is stopped first. */
+/** Restarts a daemon with its existing data, stopping it first if necessary. */
 export async function restartDaemon(dir: string, number: number, tools: DevTools): Promise<DevDaemon> {
   const before = await daemonOf(dir, number)
   if (isRunning(before)) await stop(before, tools)
@@ -105,13 +107,14 @@ export async function restartDaemon(dir: string, number: number, tools: DevTools
 }
 
 /**
- * Puts a new machine in the place of daemon number `number`: what that one had is gone, its key too, and another joins the grid. The first
- * daemon, which holds the grid's authority, gives the ticket and cannot be replaced itself.
+ * Replaces a daemon with a new node, deleting its data and key. Daemon 1 holds the authority and issues the ticket, so
+ * it cannot be replaced.
  */
 export async function replaceDaemon(dir: string, number: number, tools: DevTools): Promise<DevDaemon> {
   const before = await daemonOf(dir, number)
   const authority = await daemonOf(dir, 1)
-  if (number === authority.number) throw new RoostError('CONFLICT', 'daemon 1 holds the authority of the grid')
+  if (number === authority.number)
+    throw new RoostError('CONFLICT', "cannot replace daemon 1: it holds the grid's authority")
   if (isRunning(before)) await stop(before, tools)
   await rm(before.dataDir, { recursive: true, force: true })
   const daemon = await startJoining(dir, number, authority, tools)
@@ -119,7 +122,9 @@ export async function replaceDaemon(dir: string, number: number, tools: DevTools
   return daemon
 }
 
-/** Ends every daemon of the grid and removes what the grid left; other files in `dir` stay. Resolves with how many ran. */
+/**
+ * Stops all daemons and deletes the grid's files, but no other files in `dir`. Returns how many daemons were running.
+ */
 export async function stopGrid(dir: string, tools: Pick<DevTools, 'signal'>): Promise<number> {
   const grid = await requireGrid(dir)
   const running = grid.daemons.filter(isRunning)
@@ -145,7 +150,10 @@ async function start(dir: string, number: number, args: readonly string[], tools
   return { number, id: status.id, name, address: status.addresses[0] ?? '', dataDir, process: identity }
 }
 
-/** A machine that is busy starting many is slow to answer some of them: they ask again, each time with a ticket of its own. */
+/**
+ * Starts a daemon that joins the grid. A busy machine may respond too slowly, so timeouts are retried with a new
+ * ticket.
+ */
 async function startJoining(dir: string, number: number, authority: DevDaemon, tools: DevTools): Promise<DevDaemon> {
   for (let triesLeft = JOIN_TRIES_COUNT - 1; ; triesLeft--) {
     try {
@@ -153,14 +161,14 @@ async function startJoining(dir: string, number: number, authority: DevDaemon, t
     } catch (thrown) {
       const { code } = asRoostError(thrown)
       if (triesLeft === 0 || !SLOW_CODES.includes(code)) throw thrown
-      tools.progress(`daemon ${number} was not let in in time, and tries again`)
-      // What it has is a key, and perhaps credentials of a ticket whose answer came too late: it begins anew.
+      tools.progress(`daemon ${number} timed out while joining; retrying`)
+      // Discard the key, and any credentials from a reply that arrived too late.
       await rm(join(dir, String(number)), { recursive: true, force: true })
     }
   }
 }
 
-/** The settings of the user who tries something out are not those of the grid that it is tried on. */
+/** Builds a dev daemon's environment, without the `ROOST_` settings meant for the user's own daemon. */
 function daemonEnvironment(env: Environment): NodeJS.ProcessEnv {
   const kept = Object.entries(env).filter(([name]) => !name.startsWith('ROOST_') || name === 'ROOST_BUILT')
   return { ...Object.fromEntries(kept), ...compileCacheVariable() }
@@ -170,7 +178,7 @@ async function stop(daemon: DevDaemon, tools: Pick<DevTools, 'signal'>): Promise
   try {
     await stopDaemon(fetchOf(daemon, tools.signal), '/shutdown')
   } catch {
-    // It does not answer, or not in time. It is one of ours, and what is acknowledged is on its disk.
+    // The daemon did not stop in time. Killing it is safe, because acknowledged data is on disk.
     if (isRunning(daemon)) process.kill(daemon.process.pid, 'SIGKILL')
     await waitUntilGone(daemon.process)
   }
@@ -190,9 +198,9 @@ async function refuseRunning(dir: string): Promise<void> {
   const grid = await readGrid(dir)
   const running = grid?.daemons.filter(isRunning) ?? []
   if (running.length > 0)
-    throw new RoostError('CONFLICT', `a dev grid with ${running.length} running daemons is in ${dir} already`, {
+    throw new RoostError('CONFLICT', `a dev grid with ${running.length} daemons is already running in ${dir}`, {
       data: { dir, running: running.map((daemon) => daemon.number) },
-      hint: '`roost nodes` shows it; `roost dev down` ends it',
+      hint: 'inspect it with `roost nodes`, or stop it with `roost dev down`',
     })
   if (grid) {
     await endUnits(dir)
@@ -200,7 +208,7 @@ async function refuseRunning(dir: string): Promise<void> {
   }
   const others = await readdir(dir).catch(() => [])
   if (others.length > 0)
-    throw new RoostError('CONFLICT', `${dir} is not empty and holds no dev grid`, {
+    throw new RoostError('CONFLICT', `${dir} is not empty and does not contain a dev grid`, {
       hint: 'set ROOST_DEV_DIR to an empty or new directory',
     })
 }
@@ -209,18 +217,18 @@ async function prepare(dir: string, { settings }: DevTools): Promise<void> {
   const config = { user: userDir(dir), listen: ['127.0.0.1'], port: 0, 'api-port': 0, software: SOFTWARE, ...settings }
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 })
-    // JSON is YAML.
+    // JSON is valid YAML.
     await writeFile(configFile(dir), `${JSON.stringify(config, undefined, 2)}\n`, { mode: 0o600 })
     await writeGrid(dir, { version: 1, daemons: [] })
   } catch (cause) {
-    throw new RoostError('DIRECTORY_UNWRITABLE', `cannot write in ${dir}: ${(cause as Error).message}`, {
+    throw new RoostError('DIRECTORY_UNWRITABLE', `cannot write to ${dir}: ${(cause as Error).message}`, {
       cause,
-      hint: 'set ROOST_DEV_DIR to a directory of yours',
+      hint: 'set ROOST_DEV_DIR to a writable directory',
     })
   }
 }
 
-/** Removes what `startGrid` made, by name, and the directory where nothing else is in it. */
+/** Removes the entries that `startGrid` created, and then the directory if it is empty. */
 async function clear(dir: string, grid: DevGrid): Promise<void> {
   const started = grid.daemons.map((daemon) => String(daemon.number))
   const numbered = (await readdir(dir)).filter((name) => /^\d{1,3}$/.test(name))

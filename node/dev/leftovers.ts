@@ -2,9 +2,9 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /**
- * Ends what jobs of a dev grid still run when its daemons are gone: a unit outlives its daemon by design, but its sandbox is
- * about to be removed. A unit is known by the sandbox that stands in its environment, and what attends to it by its name. Linux alone shows that; elsewhere units
- * end by themselves.
+ * Kills a stopped dev grid's remaining job processes, which outlive their daemons by design, before their sandboxes are
+ * removed. Units are recognised by `ROOST_SANDBOX` and shims by their process title. This needs Linux's /proc;
+ * elsewhere units run until they exit.
  */
 export async function endUnits(dir: string): Promise<number> {
   const marks = [`\0ROOST_SANDBOX=${join(dir, '/')}`, `\0roost-shim ${join(dir, '/')}`]
@@ -19,7 +19,7 @@ export async function endUnits(dir: string): Promise<number> {
       try {
         return process.kill(pid, 'SIGKILL')
       } catch {
-        // It ended by itself a moment ago.
+        // The process has just exited.
         return false
       }
     }),

@@ -4,13 +4,19 @@ import { build, type OutputBundle, type OutputChunk, type Plugin } from 'rolldow
 
 const EXPORTS = /^export \{ (.+?) \}.*$/m
 
-/** A door that is loaded late would import, for nothing, each file in which something behind it has landed: the whole daemon for a key. */
+/**
+ * Removes side-effect imports between chunks. A lazily loaded index file would otherwise load every chunk that it
+ * re-exports from.
+ */
 export const withoutBareImports = rewriting('without bare imports', (code) =>
   code.replaceAll(/^import "\.\/.+\n/gm, ''),
 )
 
-/** To import one of Node's own modules reads all that it exports, and so loads what it keeps for later: all of undici for `node:http`. */
-export const builtInsAsTheyAre = rewriting('built-ins as they are', (code) =>
+/**
+ * Replaces imports of built-in modules with `getBuiltinModule`. An import evaluates every lazy export, which for
+ * `node:http` loads undici.
+ */
+export const builtInsAsTheyAre = rewriting('direct built-ins', (code) =>
   code.replaceAll(
     /^import (?:([\w$]+),? )?(?:(\{.+\}) )?from ("node:.+");$/gm,
     (_line, whole?: string, some?: string, id?: string) =>
@@ -20,16 +26,16 @@ export const builtInsAsTheyAre = rewriting('built-ins as they are', (code) =>
   ),
 )
 
-/** `commander` takes it for commands that are programs of their own, of which roost has none. */
-export const childProcessWhenUsed = rewriting('child_process when it is used', (code) =>
+/** Defers loading `child_process`. Commander only needs it for external subcommands, which roost does not have. */
+export const childProcessWhenUsed = rewriting('lazy child_process', (code) =>
   code
     .replace(/^const childProcess = (.+);$/m, 'const childProcess = () => $1;')
     .replaceAll('childProcess.spawn(', 'childProcess().spawn('),
 )
 
-/** Few commands call any of it, and it brings `readline` along. */
+/** Defers loading `fs/promises`, which few commands use and which loads `readline`. */
 export const promisedFilesWhenUsed: Plugin = {
-  name: 'fs/promises when it is used',
+  name: 'lazy fs/promises',
   generateBundle(_options, bundle) {
     const command = chunkNamed(bundle, 'command')
     command.code = command.code.replace(
@@ -43,14 +49,14 @@ export const promisedFilesWhenUsed: Plugin = {
   },
 }
 
-/** One other character, and the text of a file takes twice the memory, and the time to read. */
+/** Escapes non-ASCII characters. A single one doubles the memory and read time of a file's source. */
 export const inAscii = rewriting('in ASCII', (code) =>
   code.replaceAll(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`),
 )
 
-/** A door with nothing behind it but the command's file is a file all the same, and each takes a millisecond to find and to load. */
+/** Bypasses chunks that only re-export from the command chunk. Each would take 1 ms to resolve and load. */
 export const withoutEmptyDoors: Plugin = {
-  name: 'without empty doors',
+  name: 'without facades',
   generateBundle(_options, bundle) {
     const chunks = Object.values(bundle).filter((file) => file.type === 'chunk')
     const command = chunkNamed(bundle, 'command')
@@ -61,7 +67,7 @@ export const withoutEmptyDoors: Plugin = {
         `{ ${namesIn(door.code)
           .map(([exported, name]) => `${name}: ${valueOf(exported)}`)
           .join(', ')} }`
-      // At the top of the file, where no name is hidden by another.
+      // Declare it at the top level, where no name is shadowed.
       command.code += `\nconst door$${number} = ${fields((exported) => localNames.get(exported)!)};`
       const inside = `Promise.resolve(door$${number})`
       const outside = `import("./${command.fileName}").then((all) => (${fields((exported) => `all.${exported}`)}))`
@@ -71,7 +77,10 @@ export const withoutEmptyDoors: Plugin = {
   },
 }
 
-/** The command's file becomes a script, which can be given what V8 has compiled of it; a small module of its name runs that, and exports the same. A daemon changes V8's flags, which would refuse what it has kept: it keeps nothing. */
+/**
+ * Turns the command chunk into a script that can use a V8 code cache, plus a small module that runs it and has the same
+ * exports. A daemon skips the cache, because its different V8 flags would invalidate it.
+ */
 export const asCachedScript: Plugin = {
   name: 'as a cached script',
   async generateBundle(_options, bundle) {
@@ -83,7 +92,7 @@ export const asCachedScript: Plugin = {
       .replaceAll('import.meta.url', 'moduleUrl')
     const unfit =
       /^import |\bimport[(.]/m.exec(body)?.[0] ?? names.find(([name]) => body.includes(`\nlet ${name}`))?.[0]
-    if (unfit !== undefined) throw new Error(`a script cannot do with \`${unfit}\` what a module does`)
+    if (unfit !== undefined) throw new Error(`the command chunk runs as a script and cannot use \`${unfit}\``)
     const values = names.map(([local]) => local)
     const source = `(function (importModule, moduleUrl) { 'use strict'; ${body}\nreturn [${values.join(', ')}];\n})`
     const fileName = `command-${hash('sha256', source).slice(0, 16)}.script`
@@ -108,7 +117,7 @@ function chunkNamed(bundle: OutputBundle, wanted: string): OutputChunk {
   return Object.values(bundle).find((file): file is OutputChunk => file.type === 'chunk' && file.name === wanted)!
 }
 
-/** What a file exports: each as it is called before and after. */
+/** Returns a chunk's exports as pairs of local and exported name. */
 function namesIn(code: string): [string, string][] {
   const [, names] = EXPORTS.exec(code)!
   return names!.split(', ').map((both) => {

@@ -73,7 +73,7 @@ function textOf(bytes: Uint8Array): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
   } catch (cause) {
-    throw new RoostError('JOB_MALFORMED', 'a job file is text in UTF-8', { cause })
+    throw new RoostError('JOB_MALFORMED', 'a job file must be UTF-8 text', { cause })
   }
 }
 

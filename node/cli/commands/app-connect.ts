@@ -4,7 +4,7 @@ import { parseCount } from '../quantity.ts'
 import type { Session } from '../session.ts'
 import { ownedName } from './app-owner.ts'
 
-/** `roost app connect [OWNER/]NAME [PORT]`: a local port that leads to the application, until ctrl-c. */
+/** `roost app connect [OWNER/]NAME [PORT]`: forwards a local port to an application until interrupted. */
 export async function connectApplication(session: Session, [text, port]: readonly string[]): Promise<void> {
   const { linesOf } = await import('../../client/index.ts')
   const { output } = session
@@ -20,11 +20,11 @@ export async function connectApplication(session: Session, [text, port]: readonl
     output.record(line)
     if (line.type === 'listening') {
       output.line(`127.0.0.1:${line.port}`)
-      output.progress(`leads to ${owner}/${name}, until ctrl-c`)
-    } else if (line.type === 'connected') output.progress(`a connection goes to ${line.node}`)
-    else if (line.type === 'failed') output.progress(`a connection failed: ${line.message} (${line.code})`)
+      output.progress(`forwarding to ${owner}/${name}; press Ctrl-C to stop`)
+    } else if (line.type === 'connected') output.progress(`connected to ${line.node}`)
+    else if (line.type === 'failed') output.progress(`connection failed: ${line.message} (${line.code})`)
   }
-  throw new RoostError('CONNECTION_LOST', 'the daemon ended the tunnel', {
-    hint: '`roost status` shows whether it runs',
+  throw new RoostError('CONNECTION_LOST', 'the daemon closed the tunnel', {
+    hint: 'check that it is running with `roost status`',
   })
 }

@@ -2,17 +2,17 @@ import { ANY_OWNER, PUBLISH_ACTION, RoostError, severalOwners } from '../../../o
 import type { ApplicationReport, Status } from '../../surface/index.ts'
 import type { Session } from '../session.ts'
 
-/** A name and whose it is: what a person writes as `NAME` or `OWNER/NAME`. */
+/** An application's name and owner, resolved from `NAME` or `OWNER/NAME`. */
 export interface OwnedName {
   readonly name: string
-  /** The id of a member, of a job or of a node; or `ANY_OWNER`. */
+  /** A member, job or node id, or `ANY_OWNER`. */
   readonly owner: string
 }
 
 /**
- * Whose name is meant. A bare one is the user's own; where the user publishes none, that of the only one who does, and never of one
- * among several. An owner is an id, any beginning of it that no other owner of the name has, `me`, `@last` for the last job, or
- * `any`. Fails with `APPLICATION_NOT_FOUND` or `ID_AMBIGUOUS`.
+ * Resolves `[OWNER/]NAME`. A bare name means the user's own application or, failing that, the only one with that name.
+ * The owner is an id, a unique id prefix, `me`, `@last` (the last job) or `any`. Throws `APPLICATION_NOT_FOUND` or
+ * `ID_AMBIGUOUS`.
  */
 export async function ownedName(session: Session, text: string): Promise<OwnedName> {
   const slash = text.indexOf('/')
@@ -29,10 +29,10 @@ export async function ownedName(session: Session, text: string): Promise<OwnedNa
   return { name, owner: matching[0] }
 }
 
-/** In whose name this user publishes on this node: as a member, or where that is none as the node. */
+/** Returns the owner id under which this user publishes: the user's id, or the node's if the user is not a member. */
 export async function ownerHere(session: Session): Promise<string> {
   try {
-    // Nothing is sent: the signature is thrown away.
+    // The request is only signed to learn the signer's id. It is never sent.
     return (await session.sign(PUBLISH_ACTION, {})).signer
   } catch (thrown) {
     if (!(thrown instanceof RoostError) || thrown.code !== 'NOT_MEMBER') throw thrown
@@ -43,7 +43,7 @@ export async function ownerHere(session: Session): Promise<string> {
 function lastJob(session: Session): string {
   const job = session.last.get('job')
   if (job === undefined)
-    throw new RoostError('JOB_NOT_FOUND', 'no job was submitted from here yet, so there is no @last')
+    throw new RoostError('JOB_NOT_FOUND', '@last is not set: you have not submitted a job from this machine')
   return job
 }
 
@@ -59,5 +59,5 @@ async function ownersOf(session: Session, name: string): Promise<string[]> {
 }
 
 function nobody(what: string): RoostError {
-  return new RoostError('APPLICATION_NOT_FOUND', `nobody who is alive publishes ${what}`)
+  return new RoostError('APPLICATION_NOT_FOUND', `no live node publishes ${what}`)
 }

@@ -28,13 +28,13 @@ import { ownerHere } from './app-owner.ts'
 
 const COUNT_MAX = 10_000
 
-/** `roost app publish NAME --port P --endpoint E --attribute k=v --ttl T`: signed by the user where that is a member. */
+/** `roost app publish NAME`: publishes an application, signed by the user if the user is a member. */
 export async function publishApplication(session: Session, [name]: readonly string[], flags: Flags): Promise<void> {
   const ports = listOf(flags['port']).map((text) => parseCount(text, '--port', { min: 1, max: 65_535 }))
   const endpoints = [...ports.map((port) => `tcp://127.0.0.1:${port}`), ...listOf(flags['endpoint']).map(endpointOf)]
   if (endpoints.length === 0)
-    throw new RoostError('USAGE', 'an application has an endpoint', {
-      hint: 'say --port 8080, or --endpoint http://host:80',
+    throw new RoostError('USAGE', 'an application needs at least one endpoint', {
+      hint: 'use --port 8080 or --endpoint http://host:80',
     })
   const attributes: Record<string, AttributeValue> = {}
   for (const label of listOf(flags['attribute'])) {
@@ -49,7 +49,7 @@ export async function publishApplication(session: Session, [name]: readonly stri
     ...signed,
   })
   session.output.document(published)
-  session.output.progress(`${name} is published, until you remove it: \`roost app rm ${name}\``)
+  session.output.progress(`published ${name}; remove it with \`roost app rm ${name}\``)
 }
 
 /** `roost app find EXPR` */
@@ -70,14 +70,16 @@ export async function findApplications(session: Session, [where]: readonly strin
       hint: 'raise --timeout, or see `roost nodes` for machines that are down',
     })
   if (sorted.length === 0) session.output.progress(nothingFound(where))
-  if (!reply.isComplete) session.output.progress('there may be more: raise --count or --timeout')
+  if (!reply.isComplete) session.output.progress('there may be more results; increase --count or --timeout')
 }
 
-/** A name alone is an expression too, of an attribute that hardly any application has. */
+/**
+ * Describes an empty result. A bare name parses as an attribute reference, so the message shows how to search by name.
+ */
 function nothingFound(where = 'true'): string {
   const isName = where !== 'true' && APPLICATION_NAME_PATTERN.test(where)
-  const hint = isName ? `; by name it is \`roost app find 'Name == "${where}"'\`` : ''
-  return `nothing that is published is such an application${hint}`
+  const hint = isName ? `; to search by name, use \`roost app find 'Name == "${where}"'\`` : ''
+  return `no published application matches${hint}`
 }
 
 /** `roost app rm NAME` */
@@ -85,21 +87,21 @@ export async function removeApplication(session: Session, [name]: readonly strin
   const { fetch } = await ways(session)
   const response = await fetch(`/applications/${encodeURIComponent(name!)}`, { method: 'DELETE' })
   session.output.document(await response.json())
-  session.output.progress(`${name} is not published here any more`)
+  session.output.progress(`unpublished ${name} from this machine`)
 }
 
-/** `--name value` may stand several times; commander gathers them. */
+/** Returns the values of a repeatable flag. */
 function listOf(flag: Flags[string] | readonly string[]): readonly string[] {
   if (flag === undefined || flag === true) return []
   return typeof flag === 'string' ? [flag] : flag
 }
 
-/** `host:port` is tcp; what has a scheme stays as it is. */
+/** Adds `tcp://` to an endpoint that has no scheme. */
 function endpointOf(text: string): string {
   return text.includes('://') ? text : `tcp://${text}`
 }
 
-/** A member's own words for it; who is none publishes in the name of the node alone. */
+/** Signs a publication as the user. For a non-member it stays unsigned, and is published in the node's name. */
 async function signedAs(session: Session, request: PublishRequest): Promise<{ readonly statement?: string }> {
   const { id } = (await (await session.fetch('/status')).json()) as Status
   const { name, endpoints, attributes, ttlMs } = request
@@ -114,27 +116,30 @@ async function signedAs(session: Session, request: PublishRequest): Promise<{ re
   }
 }
 
-/** The unit's socket; undefined for who is in none. */
+/** Returns the path of the unit's socket, or undefined outside a job. */
 function insideJob({ host: { env } }: Session): string | undefined {
   const { ROOST_SOCKET: socket, ROOST_UNIT: unit } = env
   if (unit && !socket)
     throw new RoostError('DAEMON_UNREACHABLE', 'this unit has no socket to its daemon', {
-      hint: 'where a batch system runs units, on other machines than the daemon, only who is outside can use `roost app`',
+      hint: '`roost app` is not available in units that a batch system runs; run it outside the job',
     })
   return socket || undefined
 }
 
-/** In a job, its own way to the daemon, by which it is known; else the user's. */
+/** Connects through the unit's socket, which identifies the job, or through the user's socket outside a job. */
 async function ways(session: Session): Promise<{ readonly fetch: Fetch }> {
   const path = insideJob(session)
   if (path === undefined) return session
   const { socketFetch } = await import('../../client/index.ts')
   return {
-    fetch: socketFetch(path, { signal: session.signal, unreachableHint: 'the daemon of this node is down: try again' }),
+    fetch: socketFetch(path, {
+      signal: session.signal,
+      unreachableHint: "this node's daemon is down; try again later",
+    }),
   }
 }
 
-/** `own`: whose applications are shown as `me`. */
+/** Builds table rows. The owner id `own` is shown as `me`. */
 function rowsOf(applications: readonly ApplicationReport[], own: string | undefined): Record<string, string>[] {
   const short = shortIds(applications.flatMap(({ owner, publisher }) => [owner, publisher]))
   return applications.map(({ name, owner, publisher, instance, endpoints, attributes }) => ({

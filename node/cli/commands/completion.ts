@@ -4,9 +4,9 @@ import { addAllPluginCommands } from '../plugin-commands.ts'
 import type { Flags } from '../action.ts'
 import type { Session } from '../session.ts'
 
-/** A command with its own commands and flags, as completion needs it. */
+/** The subcommands and flags that can follow a command. */
 interface Words {
-  /** The words that lead here: empty for the root. */
+  /** The command's path, which is empty for the root. */
   readonly path: readonly string[]
   readonly commands: readonly { readonly name: string; readonly about: string }[]
   readonly flags: readonly string[]
@@ -14,7 +14,7 @@ interface Words {
 
 const SHELLS: Readonly<Record<string, (all: readonly Words[]) => string>> = { bash, zsh, fish }
 
-/** `roost completion SHELL`: made from the command line itself, so that it never lags behind. */
+/** `roost completion SHELL`: generates a completion script from the command definitions. */
 export async function completion(
   session: Session,
   [shell]: readonly string[],
@@ -23,8 +23,8 @@ export async function completion(
 ): Promise<void> {
   const make = Object.hasOwn(SHELLS, shell!) ? SHELLS[shell!] : undefined
   if (!make)
-    throw new RoostError('USAGE', `no completion for the shell "${shell}"`, {
-      hint: `there is one for ${Object.keys(SHELLS).join(', ')}`,
+    throw new RoostError('USAGE', `completion is not supported for the shell "${shell}"`, {
+      hint: `supported shells: ${Object.keys(SHELLS).join(', ')}`,
     })
   await addAllPluginCommands(program, session)
   const script = make(collect(program, []))
@@ -38,7 +38,7 @@ function collect(command: Command, path: readonly string[]): Words[] {
     path,
     commands: [
       ...command.commands.map((child) => ({ name: child.name(), about: child.description() })),
-      ...(path.length === 0 ? [{ name: 'help', about: 'explain a command' }] : []),
+      ...(path.length === 0 ? [{ name: 'help', about: 'show help for a command' }] : []),
       ...command.registeredArguments.flatMap((argument) => WORDS_OF_ARGUMENTS[argument.name()] ?? []),
     ],
     flags: [...new Set([...command.options.flatMap((option) => option.long ?? []), ...globals])],
@@ -46,16 +46,19 @@ function collect(command: Command, path: readonly string[]): Words[] {
   return [own, ...command.commands.flatMap((child) => collect(child, [...path, child.name()]))]
 }
 
-const LAST = { name: '@last', about: 'the last job that was submitted' }
+const LAST = { name: '@last', about: 'the most recently submitted job' }
 
-/** Words that arguments of these names may be; where there are none, the shell offers files. */
+/** Completion candidates by argument name. For other arguments, the shell offers file names. */
 const WORDS_OF_ARGUMENTS: Readonly<Record<string, Words['commands']>> = {
   shell: Object.keys(SHELLS).map((name) => ({ name, about: `for ${name}` })),
   job: [LAST],
   jobs: [LAST],
 }
 
-/** The longer paths first: the first that fits is taken. `node` is not the beginning of `nodes`. */
+/**
+ * Generates shell `case` branches, longest path first because the first match wins. Patterns match whole words, so
+ * `node` does not match `nodes`.
+ */
 function cases(all: readonly Words[], body: (words: Words) => string): string {
   return all
     .toReversed()
@@ -138,7 +141,10 @@ function fish(all: readonly Words[]): string {
   return `# roost completion fish > ~/.config/fish/completions/roost.fish\n${lines.join('\n')}\n`
 }
 
-/** All words of the path stand there, and none that leads further: `down` is a command, and so is `dev down`. */
+/**
+ * Builds the fish condition for a command path. It excludes subcommands of the same name, so that `down` does not match
+ * `dev down`.
+ */
 function seenInFish(path: readonly string[], all: readonly Words[]): string {
   const seen = path.map((word) => `__fish_seen_subcommand_from ${word}`)
   const groups = all.filter((words) => words.path.length === 1 && path.length === 1 && words.path[0] !== path[0])

@@ -22,8 +22,8 @@ export async function devUp(session: Session, _args: readonly string[], flags: F
   tellDaemons(session, dir, daemons)
   session.output.progress(
     session.host.env['ROOST_DEV_DIR']
-      ? 'the other commands now talk to daemon 1: try `roost nodes`'
-      : `try \`roost nodes\`; where a daemon of your own runs: ROOST_DEV_DIR=${dir} roost nodes`,
+      ? 'commands now use daemon 1; try `roost nodes`'
+      : `try \`roost nodes\`; if your own daemon is running, use: ROOST_DEV_DIR=${dir} roost nodes`,
   )
 }
 

@@ -14,13 +14,13 @@ export interface LocalChecksOptions {
   readonly daemonRuns: boolean
 }
 
-/** Below this the database may fail at any moment; below the second, soon. */
+/** With less free space than this, the database may fail at any moment. */
 const FREE_BYTES_FAIL = 64 * 1024 ** 2
 const FREE_BYTES_WARN = 1024 ** 3
 
 const NODE_MAJOR_MIN = 24
 
-/** What can be told of this machine without a daemon. What is tried out is undone. */
+/** Runs the checks that need no daemon. They leave nothing behind. */
 export async function localChecks(options: LocalChecksOptions): Promise<Check[]> {
   return [
     checkNode(),
@@ -51,15 +51,15 @@ async function checkDataDir(dataDir: string): Promise<Check[]> {
       {
         name: 'data',
         state: 'failed',
-        detail: `${dataDir} cannot be written: ${cause}`,
-        hint: 'choose another directory with --data or ROOST_DATA, or mend its permissions',
+        detail: `${dataDir} is not writable: ${cause}`,
+        hint: 'choose another directory with --data or ROOST_DATA, or fix its permissions',
       },
     ]
   const { bavail, bsize } = await statfs(existing)
   const freeBytes = bavail * bsize
   const state = freeBytes < FREE_BYTES_FAIL ? 'failed' : freeBytes < FREE_BYTES_WARN ? 'warning' : 'ok'
   return [
-    { name: 'data', state: 'ok', detail: `${dataDir} can be ${existing === dataDir ? 'written' : 'made'}` },
+    { name: 'data', state: 'ok', detail: `${dataDir} ${existing === dataDir ? 'is writable' : 'can be created'}` },
     {
       name: 'disk',
       state,
@@ -75,7 +75,10 @@ async function nearestExisting(path: string): Promise<string> {
   return existing
 }
 
-/** Why nothing can be made in this directory; undefined where it can. Permissions alone do not tell: the system does. */
+/**
+ * Tries to create an entry in a directory, since permissions alone are not conclusive. Returns the error code, or
+ * undefined on success.
+ */
 async function tryToWrite(dir: string): Promise<string | undefined> {
   try {
     await rmdir(await mkdtemp(join(dir, '.roost-doctor-')))
@@ -85,7 +88,7 @@ async function tryToWrite(dir: string): Promise<string | undefined> {
   }
 }
 
-/** Whatever looks like a key is for its owner's eyes alone. */
+/** Checks that key and token files are accessible only to their owner. */
 async function checkKeys(dirs: readonly string[]): Promise<Check[]> {
   const open: string[] = []
   let count = 0
@@ -97,7 +100,8 @@ async function checkKeys(dirs: readonly string[]): Promise<Check[]> {
       if (((await stat(file)).mode & 0o077) !== 0) open.push(file)
     }
   if (count === 0) return []
-  const detail = open.length > 0 ? `others can read ${open.join(', ')}` : `${count} key files, readable by you alone`
+  const detail =
+    open.length > 0 ? `other users can read ${open.join(', ')}` : `${count} key files, readable only by you`
   return [
     {
       name: 'keys',
@@ -108,7 +112,7 @@ async function checkKeys(dirs: readonly string[]): Promise<Check[]> {
   ]
 }
 
-/** Listens for a moment: the system alone knows whether that works. */
+/** Checks that a port is available by listening on it briefly. */
 function checkPort(address: string, port: number): Promise<Check> {
   const where = `port ${port} on ${address}`
   return new Promise((resolve) => {
@@ -116,13 +120,13 @@ function checkPort(address: string, port: number): Promise<Check> {
     server.once('error', (cause: NodeJS.ErrnoException) => {
       const isTaken = cause.code === 'EADDRINUSE'
       if (address === '::' && !isTaken)
-        return resolve({ name: 'port', state: 'ok', detail: `${where} is left out: this machine has no IPv6` })
+        return resolve({ name: 'port', state: 'ok', detail: `${where} skipped: this machine has no IPv6` })
       resolve({
         name: 'port',
         state: 'failed',
-        detail: isTaken ? `${where} is taken by another program` : `cannot listen on ${where}: ${cause.code}`,
+        detail: isTaken ? `${where} is in use by another program` : `cannot listen on ${where}: ${cause.code}`,
         hint: isTaken
-          ? 'choose another with --port, or `port` in the configuration; 0 takes any free one'
+          ? 'choose another port with --port or the `port` setting; 0 picks a free one'
           : 'choose an address of this machine with --listen, or `listen` in the configuration',
       })
     })

@@ -5,13 +5,13 @@ import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
 
-/** `roost doctor`: what can be told without a daemon, then what the daemon tells. Fails where a check failed. */
+/** `roost doctor`: prints the local checks, then the daemon's. Exits with 1 if any check failed. */
 export async function doctor(session: Session): Promise<void> {
   const place = await session.place()
   const settings = await session.settings()
   const daemon = await daemonChecks(session)
   const local = await localChecks({ ...place, listen: settings.listen, port: settings.port, daemonRuns: daemon.runs })
-  // What both look at, the daemon sees better.
+  // The daemon's check replaces a local check of the same name.
   const told = new Set(daemon.checks.map((check) => check.name))
   const checks = [...local.filter((check) => !told.has(check.name)), ...daemon.checks]
   session.output.document({ checks })

@@ -2,7 +2,7 @@ import { stopDaemon } from '../../client/index.ts'
 import type { Session } from '../session.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
 
-/** `roost down`: jobs that run here go on; their daemon takes them up again when it starts. */
+/** `roost down`: stops the daemon. Local units keep running, and the daemon adopts them when it starts again. */
 export async function down(session: Session): Promise<void> {
   await refuseUnnamedDev(session)
   const status = await stopDaemon(session.fetch, '/shutdown')

@@ -4,14 +4,14 @@ type Explanation = FindReply['explanation']
 
 const NAME_CHARS = 10
 
-/** How a search went, in a few lines for people. */
+/** Formats a search's statistics for `roost find --explain`. */
 export function explain(explanation: Explanation): string[] {
   const facts: [string, string][] = [
     ['plan', planText(explanation)],
     ['grouping', groupingText(explanation)],
     ['cells', cellsText(explanation)],
     ['contacts', contactsText(explanation)],
-    ['looked at', lookedAtText(explanation)],
+    ['examined', lookedAtText(explanation)],
     ['asked', askedText(explanation)],
     ['ended', endText(explanation)],
   ]
@@ -20,12 +20,12 @@ export function explain(explanation: Explanation): string[] {
 
 function planText({ boxes }: Explanation): string {
   if (boxes.length === 0) return 'no node can match'
-  if (boxes.includes('')) return 'every node may match, by what it is at the moment'
+  if (boxes.includes('')) return 'any node may match, depending on its current state'
   return boxes.join(`\n${' '.repeat(NAME_CHARS - 3)}or `)
 }
 
 function groupingText({ grouping }: Explanation): string {
-  return grouping.length === 0 ? 'none: nodes stand by their ids' : `by ${grouping.join(', ')}`
+  return grouping.length === 0 ? 'none: nodes are partitioned by id' : `by ${grouping.join(', ')}`
 }
 
 function cellsText({ cellCount, estimatedCells = 0 }: Explanation): string {
@@ -35,24 +35,24 @@ function cellsText({ cellCount, estimatedCells = 0 }: Explanation): string {
 }
 
 function contactsText({ contactCount, roundTripCount, failedCount }: Explanation): string {
-  if (contactCount === 0) return '0: this node knew enough itself'
-  const failed = failedCount === 0 ? '' : `; nobody answered for ${counted(failedCount, 'part')} of the grid`
+  if (contactCount === 0) return '0: answered from local descriptors'
+  const failed = failedCount === 0 ? '' : `; no response from ${counted(failedCount, 'part')} of the grid`
   return `${counted(contactCount, 'node')} asked for descriptors, in ${counted(roundTripCount, 'round trip')}${failed}`
 }
 
 function lookedAtText({ consideredCount, heldCount, ruledOutCount }: Explanation): string {
-  return `${counted(consideredCount, 'node')}, ${heldCount} held here; ${ruledOutCount} ruled out by what they are`
+  return `${counted(consideredCount, 'node')}, ${heldCount} known locally; ${ruledOutCount} ruled out by static attributes`
 }
 
 function askedText({ askedCount, confirmedCount, unfitCount, silentCount }: Explanation): string {
-  return `${counted(askedCount, 'node')}: ${confirmedCount} confirmed, ${unfitCount} not fit just now, ${silentCount} silent`
+  return `${counted(askedCount, 'node')}: ${confirmedCount} confirmed, ${unfitCount} not matching right now, ${silentCount} not responding`
 }
 
 const REASONS: Readonly<Record<Explanation['reason'], string>> = {
-  enough: 'as many as were wanted were found',
-  'nobody-left': 'nobody was left to ask',
-  deadline: 'the time was over',
-  cancelled: 'it was given up',
+  enough: 'found the requested number',
+  'nobody-left': 'no candidates left',
+  deadline: 'timed out',
+  cancelled: 'cancelled',
 }
 
 function endText({ reason, complete, elapsedMs }: Explanation): string {

@@ -15,12 +15,12 @@ const COUNT_MAX = 100_000
 const TIMEOUT_MS_MAX = 600_000
 
 /**
- * `roost find EXPR`: live nodes, each the moment it has answered, or best first where there is a rank. Nobody found is an empty
- * result. With `--json` one document, or with `--stream` a line for each node and one for the rest.
+ * `roost find EXPR`: prints live nodes as they respond, or best first with `--rank`. Finding none is not an error.
+ * `--json` prints one document; adding `--stream` prints one line per node and a final summary.
  */
 export async function find(session: Session, [where]: readonly string[], flags: Flags): Promise<void> {
   const rank = typeof flags['rank'] === 'string' ? flags['rank'] : undefined
-  // Before the daemon is asked, so that a slip in an expression is told whether or not one runs.
+  // Parse locally first, so that a syntax error is reported even without a daemon.
   const functions = functionNames()
   const query = checkExpression(where!, { functions })
   if (rank !== undefined) checkExpression(rank, { functions })
@@ -41,7 +41,7 @@ export async function find(session: Session, [where]: readonly string[], flags: 
 
 type End = Extract<FindLine, { type: 'end' }>
 
-/** Shows nodes as they come; those that came before a failure or ctrl-c stay shown. */
+/** Prints nodes as they arrive, including those received before a failure or Ctrl-C. */
 async function showNodes(session: Session, request: FindRequest): Promise<{ end: End; count: number }> {
   const { findStream } = await import('../../client/index.ts')
   const columns = ['id', 'name', ...(request.rank === undefined ? [] : ['rank'])]
@@ -75,18 +75,27 @@ function rowsOf(nodes: readonly FoundNode[]): Record<string, string | number>[] 
   }))
 }
 
-function summaryOf({ rejected, explanation }: End, count: number): string {
+/** Summarises how many machines matched a search, and why the others did not. */
+export function summaryOf(
+  {
+    rejected,
+    explanation,
+  }: { readonly rejected: End['rejected']; readonly explanation: Pick<End['explanation'], 'reason'> },
+  count: number,
+): string {
   const { static: unfit, dynamic: busy, silent } = rejected
+  if (count + busy + silent === 0 && unfit > 1 && explanation.reason !== 'deadline')
+    return `none of the ${unfit} machines match`
   return [
     `${count} found`,
-    ...(unfit > 0 ? [`${unfit} ${unfit === 1 ? 'is' : 'are'} not such machines`] : []),
-    ...(busy > 0 ? [`${busy} ${busy === 1 ? 'does' : 'do'} not fit just now`] : []),
+    ...(unfit > 0 ? [`${unfit} ${unfit === 1 ? 'does' : 'do'} not match`] : []),
+    ...(busy > 0 ? [`${busy} ${busy === 1 ? 'does' : 'do'} not match right now`] : []),
     ...(silent > 0 ? [`${silent} did not answer`] : []),
-    ...(explanation.reason === 'deadline' ? ['the time was over'] : []),
+    ...(explanation.reason === 'deadline' ? ['the search timed out'] : []),
   ].join('; ')
 }
 
-/** Nobody has what a misspelt name stands for, and no machine would say so. */
+/** Warns about attributes that no node has, because a misspelt name otherwise just matches nothing. */
 async function tellSlips(session: Session, query: Expression): Promise<void> {
   const { nodes } = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
   const machines = nodes.map(({ attributes }) => attributes)

@@ -1,6 +1,6 @@
 import type { Action } from '../action.ts'
 
-/** What roost's own commands do. Each is loaded when it is used: a command line is as quick as what it needs. */
+/** The implementations of the built-in commands. Each is loaded on demand to keep start-up fast. */
 export const actions = {
   up: async () => (await import('./up.ts')).up,
   down: async () => (await import('./down.ts')).down,

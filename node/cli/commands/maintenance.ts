@@ -27,7 +27,7 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
   tellMaintenance(session, reply.windows)
   const { attributes } = await get<NodeReport>(session, `/nodes/${id}`)
   if (Number(attributes['RunningJobs']) > 0)
-    session.output.progress(`units that run on here: ${attributes['RunningJobs']}`)
+    session.output.progress(`units still running on this node: ${attributes['RunningJobs']}`)
 }
 
 /** `roost node undrain [NODE]` */
@@ -38,7 +38,7 @@ export async function undrainNode(session: Session, [name]: readonly string[]): 
   tellMaintenance(session, reply.windows)
 }
 
-/** Whether this machine takes work, and when it will not. */
+/** Prints whether this machine accepts work, and its maintenance windows. */
 export function tellMaintenance({ output }: Session, windows: MaintenanceWindows['windows']): void {
   const nowMs = Date.now()
   if (!windows.some(({ fromMs }) => fromMs <= nowMs)) output.line('work     production')
@@ -49,13 +49,16 @@ export function tellMaintenance({ output }: Session, windows: MaintenanceWindows
   }
 }
 
-/** The id of this node. Only its owner drains a machine, and only there. */
+/**
+ * Returns the local node's id. Throws `DENIED` if `name` is another node, because a machine can only be drained
+ * locally.
+ */
 async function requireOwn(session: Session, name: string | undefined): Promise<string> {
   const own = await get<Status>(session, '/status')
   if (name === undefined) return own.id
   const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(name)}`)
   if (node.id === own.id) return own.id
-  throw new RoostError('DENIED', `${node.name} is another machine, and only its owner drains it`, {
+  throw new RoostError('DENIED', `${node.name} is another machine; only its owner can drain or undrain it`, {
     hint: 'run the command on that machine',
   })
 }

@@ -4,7 +4,7 @@ import { tellAddresses } from '../addresses.ts'
 import { QuietExit } from '../failure.ts'
 import type { Session } from '../session.ts'
 
-/** `roost net check`: asks peers whether they reach this node. Fails as unreachable where nobody does. */
+/** `roost net check`: asks peers to dial this node. Exits with the unreachable status if the node is cut off. */
 export async function checkNet(session: Session): Promise<void> {
   const { output } = session
   const response = await session.fetch('/net/check', { method: 'POST' })
@@ -14,7 +14,7 @@ export async function checkNet(session: Session): Promise<void> {
   tellAddresses(output, report.addresses, 11)
   for (const { name, id } of report.relays) output.line(`relay      ${name} (${id})`)
   for (const { name, answer, host } of report.witnesses)
-    output.line(`asked      ${name}: ${ANSWERS[answer]}${host === undefined ? '' : `, sees it as ${host}`}`)
+    output.line(`peer       ${name}: ${ANSWERS[answer]}${host === undefined ? '' : `, sees it as ${host}`}`)
   if (report.relayedPeersCount > 0) output.line(`relays for ${report.relayedPeersCount} nodes`)
   if (report.hint !== undefined) output.line(`\nreach: ${report.hint}`)
   if (report.state === 'cut-off') throw new QuietExit(EXIT.unreachable)

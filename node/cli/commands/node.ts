@@ -9,13 +9,13 @@ import type { Session } from '../session.ts'
 /** `roost node show ID` */
 export async function showNode(session: Session, [id]: readonly string[]): Promise<void> {
   if (id === '')
-    throw new RoostError('USAGE', 'a node has no empty id', { hint: 'write its id, the beginning of one, or its name' })
+    throw new RoostError('USAGE', 'the node id is empty', { hint: 'give a node name, an id or an id prefix' })
   const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(id!)}`)
   session.output.document(node)
   tellNode(session, node)
 }
 
-/** `roost node label name=value... -name...`: all of them, or none where one is malformed. */
+/** `roost node label name=value... -name...`: applies all changes, or none if one is malformed. */
 export async function labelNode(session: Session, labels: readonly string[]): Promise<void> {
   const set: Record<string, AttributeValue> = {}
   const remove: string[] = []
@@ -33,7 +33,7 @@ export async function labelNode(session: Session, labels: readonly string[]): Pr
 function removedName(label: string): string {
   const name = label.replace(/^-+/, '')
   if (isAttributeName(name)) return name
-  throw new RoostError('ATTRIBUTE_INVALID', `"${label}" names no label to remove`, { hint: 'write -name' })
+  throw new RoostError('ATTRIBUTE_INVALID', `cannot remove "${label}": invalid label name`, { hint: 'write -name' })
 }
 
 function tellNode({ output }: Session, node: NodeReport): void {
@@ -46,7 +46,7 @@ function tellNode({ output }: Session, node: NodeReport): void {
   output.table(attributeRows(node.attributes), ['attribute', 'value'])
 }
 
-/** As it is compared in queries, and sizes for people besides. */
+/** Formats an attribute as queries see it, adding a readable size to byte counts. */
 function formatAttribute(name: string, value: AttributeValue): string {
   if (Array.isArray(value)) return value.join(', ')
   return BYTES.has(name) && typeof value === 'number' ? `${value} (${formatBytes(value)})` : String(value)

@@ -23,7 +23,7 @@ export async function nodes(session: Session): Promise<void> {
   session.output.table(rows, columns)
 }
 
-/** What people look for first in a machine. */
+/** Returns the table cells that summarise a machine's hardware and operating system. */
 export function machineCells(attributes: Attributes): Record<string, string | number> {
   const text = (name: string): string => (attributes[name] === undefined ? '' : String(attributes[name]))
   const bytes = (name: string): string => (typeof attributes[name] === 'number' ? formatBytes(attributes[name]) : '')

@@ -5,7 +5,7 @@ import { SOCKET_NAME } from '../../data/index.ts'
 import type { Status } from '../../surface/index.ts'
 import type { Session } from '../session.ts'
 
-/** What the daemon of this data directory says of itself; undefined where none runs. */
+/** Fetches the status of the daemon that uses this data directory, or returns undefined if none is running. */
 export async function ownDaemonStatus(dataDir: string, signal: AbortSignal): Promise<Status | undefined> {
   try {
     const response = await socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: '' })('/status')
@@ -16,11 +16,11 @@ export async function ownDaemonStatus(dataDir: string, signal: AbortSignal): Pro
   }
 }
 
-/** What ends a daemon takes no dev grid for one's own: that must be named with `ROOST_DEV_DIR` or `--data`. */
+/** Prevents a command from stopping a dev grid's daemon unless `ROOST_DEV_DIR` or `--data` selects it. */
 export async function refuseUnnamedDev(session: Session): Promise<void> {
   const { dev } = await session.place()
   if (dev !== undefined && !session.host.env['ROOST_DEV_DIR'])
-    throw new RoostError('DAEMON_UNREACHABLE', 'no daemon of yours runs here', {
-      hint: '`roost dev down` ends the dev grid',
+    throw new RoostError('DAEMON_UNREACHABLE', 'your own daemon is not running', {
+      hint: 'to stop the dev grid, run `roost dev down`',
     })
 }

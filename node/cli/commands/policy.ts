@@ -6,7 +6,7 @@ import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 
-/** `roost vo policy show`: the text alone on stdout, so that it can be edited and set again. */
+/** `roost vo policy show`: prints only the policy on stdout, so that it can be edited and set again. */
 export async function showPolicy(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const report = await get<PolicyReport>(session, '/vo/policy')
   session.output.document(report)
@@ -42,7 +42,5 @@ export function clearPolicy(session: Session): Promise<void> {
 
 async function put(session: Session, text: string): Promise<void> {
   session.output.document(await send<PolicyReport>(session, 'PUT', '/vo/policy', { text }))
-  session.output.progress(
-    'in force here; other nodes have it within seconds, and those that are away when they are back',
-  )
+  session.output.progress('policy applied; other nodes receive it within seconds, or when they come back online')
 }

@@ -11,12 +11,12 @@ export async function status(session: Session): Promise<void> {
   const report = await get<Status>(session, '/status')
   output.document(report)
   const { grid, nodes } = report
-  const role = grid.isAuthority ? ', whose authority is here' : ''
+  const role = grid.isAuthority ? '; this node holds its authority' : ''
   output.line(`node     ${report.name} (${report.id})`)
   output.line(`grid     ${grid.name} (${grid.fingerprint.slice(0, 16)})${role}`)
   output.line(`member   until ${new Date(grid.certificateNotAfterMs).toISOString()}`)
   output.line(`nodes    ${nodes.alive} alive, ${nodes.suspect} suspect, ${nodes.dead} dead, ${nodes.left} left`)
-  output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? ': `roost net check` says what to do' : ''}`)
+  output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
   tellAddresses(output, report.addresses, 9)
   tellMaintenance(session, report.maintenance)
   output.line(

@@ -7,10 +7,10 @@ import type { Flags } from '../action.ts'
 import { isDataExplicit, type Session } from '../session.ts'
 import { reportStart } from './start-report.ts'
 
-/** `roost up`: the daemon in the foreground until ctrl-c, or detached. */
+/** `roost up`: runs the daemon in the foreground until interrupted, or in the background with `--detach`. */
 export async function up(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const settings = await ownSettings(session, flags)
-  // Before anything is made or started.
+  // Validate the ticket before creating any files.
   if (typeof flags['join'] === 'string') parseTicket(flags['join'])
   if (flags['detach']) {
     await reportStart(session, await startDetached(session, settings, flags), { hasJoined: 'join' in flags })
@@ -28,7 +28,7 @@ export async function up(session: Session, _args: readonly string[], flags: Flag
   if (status !== EXIT.ok) throw new QuietExit(status)
 }
 
-/** Starts `roost up` with the same flags as a process of its own, and waits until it answers. */
+/** Runs `roost up` with the same flags in a background process, and waits until it is ready. */
 export async function startDetached(session: Session, settings: Settings, flags: Flags): Promise<StartedDaemon> {
   const { host, globals, signal } = session
   session.output.progress('starting the daemon')
@@ -36,7 +36,7 @@ export async function startDetached(session: Session, settings: Settings, flags:
     entry: host.entry,
     args: [
       ...given(flags, ['join', 'grid', ...SETTING_FLAGS]).flatMap(([name, text]) => [`--${name}`, text]),
-      // The daemon does not run in this directory.
+      // The daemon has a different working directory.
       ...(globals.config === undefined ? [] : ['--config', resolve(globals.config)]),
       ...(globals.verbose ? ['--verbose'] : []),
     ],
@@ -46,7 +46,7 @@ export async function startDetached(session: Session, settings: Settings, flags:
   })
 }
 
-/** The flags that are settings too. */
+/** The flags that override settings. */
 const SETTING_FLAGS = [
   'name',
   'listen',
@@ -56,16 +56,19 @@ const SETTING_FLAGS = [
   'log-level',
 ] as const satisfies readonly SettingKey[]
 
-/** This machine's own daemon: a dev grid has commands of its own to start its daemons. */
+/**
+ * Loads the settings for the user's own daemon. Refuses if a dev grid is selected, because `roost dev` starts those
+ * daemons.
+ */
 export async function ownSettings(session: Session, flags: Flags): Promise<Settings> {
   if (session.host.env['ROOST_DEV_DIR'] && !isDataExplicit(session.globals, session.host.env))
-    throw new RoostError('USAGE', 'ROOST_DEV_DIR is set: this shell works with a dev grid', {
-      hint: '`roost dev up` starts a dev grid and `roost dev restart K` one of its daemons; else unset ROOST_DEV_DIR',
+    throw new RoostError('USAGE', 'ROOST_DEV_DIR is set, so this shell uses a dev grid', {
+      hint: 'use `roost dev up` or `roost dev restart K`, or unset ROOST_DEV_DIR',
     })
   return session.settings(Object.fromEntries(given(flags, SETTING_FLAGS)))
 }
 
-/** Those of the flags that were given, with their texts. commander has their names in camel case. */
+/** Returns the name and value of each of these flags that was given. Commander stores them under camel-case names. */
 function given<Name extends string>(flags: Flags, names: readonly Name[]): [Name, string][] {
   return names.flatMap((name): [Name, string][] => {
     const text = flags[name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())]
@@ -73,7 +76,7 @@ function given<Name extends string>(flags: Flags, names: readonly Name[]): [Name
   })
 }
 
-/** Whoever started this process and has a channel to it learns why it failed, as data (`startDaemon` listens). */
+/** Runs the daemon, and sends any error to the parent process over IPC, where `startDaemon` receives it. */
 async function tellStarter(run: () => Promise<number>): Promise<number> {
   try {
     return await run()

@@ -25,7 +25,7 @@ describe('sums', () => {
         [ADA, 3, 6],
       ],
     ],
-    // Elements belong to their array.
+    // Array elements count towards their array.
     [
       'job',
       [
@@ -52,7 +52,7 @@ describe('sums', () => {
     expect(sums(by)).toEqual(expected)
   })
 
-  test('have the largest memory, and count what failed; where the machine did not count the time, clocks do', () => {
+  test('report peak memory and failures, and fall back to timestamps for unmeasured run time', () => {
     const totals = new Totals('user')
     for (const record of RECORDS.slice(0, 2)) totals.add(record)
     expect(totals.list()).toEqual([
@@ -75,20 +75,20 @@ describe('a record', () => {
   const VO = 'f'.repeat(64)
   const awkward = usageRecordOf({ name: '=1+1, "<b>&\u0001' })
 
-  test('as JSON is one line, and comes back as it was', () => {
+  test('round-trips through one line of JSON', () => {
     const line = RECORD_FORMATS.json.write(awkward)
     expect(line.indexOf('\n')).toBe(line.length - 1)
     expect(recordFromJson(line)).toEqual(awkward)
   })
 
-  test('as CSV has a cell for each column, and no formula', () => {
+  test('has one CSV cell per column, with formulas escaped', () => {
     const { head, write } = RECORD_FORMATS.csv
     expect(write(usageRecordOf()).split(',')).toHaveLength(head.split(',').length)
     expect(write(awkward)).toContain(`,"'=1+1, ""<b>&\u0001",`)
     expect(write(usageRecordOf({ usage: {} }))).toMatch(/,2,60,,,,,,\r\n$/)
   })
 
-  test('as XML has the blocks of OGF Usage Record 2.0', () => {
+  test('exports the XML blocks of OGF Usage Record 2.0', () => {
     const { head, tail, write } = RECORD_FORMATS.xml
     const root = parseXml(head + write(awkward, VO) + tail).root!
     const texts = new Map<string, string>()

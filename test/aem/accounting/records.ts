@@ -6,7 +6,7 @@ export const BOB = '12D3KooWJ2sZ9LSRm3Hnkbob1111111111111111111111111111'
 export const JOB = '0123456789abcdefghjkmnpqrs'
 export const OTHER_JOB = '1'.repeat(26)
 
-/** Of a unit that had two cores for a minute, and used one and a half. */
+/** Builds the record of a unit that was allocated 2 cores for a minute and used 1.5. */
 export function usageRecordOf(changes: Partial<UsageRecord> = {}): UsageRecord {
   return {
     unitId: `${JOB}.1.0`,

@@ -13,7 +13,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 import { peerIdOf, terminalAt, type Terminal } from '../service/grid.ts'
 
-/** A daemon that answers so, once for each request; and what it was asked. */
+/** Fakes a daemon that returns these responses in order, and records the requested paths. */
 function scripted(...answers: (() => Response)[]): { asked: string[]; terminal: Terminal } {
   const asked: string[] = []
   const terminal = terminalAt({
@@ -28,7 +28,7 @@ function scripted(...answers: (() => Response)[]): { asked: string[]; terminal: 
   return { asked, terminal }
 }
 
-/** A body with these texts that then ends, or breaks. */
+/** Builds a response that streams these strings and then ends or fails. */
 function body(texts: readonly string[], { breaks = false } = {}): Response {
   const parts = texts.map((text) => new TextEncoder().encode(text))
   return new Response(
@@ -89,13 +89,13 @@ describe('a command line', () => {
     [['get', '--unit', '-1', 'job'], 'USAGE'],
     [['restart', 'job', '--from', 'the-first'], 'USAGE'],
     [['show', '@last'], 'JOB_NOT_FOUND'],
-  ] as const)('%j fails with %s before anything is asked', async (args, code) => {
+  ] as const)('%j fails with %s before any request is sent', async (args, code) => {
     const { asked, terminal } = scripted()
     await expect(parse(terminal, ...args)).rejects.toMatchObject({ code })
     expect(asked).toEqual([])
   })
 
-  test('has a line of help for each word, and a command for it', async () => {
+  test('registers every declared command with its summary', async () => {
     const program = new Command('roost')
     ;(await plugin.commands!.load()).register(program, scripted().terminal.context)
     expect(
@@ -116,7 +116,7 @@ describe('a command line', () => {
   })
 })
 
-test('ps asks for what it is told, as a node takes it', async () => {
+test('ps encodes its filters as query parameters', async () => {
   const { asked, terminal } = scripted(() => Response.json({ jobs: [], unreached: [], isWhole: true }))
   await parse(
     terminal,
@@ -139,7 +139,7 @@ test('ps asks for what it is told, as a node takes it', async () => {
   })
 })
 
-describe('how long after the first event', () => {
+describe('time since the first event', () => {
   test.each([
     [0, '+0.000s'],
     [-5, '+0.000s'],
@@ -153,18 +153,18 @@ describe('how long after the first event', () => {
   })
 })
 
-describe('run makes a description', () => {
+describe('run builds a description', () => {
   const options = { in: [], out: [], env: [] }
 
-  test('of a program with its arguments', () => {
+  test('from a program and its arguments', () => {
     expect(readDescription(descriptionFrom(['wc', '-l', 'a b'], options, [])).run).toEqual(['wc', '-l', 'a b'])
   })
 
-  test('of one argument alone as a shell text', () => {
+  test('from a single argument as a shell command', () => {
     expect(readDescription(descriptionFrom(['date | wc'], options, [])).run).toBe('date | wc')
   })
 
-  test('of every option', () => {
+  test('from every option', () => {
     const all = {
       ...options,
       where: 'Cores >= 2',
@@ -206,7 +206,7 @@ describe('run makes a description', () => {
   })
 })
 
-describe('a stream that breaks', () => {
+describe('a broken stream', () => {
   const line = (number: number, type = 'placed'): string => `${JSON.stringify({ number, atMs: 0, type, attempt: 1 })}\n`
   const ended = (number: number): string =>
     `${JSON.stringify({ number, atMs: 0, type: 'ended', state: 'done', exitCode: 0, reason: '' })}\n`
@@ -217,7 +217,7 @@ describe('a stream that breaks', () => {
     return text
   }
 
-  test('of events goes on from the next one, also when it broke in the middle of a line', async () => {
+  test('resumes at the next event, even after a partial line', async () => {
     const { asked, terminal } = scripted(
       () => body([line(1), line(2).slice(0, 10)], { breaks: true }),
       () => body([line(2)]),
@@ -229,7 +229,7 @@ describe('a stream that breaks', () => {
     expect(asked).toEqual([1, 2, 3].map((from) => `/jobs/job/events?from=${from}&follow=true`))
   })
 
-  test('of events is told once, and so is its going on', async () => {
+  test('reports the outage and the recovery once each', async () => {
     const gone = (): Response => {
       throw new RoostError('DAEMON_UNREACHABLE', 'gone')
     }
@@ -239,10 +239,10 @@ describe('a stream that breaks', () => {
       () => body([ended(2)]),
     )
     for await (const _event of jobEvents(terminal.context, 'job', { from: 1, follow: true }));
-    expect(terminal.progress).toEqual(['the daemon does not answer; asking again for 30 s', 'the daemon answers again'])
+    expect(terminal.progress).toEqual(['the daemon is not responding; retrying for 30 s', 'reconnected to the daemon'])
   })
 
-  test('of output goes on from the next byte', async () => {
+  test('resumes output at the next byte', async () => {
     const { asked, terminal } = scripted(
       () => body(['0123'], { breaks: true }),
       () => body(['456']),
@@ -251,7 +251,7 @@ describe('a stream that breaks', () => {
     expect(asked[1]).toContain('from=4')
   })
 
-  test('of output that is no longer kept goes on with what is, and says so', async () => {
+  test('skips and reports rotated output', async () => {
     const { asked, terminal } = scripted(
       () => body(['0123'], { breaks: true }),
       () => {
@@ -261,10 +261,10 @@ describe('a stream that breaks', () => {
     )
     expect(await followed(terminal)).toBe('0123789')
     expect(asked[2]).toContain('from=7')
-    expect(terminal.progress).toEqual(['unit 0: 3 bytes of stdout are no longer kept'])
+    expect(terminal.progress).toEqual(['unit 0: 3 bytes of stdout were discarded by log rotation'])
   })
 
-  test('is a failure for who does not follow', async () => {
+  test('fails without --follow', async () => {
     const { terminal } = scripted(() => body([line(1)], { breaks: true }))
     const reading = (async () => {
       for await (const _event of jobEvents(terminal.context, 'job', { from: 1, follow: false }));
@@ -274,7 +274,7 @@ describe('a stream that breaks', () => {
 })
 
 describe('output', () => {
-  test('under a label comes in whole lines', () => {
+  test('is buffered by line if it has a prefix', () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stdout', unit: 3, label: true })
     for (const text of ['on', 'e\ntw', 'o\n\nthr', 'ee']) writer.write(new TextEncoder().encode(text))
@@ -283,14 +283,14 @@ describe('output', () => {
     expect(terminal.stdout()).toBe('[3] one\n[3] two\n[3] \n[3] three\n')
   })
 
-  test('without one passes through as it is', () => {
+  test('passes through unchanged without a prefix', () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stderr', unit: 3, label: false })
     writer.write(new TextEncoder().encode('no newline'))
     expect(terminal.stderr()).toBe('no newline')
   })
 
-  test('as a stream of records says where each piece belongs', () => {
+  test("includes each chunk's offset in JSON records", () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stdout', unit: 1, label: false, record: true })
     for (const text of ['abc', 'de']) writer.write(new TextEncoder().encode(text))
@@ -300,7 +300,7 @@ describe('output', () => {
     ])
   })
 
-  test('in one endless line is cut, not kept', () => {
+  test('is split instead of buffered if a line is very long', () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stdout', unit: 0, label: true })
     writer.write(new Uint8Array(200_000).fill(0x78))
@@ -308,7 +308,7 @@ describe('output', () => {
   })
 })
 
-test('the client loads neither the database nor the launcher nor the routes', () => {
+test('the commands do not load the database, the launcher or the routes', () => {
   const script = `
     import { registerHooks } from 'node:module'
     registerHooks({ load(url, context, next) { if (/(aem\\/(service|store|execution)|node_modules\\/(level|classic-level|hono|zod))\\//.test(url)) console.log(url); return next(url, context) } })

@@ -17,7 +17,7 @@ async function submitted(terminal: Terminal, description: object): Promise<strin
   return terminal.lines.at(-1)!
 }
 
-test('a job tells of itself by the web and by mail, again where nobody heard it, and not after a restart', async () => {
+test('notifies by webhook and mail, retries failures, and does not resend after a restart', async () => {
   const directory = temporaryDirectory()
   const mails = join(directory, 'mails')
   const letters: any[] = []
@@ -49,7 +49,7 @@ test('a job tells of itself by the web and by mail, again where nobody heard it,
   expect(letters).toHaveLength(4)
 })
 
-test("another member's job does not reach this very machine, and who asks for mail hears that there is none", async () => {
+test("blocks another member's webhook to this machine, and warns if mail is not configured", async () => {
   const hook = await serveFile((_request, response) => void response.end())
   const grid = new Grid()
   const node = await grid.add(0)
@@ -62,7 +62,7 @@ test("another member's job does not reach this very machine, and who asks for ma
   await expect.poll(() => hook.asked.length, { timeout: 30_000 }).toBe(1)
 })
 
-test('a message is one whatever a job is called', () => {
+test('encodes a non-ASCII job name in the mail subject', () => {
   const job = '0123456789abcdefghjkmnpqrs'
   const letter = { id: `${job}/9/end`, job, name: 'Größe der Wolken über Lyon', event: 'end', number: 9, atMs: 0 }
   const [head, body] = messageFor('ada@example.org', { ...letter, state: 'done', exitCode: 0 }).split('\n\n')

@@ -68,7 +68,9 @@ test('a job file is written in another format', async () => {
   const terminal = terminalAt(await new Grid().add(0))
   await convert(terminal.context, fileOf('run: [date]\nisolate: true'), { to: 'jdl' })
   expect(terminal.lines.join('\n')).toContain('Executable = "date";')
-  expect(terminal.progress).toEqual(['jdl has no words for isolate: roost reads them there, and others skip them'])
+  expect(terminal.progress).toEqual([
+    'jdl cannot express isolate; written as roost extensions, which other tools ignore',
+  ])
   await expect(convert(terminal.context, fileOf('run: date'), { to: 'xml' })).rejects.toMatchObject({ code: 'USAGE' })
 })
 

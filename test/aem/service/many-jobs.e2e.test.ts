@@ -113,7 +113,9 @@ test('under a key they stay, new or found again, and the same command submits th
   const file = jobFile(TWO_THAT_WAIT)
   for (const { context, progress } of [takingOnly(1, node), takingOnly(1, node)]) {
     await expect(submit(context, file, { key: 'nightly' })).rejects.toMatchObject({ code: 'BUSY' })
-    expect(progress.at(-1)).toBe(`job ${context.last.get('job')} stays: the same key finds it again`)
+    expect(progress.at(-1)).toBe(
+      `job ${context.last.get('job')} was not cancelled; submitting again with the same key reuses it`,
+    )
   }
   const terminal = terminalAt(node)
   await submit(terminal.context, file, { key: 'nightly' })

@@ -51,7 +51,7 @@ test('show tells every attempt and every event, by the time since the submission
   expect(timeline.map(({ event }) => event)).toEqual(types)
   for (const { time } of timeline) expect(time).toMatch(/^\+\d+\.\d{3}s$/)
   expect(timeline.at(-1)!['what']).toBe('failed, exit status 3: unit 0: exited with 3')
-  expect(far.rows.filter((row) => 'attempt' in row)).toMatchObject([{ attempt: 1, what: 'exited with 3' }])
+  expect(far.rows.filter((row) => 'attempt' in row)).toMatchObject([{ attempt: 1, detail: 'exited with 3' }])
 })
 
 test('nodes fetch files from elsewhere, and show tells which could not be had', async () => {
@@ -96,8 +96,8 @@ test('a job that begins anew keeps what each attempt wrote apart, and who follow
     expect(readFileSync(join(directory, 'out.txt'), 'utf8')).toBe(text)
   }
   await show(terminal.context, id)
-  const row = { attempt: 1, what: 'failed, another follows: exited with 1' }
-  expect(terminal.rows.filter((one) => 'attempt' in one)).toMatchObject([row, { attempt: 2, what: 'exited with 0' }])
+  const row = { attempt: 1, detail: 'failed and retried: exited with 1' }
+  expect(terminal.rows.filter((one) => 'attempt' in one)).toMatchObject([row, { attempt: 2, detail: 'exited with 0' }])
   await expect(logs(terminal.context, id, { attempt: 7 })).rejects.toMatchObject({ code: 'UNIT_NOT_FOUND' })
 })
 
@@ -155,7 +155,7 @@ describe('ps', () => {
     const watching = list(asked, { watch: true })
     await expect.poll(() => terminal.rows.length, { timeout: 20_000 }).toBeGreaterThan(0)
     await cancel(context, [id], {})
-    await expect.poll(() => terminal.lines.join(), { timeout: 20_000 }).toContain('is no longer one of these')
+    await expect.poll(() => terminal.lines.join(), { timeout: 20_000 }).toContain('is no longer listed')
     terminal.interrupt()
     await expect(watching).rejects.toThrow()
   })

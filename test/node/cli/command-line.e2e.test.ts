@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { roost, type CommandOptions } from './command.ts'
 
 let home: string
-/** A home without a daemon, a configuration or a dev grid. */
+/** The environment of a user who has no daemon, configuration or dev grid. */
 let env: Record<string, string>
 
 beforeAll(() => {
@@ -22,7 +22,7 @@ afterAll(() => {
 const run = (args: readonly string[], options: CommandOptions = {}) =>
   roost(args, { ...options, env: { ...env, ...options.env } })
 
-describe('what a command loads', () => {
+describe('module loading', () => {
   const recorder = fileURLToPath(new URL('record-modules.ts', import.meta.url))
 
   async function modulesOf(...args: string[]): Promise<string[]> {
@@ -34,12 +34,12 @@ describe('what a command loads', () => {
       .filter((url) => url.startsWith('file:'))
   }
 
-  test('--version loads nothing but the entry', async () => {
+  test('--version loads only the entry point', async () => {
     expect(await modulesOf('--version')).toEqual([expect.stringMatching(/\/roost\.ts$/)])
   })
 
   test.each([['status'], ['nodes'], ['find', 'Cores > 1'], ['expr', '1'], ['ps'], ['down'], ['help'], ['doctor']])(
-    '%s loads none of the daemon',
+    '%s loads no daemon modules',
     async (...args) => {
       const modules = await modulesOf(...args)
       expect(modules.length).toBeGreaterThan(5)
@@ -49,7 +49,7 @@ describe('what a command loads', () => {
     },
   )
 
-  test('a command without a configuration file loads neither parser nor schemas for one', async () => {
+  test('the YAML parser and schemas are not loaded without a configuration file', async () => {
     expect((await modulesOf('nodes')).filter((url) => /node_modules\/(yaml|zod)\//.test(url))).toEqual([])
   })
 
@@ -60,8 +60,8 @@ describe('what a command loads', () => {
   })
 })
 
-describe('a slip', () => {
-  test('in a command names the one that was meant', async () => {
+describe('invalid input', () => {
+  test('a mistyped command gets a suggestion', async () => {
     expect(await run(['fnd', 'x'])).toEqual({
       status: 2,
       stdout: '',
@@ -70,18 +70,18 @@ describe('a slip', () => {
     expect((await run(['submitt'])).stderr).toContain('did you mean submit?')
   })
 
-  test('in a flag does too', async () => {
+  test('a mistyped flag gets a suggestion', async () => {
     expect(await run(['find', 'true', '--rnak', '1'])).toMatchObject({
       status: 2,
       stderr: expect.stringContaining('did you mean --rank?'),
     })
   })
 
-  test('a missing argument leads to help', async () => {
+  test('a missing argument points to the help', async () => {
     expect(await run(['find'])).toMatchObject({ status: 2, stderr: expect.stringContaining('see `roost help find`') })
   })
 
-  test('in an expression is told before any daemon is asked, with a mark under the column', async () => {
+  test('an expression error is reported locally, with a caret under the column', async () => {
     const { status, stdout, stderr } = await run(['find', 'Cores >= && 2'])
     expect(status).toBe(2)
     expect(stdout).toBe('')
@@ -91,13 +91,13 @@ describe('a slip', () => {
     expect(mark!.indexOf('^')).toBe(2 + 'Cores >= '.length)
   })
 
-  test('in a rank, a count, a timeout', async () => {
+  test('an invalid rank, count or timeout is rejected', async () => {
     expect((await run(['find', 'true', '--rank', '1 +'])).stderr).toContain('EXPRESSION_MALFORMED')
     expect((await run(['find', 'true', '-n', 'many'])).stderr).toContain('USAGE')
     expect((await run(['find', 'true', '--timeout', '5'])).stderr).toContain('write 500ms, 5s')
   })
 
-  test('in the configuration names file, line and column', async () => {
+  test('a configuration error names the file, line and column', async () => {
     const file = join(home, 'bad.yaml')
     writeFileSync(file, 'name: a\nprot: 1\n')
     const { status, stderr } = await run(['nodes', '--config', file])
@@ -105,7 +105,7 @@ describe('a slip', () => {
     expect(stderr).toBe(`roost: ${file}:2:1: there is no setting "prot" (CONFIG_MALFORMED)\ndid you mean "port"?\n`)
   })
 
-  test('a ticket that is none starts nothing', async () => {
+  test('a malformed ticket does not start a daemon', async () => {
     const data = join(home, 'never')
     const { status, stderr } = await run(['join', 'hello', '--data', data])
     expect(status).toBe(2)
@@ -115,19 +115,21 @@ describe('a slip', () => {
 })
 
 describe('without a daemon', () => {
-  test('a unit that can reach none is told that it is not for want of starting one', async () => {
+  test('a unit without a socket gets a hint about batch systems', async () => {
     const { status, stderr } = await run(['app', 'find'], { env: { ROOST_UNIT: 'any' } })
     expect(status).toBe(5)
-    expect(stderr).toMatch(/^roost: this unit has no socket to its daemon \(DAEMON_UNREACHABLE\)\nwhere a batch system/)
+    expect(stderr).toMatch(
+      /^roost: this unit has no socket to its daemon \(DAEMON_UNREACHABLE\)\n.* a batch system runs/,
+    )
   })
 
   test.each([['nodes'], ['status'], ['down'], ['leave'], ['invite'], ['find', 'true'], ['ps']])(
-    '%s says so',
+    '%s reports that the daemon is not running',
     async (...args) => {
       expect(await run(args)).toEqual({
         status: 5,
         stdout: '',
-        stderr: 'roost: no daemon runs here (DAEMON_UNREACHABLE)\nstart it: `roost up`\n',
+        stderr: 'roost: the daemon is not running (DAEMON_UNREACHABLE)\nstart it: `roost up`\n',
       })
     },
   )
@@ -139,25 +141,25 @@ describe('without a daemon', () => {
     expect(JSON.parse(stderr)).toMatchObject({ code: 'DAEMON_UNREACHABLE', hint: 'start it: `roost up`' })
   })
 
-  test('doctor still looks at the machine', async () => {
+  test('doctor still runs the local checks', async () => {
     const { stdout } = await run(['doctor', '--json'])
     const { checks } = JSON.parse(stdout) as { checks: { name: string; state: string }[] }
     expect(checks.map((check) => check.name)).toEqual(['node', 'data', 'disk', 'port', 'port', 'daemon'])
     expect(checks.find((check) => check.name === 'data')).toMatchObject({ state: 'ok' })
   })
 
-  test('doctor fails where the data directory cannot be made, and says what to do', async () => {
+  test('doctor fails with a hint if the data directory cannot be created', async () => {
     const { status, stdout } = await run(['doctor', '--data', '/proc/roost'])
     expect(status).toBe(1)
     expect(stdout).toMatch(/data: choose another directory/)
   })
 
-  test('up says that a directory cannot be written', async () => {
+  test('up reports an unwritable directory', async () => {
     const result = await run(['up', '--detach', '--data', '/proc/roost'])
     expect(result).toMatchObject({ status: 1, stderr: expect.stringContaining('DIRECTORY_UNWRITABLE') })
   })
 
-  test('a shell that works with a dev grid does not start a daemon by mistake', async () => {
+  test('up refuses to start if ROOST_DEV_DIR is set', async () => {
     const result = await run(['up'], { env: { ROOST_DEV_DIR: join(home, 'dev') } })
     expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining('roost dev up') })
   })
@@ -180,7 +182,7 @@ describe('expr', () => {
     expect(JSON.parse(stdout)).toEqual({ value, type })
   })
 
-  test('an error value has its reason', async () => {
+  test('includes the reason for an error value', async () => {
     expect(JSON.parse((await run(['expr', '1 + error', '--json'])).stdout)).toMatchObject({
       value: null,
       type: 'error',
@@ -188,7 +190,7 @@ describe('expr', () => {
     })
   })
 
-  test('sees attributes of a JSON object, of an ad, and of lines', async () => {
+  test('reads attributes from JSON, a ClassAd or assignment lines', async () => {
     const ads = [
       '{"Cores": 8, "Software": ["python"]}',
       '[Cores = 8; Software = {"python"}]',
@@ -200,18 +202,18 @@ describe('expr', () => {
     }
   })
 
-  test('sees the attributes in a report of a node', async () => {
+  test('reads attributes from a node report', async () => {
     const input = JSON.stringify({ id: '12D3KooW', name: 'lab', attributes: { Cores: 8, FreeCores: 2 } })
     expect((await run(['expr', 'Cores > FreeCores', '--ad', '-'], { input })).stdout).toBe('true\n')
   })
 
-  test('sees a target', async () => {
+  test('resolves TARGET references', async () => {
     const file = join(home, 'target.json')
     writeFileSync(file, '{"Memory": 4096}')
     expect((await run(['expr', 'TARGET.Memory > 1KiB', '--target', file])).stdout).toBe('true\n')
   })
 
-  test('a bad ad is told with its file, line and column', async () => {
+  test('reports the file, line and column of a malformed ad', async () => {
     const file = join(home, 'bad.ad')
     writeFileSync(file, '[a = 1;\n b = ;]')
     expect((await run(['expr', 'a', '--ad', file])).stderr).toMatch(/bad\.ad: line 2, column 6/)
@@ -221,7 +223,7 @@ describe('expr', () => {
     expect(JSON.parse(stderr)).toMatchObject({ code: 'EXPRESSION_MALFORMED', file, line: 2 })
   })
 
-  test('a file that is not there', async () => {
+  test('reports a missing file', async () => {
     expect(await run(['expr', 'a', '--ad', join(home, 'none')])).toMatchObject({
       status: 2,
       stderr: expect.stringContaining('FILE_UNREADABLE'),
@@ -238,13 +240,13 @@ describe('help and completion', () => {
     expect((await run([])).stdout).toBe(stdout)
   })
 
-  test.each(['bash', 'zsh', 'fish'])('%s completes commands, their commands and flags', async (shell) => {
+  test.each(['bash', 'zsh', 'fish'])('%s completes commands, subcommands and flags', async (shell) => {
     const { status, stdout } = await run(['completion', shell])
     expect(status).toBe(0)
     for (const word of ['find', 'label', 'rank', 'submit']) expect(stdout).toContain(word)
   })
 
-  test('bash completes what fits where it stands', async () => {
+  test('bash completion depends on the preceding words', async () => {
     const { stdout: script } = await run(['completion', 'bash'])
     const completed = (...words: string[]): string[] => {
       const ask = `COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _roost; echo "\${COMPREPLY[*]}"`
@@ -261,7 +263,7 @@ describe('help and completion', () => {
     expect(completed('run', '--', '-')).toEqual([''])
   })
 
-  test('help explains a command below another, and knows which it has not', async () => {
+  test('help shows a subcommand, and rejects an unknown one', async () => {
     expect((await run(['help', 'node', 'label'])).stdout).toMatch(/^Usage: roost node label /)
     expect(await run(['help', 'node', 'labl'])).toMatchObject({
       status: 2,
@@ -274,12 +276,12 @@ describe('help and completion', () => {
     })
   })
 
-  test("a bad value of a flag leads to its command's help", async () => {
+  test("an invalid flag value points to the command's help", async () => {
     expect((await run(['find', 'true', '-n', 'x'])).stderr).toContain('see `roost help find`')
     expect((await run(['node', 'label'])).stderr).toContain('see `roost help node label`')
   })
 
-  test('a shell without completion', async () => {
+  test('completion rejects an unsupported shell', async () => {
     expect(await run(['completion', 'csh'])).toMatchObject({
       status: 2,
       stderr: expect.stringContaining('bash, zsh, fish'),

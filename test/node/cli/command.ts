@@ -15,7 +15,7 @@ export interface CommandOptions {
   readonly input?: string
 }
 
-/** Runs `roost` with these arguments as a user would, in an environment with no settings but those given. */
+/** Runs the CLI with these arguments, without inheriting any roost settings from the environment. */
 export function roost(
   args: readonly string[],
   { env = {}, nodeArgs = [], input = '' }: CommandOptions = {},

@@ -1,9 +1,10 @@
 import { describe, expect, test, vi } from 'vitest'
+import { summaryOf } from '../../../node/cli/commands/find.ts'
 import { explain } from '../../../node/cli/commands/find-explanation.ts'
 import { TableStream } from '../../../node/cli/table-stream.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
 
-describe('a table whose rows come one after another', () => {
+describe('a streamed table', () => {
   const shown = (): { output: Output; lines: string[] } => {
     const lines: string[] = []
     return { output: { line: (text: string) => lines.push(text) } as Partial<Output> as Output, lines }
@@ -11,7 +12,7 @@ describe('a table whose rows come one after another', () => {
   const table = (output: Output) =>
     new TableStream<{ name: string; cores: number }>(output, ['name', 'cores'], (items) => [...items])
 
-  test('has its head once, and later rows under those before them', () => {
+  test('prints the header once and aligns later rows', () => {
     const { output, lines } = shown()
     const stream = table(output)
     stream.add({ name: 'a-long-name', cores: 4 })
@@ -29,7 +30,7 @@ describe('a table whose rows come one after another', () => {
     ])
   })
 
-  test('shows what came together a moment later, without being told', () => {
+  test('flushes buffered rows after a short delay', () => {
     vi.useFakeTimers()
     try {
       const { output, lines } = shown()
@@ -67,27 +68,36 @@ describe('an explanation', () => {
     reason: 'enough' as const,
   }
 
-  test('says where was searched, who was asked, and why it ended', () => {
+  test('shows the plan, the nodes queried and why the search ended', () => {
     expect(explain(found)).toEqual([
       'plan      Cores >= 8\n       or Memory >= 17179869184',
       'grouping  by Cores, Memory',
       'cells     3 of about 5 that the query touches',
       'contacts  2 nodes asked for descriptors, in 1 round trip',
-      'looked at 530 nodes, 480 held here; 460 ruled out by what they are',
-      'asked     22 nodes: 20 confirmed, 1 not fit just now, 1 silent',
-      'ended     after 0.31 s: as many as were wanted were found; there may be more',
+      'examined  530 nodes, 480 known locally; 460 ruled out by static attributes',
+      'asked     22 nodes: 20 confirmed, 1 not matching right now, 1 not responding',
+      'ended     after 0.31 s: found the requested number; there may be more',
     ])
   })
 
-  test('says so where nobody was asked, and where nobody answered for a part', () => {
+  test('covers local answers and unresponsive parts of the grid', () => {
     const alone = explain({ ...found, grouping: [], cellCount: 1, contactCount: 0, estimatedCells: 1, boxes: [''] })
     expect(alone.slice(0, 4)).toEqual([
-      'plan      every node may match, by what it is at the moment',
-      'grouping  none: nodes stand by their ids',
+      'plan      any node may match, depending on its current state',
+      'grouping  none: nodes are partitioned by id',
       'cells     1',
-      'contacts  0: this node knew enough itself',
+      'contacts  0: answered from local descriptors',
     ])
-    expect(explain({ ...found, failedCount: 2 })[3]).toContain('nobody answered for 2 parts of the grid')
+    expect(explain({ ...found, failedCount: 2 })[3]).toContain('no response from 2 parts of the grid')
     expect(explain({ ...found, boxes: [] })[0]).toBe('plan      no node can match')
   })
+})
+
+test.each([
+  [0, { static: 2, dynamic: 0, silent: 0 }, 'nobody-left', 'none of the 2 machines match'],
+  [0, { static: 2, dynamic: 0, silent: 0 }, 'deadline', '0 found; 2 do not match; the search timed out'],
+  [0, { static: 2, dynamic: 0, silent: 1 }, 'nobody-left', '0 found; 2 do not match; 1 did not answer'],
+  [3, { static: 1, dynamic: 2, silent: 0 }, 'enough', '3 found; 1 does not match; 2 do not match right now'],
+] as const)('summarises %d matches with rejections %j and reason %s', (count, rejected, reason, summary) => {
+  expect(summaryOf({ rejected, explanation: { reason } }, count)).toBe(summary)
 })

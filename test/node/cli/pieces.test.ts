@@ -11,7 +11,7 @@ import { formatTable } from '../../../node/cli/table.ts'
 import { unknownNames } from '../../../node/cli/unknown-names.ts'
 import { parseExpression, RoostError, type Attributes } from '../../../overlay/index.ts'
 
-/** A stream that remembers what was written. */
+/** Creates a stream that captures its output. */
 function memory(): { readonly stream: Writable; text(): string } {
   const chunks: string[] = []
   const stream = new Writable({
@@ -24,7 +24,7 @@ function memory(): { readonly stream: Writable; text(): string } {
 }
 
 describe('tables', () => {
-  test('have upper-case headers, columns as wide as their content, and numbers to the right', () => {
+  test('have upper-case headers, fitted columns and right-aligned numbers', () => {
     const table = formatTable(
       [
         { name: 'a', cores: 2 },
@@ -35,7 +35,7 @@ describe('tables', () => {
     expect(table.split('\n')).toEqual(['NAME    CORES', 'a           2', 'longer    128'])
   })
 
-  test('line up under wide characters too', () => {
+  test('align wide characters', () => {
     const lines = formatTable(
       [
         { name: '計算機', state: 'alive' },
@@ -46,24 +46,24 @@ describe('tables', () => {
     expect(lines.split('\n')).toEqual(['NAME    STATE', '計算機  alive', 'plain   dead'])
   })
 
-  test('may have more rows than a function has arguments', () => {
+  test('handle more rows than the limit on function arguments', () => {
     const rows = Array.from({ length: 200_000 }, (_, size) => ({ size }))
     const lines = formatTable(rows, ['size']).split('\n')
     expect([lines[1], lines.at(-1)]).toEqual(['     0', '199999'])
   })
 
-  test('show a dash where there is nothing, and one line where there were several', () => {
+  test('show a dash for an empty cell, and collapse newlines', () => {
     expect(formatTable([{ a: '', b: 'x\ny' }], ['a', 'b', 'c']).split('\n')[1]).toBe('-  x y  -')
   })
 
-  test('what another machine is called cannot move the cursor', () => {
+  test('neutralise escape sequences in remote names', () => {
     expect(formatTable([{ name: '\u001b[2Jowned' }], ['name'])).not.toContain('\u001b')
     expect(printable('a\u001b]0;title\u0007b\tc\n')).toBe('a\ufffd]0;title\ufffdb\tc\n')
   })
 })
 
 describe('output', () => {
-  test('is text for people', () => {
+  test('is plain text by default', () => {
     const [out, err] = [memory(), memory()]
     const output = createOutput({ stdout: out.stream, stderr: err.stream }, { json: false })
     output.document({ a: 1 })
@@ -73,7 +73,7 @@ describe('output', () => {
     expect(err.text()).toBe('going on\n')
   })
 
-  test('is one document for programs', () => {
+  test('is a single document with --json', () => {
     const [out, err] = [memory(), memory()]
     const output = createOutput({ stdout: out.stream, stderr: err.stream }, { json: true })
     output.line('a line')
@@ -91,27 +91,27 @@ describe('a failure', () => {
     return [reportFailure(thrown, stream, { json: false, verbose: false, ...options }), text()]
   }
 
-  test('is one line that says what happened and one that says what to do', () => {
+  test('prints a message line and a hint line', () => {
     const error = new RoostError('DENIED', 'no entry', { hint: 'ask' })
     expect(told(error)).toEqual([4, 'roost: no entry (DENIED)\nask\n'])
   })
 
-  test('that is uncertain says so', () => {
+  test('notes an uncertain outcome', () => {
     const [, text] = told(new RoostError('CALL_TIMEOUT', 'no answer', { certain: false }))
-    expect(text).toContain('(CALL_TIMEOUT; it may have happened all the same)')
+    expect(text).toContain('(CALL_TIMEOUT; the operation may still have taken effect)')
   })
 
-  test('in an expression has a mark under its column', () => {
+  test('marks the column of an expression error', () => {
     const error = new RoostError('EXPRESSION_MALFORMED', 'bad', { line: 2, column: 3, data: { source: 'a\nb ?c' } })
     expect(told(error)[1].split('\n').slice(1, 3)).toEqual(['  b ?c', '    ^'])
   })
 
-  test('at an empty line has no mark', () => {
+  test('omits the caret on an empty line', () => {
     const error = new RoostError('JOB_MALFORMED', 'cut', { line: 2, column: 1, data: { source: 'run: [\n' } })
     expect(told(error)[1].split('\n')).toHaveLength(3)
   })
 
-  test('far out on a long line shows what is around it', () => {
+  test('shows only the relevant part of a long line', () => {
     const source = `${'x'.repeat(500)}?`
     const error = new RoostError('EXPRESSION_MALFORMED', 'bad', { line: 1, column: 501, data: { source } })
     const [, shown, mark] = told(error)[1].split('\n')
@@ -119,23 +119,23 @@ describe('a failure', () => {
     expect(shown![mark!.indexOf('^')]).toBe('?')
   })
 
-  test('with --json is its record in one line', () => {
+  test('prints a JSON record with --json', () => {
     const [status, text] = told(new RoostError('DENIED', 'no entry'), { json: true })
     expect(status).toBe(4)
     expect(JSON.parse(text)).toMatchObject({ code: 'DENIED', message: 'no entry', certain: true })
   })
 
-  test('shows its stack and its causes with --verbose alone', () => {
+  test('shows the stack and causes only with --verbose', () => {
     const error = new RoostError('INTERNAL', 'outer', { cause: new Error('inner') })
     expect(told(error)[1]).not.toContain('    at ')
     expect(told(error, { verbose: true })[1]).toMatch(/ {4}at [^]*caused by Error: inner/)
   })
 
-  test('by ctrl-c is an interruption', () => {
+  test('exits with 130 after Ctrl-C', () => {
     expect(told(new DOMException('The operation was aborted', 'AbortError'))[0]).toBe(130)
   })
 
-  test('in the words of commander becomes ours', () => {
+  test('from Commander becomes a USAGE error', () => {
     const error = fromCommander(
       { code: 'commander.unknownCommand', message: "error: unknown command 'fnd'\n(Did you mean find?)", exitCode: 1 },
       '',
@@ -145,7 +145,7 @@ describe('a failure', () => {
 })
 
 describe('global flags', () => {
-  test('are found wherever they stand', () => {
+  test('are accepted in any position', () => {
     expect(scanGlobals(['nodes', '--json', '--data=/x'])).toEqual({
       globals: { json: true, verbose: false, data: '/x' },
       word: 'nodes',
@@ -154,17 +154,17 @@ describe('global flags', () => {
     expect(scanGlobals(['--data', '/x', 'find', 'Cores > 1']).word).toBe('find')
   })
 
-  test('are not looked for among the words of another command', () => {
+  test('are ignored after --', () => {
     expect(scanGlobals(['run', '--', 'tool', '--json']).globals.json).toBe(false)
   })
 
-  test('the word behind help is the one that counts', () => {
+  test('help selects the command that follows it', () => {
     expect(scanGlobals(['help', 'submit']).word).toBe('submit')
     expect(scanGlobals(['help']).word).toBe('help')
     expect(scanGlobals([]).word).toBeUndefined()
   })
 
-  test('that lack their value are refused', () => {
+  test('are rejected if their value is missing', () => {
     expect(() => scanGlobals(['nodes', '--data'])).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 })
@@ -181,11 +181,11 @@ describe('quantities', () => {
     expect(parseDurationMs(text, '--ttl')).toBe(ms)
   })
 
-  test.each(['', '5', 's', '-5s', '5 parsecs', '0s', '1e9d'])('%j is no duration', (text) => {
+  test.each(['', '5', 's', '-5s', '5 parsecs', '0s', '1e9d'])('rejects %j as a duration', (text) => {
     expect(() => parseDurationMs(text, '--ttl')).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 
-  test('a time is a date, or so long from now', () => {
+  test('a time is a date or a duration from now', () => {
     expect(parseTimeMs('2026-11-22T08:00:00Z', '--at')).toBe(Date.UTC(2026, 10, 22, 8))
     expect(parseTimeMs('2026-11-22T08:00', '--at')).toBe(new Date(2026, 10, 22, 8).getTime())
     const aheadMs = parseTimeMs('2h', '--at') - Date.now()
@@ -193,11 +193,11 @@ describe('quantities', () => {
     expect(aheadMs).toBeLessThanOrEqual(7_200_000)
   })
 
-  test.each(['', 'now', '22', '08:00', '2026-13-01', '2 parsecs', '-2h'])('%j is no time', (text) => {
+  test.each(['', 'now', '22', '08:00', '2026-13-01', '2 parsecs', '-2h'])('rejects %j as a time', (text) => {
     expect(() => parseTimeMs(text, '--at')).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 
-  test.each(['', '-1', '0', '11', '1.5', '0x3', ' 3'])('%j is no count from 1 to 10', (text) => {
+  test.each(['', '-1', '0', '11', '1.5', '0x3', ' 3'])('rejects %j as a count from 1 to 10', (text) => {
     expect(() => parseCount(text, '-n', { min: 1, max: 10 })).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 
@@ -207,7 +207,7 @@ describe('quantities', () => {
   })
 })
 
-test('short ids are different prefixes of theirs', () => {
+test('short ids are unique prefixes', () => {
   const id = fc.stringMatching(/^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/)
   fc.assert(
     fc.property(fc.uniqueArray(id, { maxLength: 20 }), (ids) => {
@@ -220,7 +220,7 @@ test('short ids are different prefixes of theirs', () => {
   )
 })
 
-describe('names that no machine knows', () => {
+describe('unknown attribute names', () => {
   const machines: Attributes[] = [{ Cores: 4, 'gpu.driver': 550 }, { Site: 'lyon' }]
   test.each([
     ['Coers >= 1', [{ name: 'coers', guess: 'Cores' }]],

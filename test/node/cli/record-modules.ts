@@ -1,7 +1,7 @@
 import { appendFileSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 
-// Loaded before `roost` with --import: notes every module that is loaded, imported or required.
+// Preloaded with --import to record every module that `roost` imports or requires.
 const file = process.env['RECORD_MODULES_IN']!
 registerHooks({
   load(url, context, next) {

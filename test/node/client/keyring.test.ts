@@ -12,7 +12,7 @@ afterEach(() => rmSync(directory, { recursive: true }))
 const inGrid = (fingerprint: string): Keyring =>
   keyringOf(directory, async () => Response.json({ grid: { fingerprint } }))
 
-test('keys are found by name in the grid that they are for, and none is written over', async () => {
+test('stores keys by grid and name, and never overwrites one', async () => {
   const [one, other] = [inGrid('a'), inGrid('b')]
   expect(await one.get('vault')).toBeUndefined()
   await one.add('vault', Buffer.from('first'))
@@ -23,7 +23,7 @@ test('keys are found by name in the grid that they are for, and none is written 
   expect(await one.get('vault')).toBeUndefined()
 })
 
-test('a key that others can read is refused', async () => {
+test('rejects a key file that other users can read', async () => {
   await inGrid('a').add('vault', Buffer.from('first'))
   expect(readdirSync(join(directory, 'keys/a'))).toEqual(['vault.key'])
   chmodSync(join(directory, 'keys/a/vault.key'), 0o644)

@@ -27,7 +27,7 @@ async function serve(listener: RequestListener, signal = new AbortController().s
   return socketFetch(path, { signal, unreachableHint: 'start it' })
 }
 
-test('method, path, query, headers and body arrive', async () => {
+test('sends the method, path, query, headers and body', async () => {
   const fetch = await serve((request, response) => {
     let body = ''
     request.on('data', (chunk) => (body += chunk))
@@ -40,7 +40,7 @@ test('method, path, query, headers and body arrive', async () => {
   expect(await reply.json()).toEqual({ method: 'PUT', url: '/a/b?c=d', header: 'y', length: '5', body: 'hello' })
 })
 
-test('an answer is read in every way that a Response is, and once', async () => {
+test('supports the body methods of Response, and reads a body only once', async () => {
   const fetch = await serve((request, response) => {
     response.writeHead(request.url === '/nothing' ? 204 : 200, { 'content-type': 'text/plain' }).end('héllo')
   })
@@ -58,7 +58,7 @@ test('an answer is read in every way that a Response is, and once', async () => 
   expect([nothing.body, await nothing.text()]).toEqual([null, ''])
 })
 
-test('a form that nobody takes to its end fails once, and in no other way', async () => {
+test('an interrupted form upload fails without an unhandled rejection', async () => {
   const unhandled: unknown[] = []
   const note = (thrown: unknown): void => void unhandled.push(thrown)
   process.on('unhandledRejection', note)
@@ -79,7 +79,7 @@ test('a form that nobody takes to its end fails once, and in no other way', asyn
   expect(unhandled).toEqual([])
 })
 
-test('a form of any length arrives whole', async () => {
+test('sends a large form completely', async () => {
   const fetch = await serve((request, response) => {
     let byteCount = 0
     request.on('data', (chunk) => (byteCount += chunk.length))
@@ -90,7 +90,7 @@ test('a form of any length arrives whole', async () => {
   expect(Number(await (await fetch('/', { method: 'POST', body: form })).text())).toBeGreaterThan(3_000_000)
 })
 
-test('a body is read as it comes', async () => {
+test('streams the response body', async () => {
   let more: () => void = () => {}
   const fetch = await serve((_request, response) => {
     response.write('first')
@@ -103,18 +103,18 @@ test('a body is read as it comes', async () => {
   expect((await reader.read()).done).toBe(true)
 })
 
-test('a failed status is the error that it carries', async () => {
+test('throws the error that a response contains', async () => {
   const error = new RoostError('UNSCHEDULABLE', 'no such machine', { hint: 'wait', data: { wanted: 4 } })
   const fetch = await serve((_request, response) => response.writeHead(409).end(JSON.stringify({ error })))
   await expect(fetch('/')).rejects.toMatchObject({ code: 'UNSCHEDULABLE', message: 'no such machine', hint: 'wait' })
 })
 
-test('a failed status without an error of ours is INTERNAL', async () => {
+test('throws INTERNAL for an error response without an error record', async () => {
   const fetch = await serve((_request, response) => response.writeHead(502).end('<html>'))
   await expect(fetch('/')).rejects.toMatchObject({ code: 'INTERNAL', message: expect.stringContaining('502') })
 })
 
-test('no daemon is DAEMON_UNREACHABLE with what to do', async () => {
+test('throws DAEMON_UNREACHABLE with a hint if no daemon is listening', async () => {
   const fetch = socketFetch(join(dir, 'none.sock'), {
     signal: new AbortController().signal,
     unreachableHint: 'start it',
@@ -122,12 +122,12 @@ test('no daemon is DAEMON_UNREACHABLE with what to do', async () => {
   await expect(fetch('/')).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE', hint: 'start it' })
 })
 
-test('a daemon that ends before its answer leaves it uncertain', async () => {
+test('reports an uncertain outcome if the connection closes before the response', async () => {
   const fetch = await serve((request) => request.socket.destroy())
   await expect(fetch('/')).rejects.toMatchObject({ code: 'CONNECTION_LOST', certain: false })
 })
 
-test('a daemon that ends in the middle of its answer does too', async () => {
+test('throws CONNECTION_LOST if the connection closes during the response', async () => {
   const fetch = await serve((request, response) => {
     response.writeHead(200, { 'content-length': '100' }).write('some', () => request.socket.destroy())
   })
@@ -135,7 +135,7 @@ test('a daemon that ends in the middle of its answer does too', async () => {
   await expect(reply.text()).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
 })
 
-test('ctrl-c ends a request and a body', async () => {
+test('Ctrl-C aborts pending requests and bodies', async () => {
   const interrupt = new AbortController()
   const fetch = await serve((request, response) => {
     if (request.url === '/body') response.write('first')
@@ -145,7 +145,7 @@ test('ctrl-c ends a request and a body', async () => {
   interrupt.abort()
   await expect(waiting).rejects.toMatchObject({ code: 'CANCELLED' })
   await expect(body).rejects.toMatchObject({ code: 'CANCELLED' })
-  // Who brings a signal of its own goes on.
+  // A request with its own signal is not affected.
   const own = new AbortController()
   await expect((await fetch('/body', { signal: own.signal })).status).toBe(200)
 })

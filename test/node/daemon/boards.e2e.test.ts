@@ -92,7 +92,7 @@ test('a job of a small grid is kept by three when there are three, with its file
   const submitted = await first.machine.run('submit', file)
   expect(submitted).toMatchObject({
     status: 0,
-    stderr: expect.stringMatching(/^only this machine keeps the job[^\n]+\n$/),
+    stderr: expect.stringMatching(/^the job log is stored only on this machine[^\n]+\n$/),
   })
   const id = submitted.stdout.trim()
   expect((await first.machine.ask(`/aem/jobs/${id}`)).copies).toBe(1)

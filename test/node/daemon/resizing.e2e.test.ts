@@ -27,7 +27,7 @@ test('a running job grows by its owner and shrinks by its own program, also when
   await allKnow(0)
   expect(await first.machine.run('resize', id, '+1')).toMatchObject({
     status: 0,
-    stdout: expect.stringMatching(/ has 1 unit, and looks for 1 more\n$/),
+    stdout: expect.stringMatching(/ has 1 unit and is waiting for 1 more\n$/),
   })
   await allKnow(0, 1)
 

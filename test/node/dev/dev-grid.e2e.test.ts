@@ -33,13 +33,13 @@ async function states(): Promise<Record<string, string>> {
   return Object.fromEntries(nodes.map((node) => [node.name, node.state]))
 }
 
-/** Membership needs its time; the bound is generous, since the machine may be busy. */
+/** Waits for membership to converge. The timeout allows for a busy machine. */
 async function statesBecome(wanted: Record<string, string>): Promise<void> {
   await expect.poll(states, { timeout: 45_000, interval: 250 }).toEqual(wanted)
 }
 
 describe('a dev grid', () => {
-  test('is daemons that know each other, each with a key and a directory of its own', async () => {
+  test('consists of separate daemons that discover each other', async () => {
     await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'alive' })
     const { daemons } = grid()
     expect(new Set(daemons.map((daemon) => daemon.id)).size).toBe(3)
@@ -47,20 +47,20 @@ describe('a dev grid', () => {
     for (const { address } of daemons) expect(address).toMatch(/^\/ip4\/127\.0\.0\.1\//)
   })
 
-  test('has a user of its own, and nobody else can look into it', () => {
+  test('has its own user identity and a private directory', () => {
     expect(existsSync(join(dir, 'user', 'user.key'))).toBe(true)
     expect(existsSync(join(home, 'config', 'user.key'))).toBe(false)
     expect(statSync(dir).mode & 0o077).toBe(0)
   })
 
-  test('is what the other commands talk to', async () => {
+  test('serves the other commands', async () => {
     expect((await run(['status'])).stdout).toContain('dev-1')
     const found = JSON.parse((await run(['find', 'Cores >= 1', '--json'])).stdout) as { nodes: unknown[] }
     expect(found.nodes).toHaveLength(3)
     expect((await run(['doctor'])).status).toBe(0)
   })
 
-  test('is found in its usual place too, which is then said', async () => {
+  test('is found in the default directory, with a notice', async () => {
     const uid = process.getuid!()
     const result = await run(['status'], { ROOST_DEV_DIR: '', TMPDIR: home })
     expect(result.status).toBe(5)
@@ -69,7 +69,7 @@ describe('a dev grid', () => {
     const found = await run(['status'], { ROOST_DEV_DIR: '', TMPDIR: home })
     expect(found.stdout).toContain('dev-1')
     expect(found.stderr).toContain('dev grid')
-    // But what ends a daemon does not take it for the user's own.
+    // `down` must not mistake it for the user's own daemon.
     expect((await run(['down'], { ROOST_DEV_DIR: '', TMPDIR: home })).stderr).toContain('roost dev down')
   })
 
@@ -77,7 +77,7 @@ describe('a dev grid', () => {
     expect(await run(['dev', 'up'])).toMatchObject({ status: 7, stderr: expect.stringContaining('roost dev down') })
   })
 
-  test('its labels can be set, searched for at once, and removed', async () => {
+  test('supports setting, finding and removing labels', async () => {
     expect((await run(['node', 'label', 'rack=7', 'Site=lyon'])).status).toBe(0)
     expect(JSON.parse((await run(['find', 'rack == 7', '--json'])).stdout)).toMatchObject({
       nodes: [{ name: 'dev-1' }],
@@ -87,7 +87,7 @@ describe('a dev grid', () => {
     expect((await run(['node', 'label', 'a b=1'])).stderr).toContain('ATTRIBUTE_INVALID')
   })
 
-  test('a daemon that is killed is seen to be dead, and is back when it is started again', async () => {
+  test('marks a killed daemon dead, and alive after a restart', async () => {
     const { process: killed } = grid().daemons[2]!
     expect((await run(['dev', 'kill', '3'])).status).toBe(0)
     expect(describeProcess(killed.pid)?.started).not.toBe(killed.started)
@@ -102,17 +102,17 @@ describe('a dev grid', () => {
     await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'alive' })
   })
 
-  test('a daemon that it does not have', async () => {
+  test('rejects an unknown daemon number', async () => {
     expect(await run(['dev', 'kill', '9'])).toMatchObject({ status: 3, stderr: expect.stringContaining('1, 2, 3') })
     expect(await run(['dev', 'kill', 'x'])).toMatchObject({ status: 2 })
   })
 })
 
-describe("a daemon of one's own", () => {
+describe("the user's own daemon", () => {
   const own = { ROOST_DEV_DIR: '', ROOST_LISTEN: '127.0.0.1', ROOST_SOFTWARE: 'sh' }
   const data = (): string => join(home, 'own')
 
-  test('joins with a ticket and leaves again; the ticket is good once', async () => {
+  test('joins with a single-use ticket and leaves again', async () => {
     const ticket = (await run(['invite'])).stdout.trim()
     const joined = await run(['join', ticket, '--data', data(), '--name', 'own', '--port', '0', '--json'], own)
     expect(joined).toMatchObject({ status: 0, stderr: '' })
@@ -129,7 +129,7 @@ describe("a daemon of one's own", () => {
     expect((await run(['status', '--data', data()], own)).status).toBe(5)
   })
 
-  test('a second one on the same directory, and a taken port, are one clear line each', async () => {
+  test('reports a data directory or port that is already in use', async () => {
     expect((await run(['up', '--detach', '--data', data(), '--port', '0', '--grid', 'mine'], own)).status).toBe(0)
     expect(await run(['up', '--detach', '--data', data(), '--port', '0'], own)).toMatchObject({
       status: 7,
@@ -145,7 +145,7 @@ describe("a daemon of one's own", () => {
   })
 })
 
-test('down ends every daemon and removes what the grid left, and nothing else', async () => {
+test("down stops every daemon and removes only the grid's files", async () => {
   const pids = grid().daemons.map((daemon) => daemon.process)
   writeFileSync(join(dir, 'mine.txt'), 'mine')
   expect((await run(['dev', 'down'])).status).toBe(0)

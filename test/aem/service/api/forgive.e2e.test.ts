@@ -17,7 +17,7 @@ test('a node on which jobs fail is shown as avoided, until it is forgiven', asyn
   await forgive(context, [])
   expect(documents.at(-1)).toMatchObject({ nodes: [{ id: node.id, name: 'node-A' }] })
   await forgive(context, ['node-A', 'node-A'])
-  expect(progress.slice(-2)).toEqual(['node-A gets jobs again', 'node-A was not avoided'])
+  expect(progress.slice(-2)).toEqual(['removed node-A from the blocklist', 'node-A was not on the blocklist'])
   expect(documents.at(-1)).toEqual({ nodes: [] })
 })
 

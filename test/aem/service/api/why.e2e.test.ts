@@ -195,7 +195,7 @@ describe('of a file', () => {
 test('what is no job is not found, and how to name a file is said', async () => {
   await expect(asked(terminalAt(nodes[0]!), 'jobfile')).rejects.toMatchObject({
     code: 'JOB_NOT_FOUND',
-    hint: 'a file is named by a path: ./jobfile',
+    hint: 'if you meant a file, use ./jobfile',
   })
 })
 

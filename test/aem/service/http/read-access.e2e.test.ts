@@ -93,7 +93,7 @@ describe('whoever is not the owner', () => {
     expect(job).toMatchObject({ id, name: 'open', labels: { team: 'film' }, state: 'failed', exitCode: 3 })
     expect(job).not.toHaveProperty('description')
     expect(job).not.toHaveProperty('inputs')
-    expect(stranger.lines).toContain('details     what it runs and writes is for its owner alone')
+    expect(stranger.lines).toContain("details     only the job's owner can see its command and output")
     await list(stranger.context, { all: true })
     expect(stranger.rows.some((row) => row['name'] === 'open')).toBe(true)
     await events(stranger.context, id, { from: 1 })
