@@ -30,7 +30,8 @@ export const commands: CommandModule = {
 function registerSubmit(program: Command, context: CommandContext): void {
   program
     .command('submit')
-    .description('submit a job file, and go on')
+    .description('submit a job file without waiting for it')
+    .addHelpText('after', examples('submit job.yaml', 'submit --dry-run train.sbatch'))
     .argument('<file>', 'YAML, JSON, JSDL, JDL or a script with directives; `-` reads standard input')
     .option('--key <key>', 'idempotency key; submitting the same job with the same key returns the original id')
     .option('--dry-run', 'show the job and the nodes it would match, without submitting it')
@@ -39,9 +40,11 @@ function registerSubmit(program: Command, context: CommandContext): void {
     )
   program
     .command('job')
-    .description('write a job file in another format')
+    .description('convert job files between formats')
+    .addHelpText('after', examples('job convert job.jdl --to yaml'))
     .command('convert')
     .description('convert a job file to another format')
+    .addHelpText('after', examples('job convert job.jdl --to yaml'))
     .argument('<file>', 'a job file in any format that `roost submit` accepts')
     .requiredOption('--to <format>', 'yaml, jsdl or jdl')
     .action(async (file: string, options: { to: string }) =>
@@ -52,7 +55,11 @@ function registerSubmit(program: Command, context: CommandContext): void {
 function registerRun(program: Command, context: CommandContext): void {
   program
     .command('run')
-    .description('run a command on the grid: wait for it, show its output, exit as it does')
+    .description('run a command on the grid; streams its output and exits with its status')
+    .addHelpText(
+      'after',
+      examples('run -- hostname', "run -n 4 --where 'Memory >= 16GiB' --in data.csv -- wc -l data.csv"),
+    )
     .argument('<command...>', 'a program and its arguments; a single argument is run by the shell')
     .option('-w, --where <expression>', 'use only nodes that match this expression')
     .option('--rank <expression>', 'prefer nodes for which this expression is highest')
@@ -92,6 +99,7 @@ function registerLists(program: Command, context: CommandContext): void {
   program
     .command('ps')
     .description('list jobs')
+    .addHelpText('after', examples('ps', 'ps --all --user me --since 2h'))
     .option('-a, --all', 'include finished jobs')
     .option('--state <states>', 'filter by state, for example queued,running')
     .option('--user <id>', "filter by the owner's key id, or `me`")
@@ -101,13 +109,15 @@ function registerLists(program: Command, context: CommandContext): void {
     .action(async (options: ListOptions) => (await import('./list.ts')).list(context, options))
   program
     .command('show')
-    .description('show a job, its units, its attempts and what happened to it')
+    .description("show a job's units, attempts and events")
+    .addHelpText('after', examples('show @last'))
     .argument('<job>', JOB)
     .option('--watch', 'refresh until the job ends')
     .action(async (job: string, options: { watch?: true }) => (await import('./show.ts')).show(context, job, options))
   program
     .command('why')
-    .description('say why a job does not run: what stands in the way at each node')
+    .description('explain why a job is not running')
+    .addHelpText('after', examples('why @last', 'why job.yaml --all'))
     .argument('<job|file>', `${JOB}; or a job file (a path containing \`.\` or \`/\`, or \`-\`)`)
     .option('-a, --all', 'list every node instead of grouping by reason')
     .action(async (subject: string, options: { all?: true }) =>
@@ -118,13 +128,15 @@ function registerLists(program: Command, context: CommandContext): void {
 function registerUse(program: Command, context: CommandContext): void {
   program
     .command('top')
-    .description('show how machines and the units on them do at this moment')
+    .description('show the current load of machines and units')
+    .addHelpText('after', examples('top --every 5s'))
     .option('--every <duration>', 'refresh at this interval until interrupted (default on a terminal: 2s)')
     .option('--once', 'print once and exit')
     .action(async (options: TopOptions) => (await import('./top.ts')).top(context, options))
   program
     .command('usage')
-    .description('sum up what jobs have used, once their units have ended')
+    .description('report the resources used by finished units')
+    .addHelpText('after', examples('usage --by job --since 30d', 'usage --records csv'))
     .option('--by <what>', 'group by user, job, node, day or month (default: user)')
     .option('--user <id>', "filter by the owner's key id, or `me`")
     .option('--job <job>', `filter by ${JOB}`)
@@ -138,7 +150,8 @@ function registerUse(program: Command, context: CommandContext): void {
 function registerWatching(program: Command, context: CommandContext): void {
   program
     .command('logs')
-    .description("print what a job's units wrote")
+    .description("print a job's output")
+    .addHelpText('after', examples('logs -f @last'))
     .argument('<job>', JOB)
     .option('-f, --follow', 'stream output until the job ends')
     .option('--unit <index>', 'show only this unit', wholeNumber)
@@ -147,7 +160,8 @@ function registerWatching(program: Command, context: CommandContext): void {
     .action(async (job: string, options: LogsOptions) => (await import('./logs.ts')).logs(context, job, options))
   program
     .command('events')
-    .description('print what happened to a job')
+    .description("print a job's events")
+    .addHelpText('after', examples('events -f @last'))
     .argument('<job>', JOB)
     .option('-f, --follow', 'stream events until the job ends')
     .option('--from <number>', 'the first event to print', wholeNumber, 1)
@@ -156,7 +170,8 @@ function registerWatching(program: Command, context: CommandContext): void {
     .action(async (job: string, options: EventsOptions) => (await import('./events.ts')).events(context, job, options))
   program
     .command('wait')
-    .description('wait until jobs have ended; exits as the first of them that did not succeed')
+    .description('wait for jobs to finish; exits with the status of the first unsuccessful one')
+    .addHelpText('after', examples('wait @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./wait.ts')).wait(context, jobs))
 }
@@ -164,7 +179,8 @@ function registerWatching(program: Command, context: CommandContext): void {
 function registerActing(program: Command, context: CommandContext): void {
   program
     .command('exec')
-    .description('run a command where a unit of a job runs: a shell where none is given')
+    .description('run a command or a shell inside a running unit')
+    .addHelpText('after', examples('exec @last', 'exec @last --unit 1 -- ls -l'))
     .argument('<job>', JOB)
     .argument('[command...]', 'a program and its arguments; a single argument is run by the shell (default: a shell)')
     .option('--unit <index>', 'the unit to run in (default: 0)', wholeNumber)
@@ -175,40 +191,46 @@ function registerActing(program: Command, context: CommandContext): void {
   program
     .command('cancel')
     .description('cancel jobs')
+    .addHelpText('after', examples("cancel @last --reason 'wrong input'"))
     .argument('<jobs...>', JOB)
-    .option('--reason <text>', 'why')
+    .option('--reason <text>', 'a reason to record in the job log')
     .action(async (jobs: string[], options: { reason?: string }) =>
       (await import('./cancel.ts')).cancel(context, jobs, options),
     )
   program
     .command('hold')
-    .description('keep waiting jobs from starting')
+    .description('prevent queued jobs from starting')
+    .addHelpText('after', examples('hold @last'))
     .argument('<jobs...>', JOB)
-    .option('--reason <text>', 'why')
+    .option('--reason <text>', 'a reason to record in the job log')
     .action(async (jobs: string[], options: { reason?: string }) =>
       (await import('./hold.ts')).hold(context, jobs, options),
     )
   program
     .command('release')
-    .description('let held jobs start')
+    .description('allow held jobs to start')
+    .addHelpText('after', examples('release @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./hold.ts')).release(context, jobs))
   program
     .command('suspend')
-    .description('have running jobs stand still: they keep their memory, and their time limits wait')
+    .description('suspend running jobs; they keep their memory, and their time limits are paused')
+    .addHelpText('after', examples('suspend @last'))
     .argument('<jobs...>', JOB)
-    .option('--reason <text>', 'why')
+    .option('--reason <text>', 'a reason to record in the job log')
     .action(async (jobs: string[], options: { reason?: string }) =>
       (await import('./suspend.ts')).suspend(context, jobs, options),
     )
   program
     .command('resume')
-    .description('let suspended jobs go on')
+    .description('resume suspended jobs')
+    .addHelpText('after', examples('resume @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./suspend.ts')).resume(context, jobs))
   program
     .command('signal')
-    .description('send a signal to the units of a running job')
+    .description('send a signal to a running job')
+    .addHelpText('after', examples('signal @last USR1 --unit 0'))
     .argument('<job>', JOB)
     .argument('<signal>', 'signal name or number, for example USR1, TERM or 10')
     .option('--unit <index>', 'signal only this unit (repeatable)', (value, before: number[] = []) => [
@@ -220,7 +242,8 @@ function registerActing(program: Command, context: CommandContext): void {
     )
   program
     .command('event')
-    .description('send an event to the programs of a job')
+    .description('send a custom event to a job')
+    .addHelpText('after', examples('event @last reload settings.json'))
     .argument('<job>', JOB)
     .argument('<name>', 'event name')
     .argument('[data]', 'text to send with the event')
@@ -229,30 +252,34 @@ function registerActing(program: Command, context: CommandContext): void {
     )
   program
     .command('resize')
-    .description('give a running job more units, or fewer')
+    .description('add units to a running job or remove some')
+    .addHelpText('after', examples('resize @last +2'))
     .argument('<job>', JOB)
     .argument('<size>', 'the new number of units (4), or a change (+2, -1)')
     .action(async (job: string, size: string) => (await import('./resize.ts')).resize(context, job, size))
   program
     .command('checkpoint')
-    .description('save running jobs, so that they can go on from there; they run on')
+    .description('checkpoint running jobs without stopping them')
+    .addHelpText('after', examples('checkpoint @last'))
     .argument('<jobs...>', JOB)
-    .option('--reason <text>', 'why')
+    .option('--reason <text>', 'a reason to record in the job log')
     .action(async (jobs: string[], options: { reason?: string }) =>
       (await import('./checkpoint.ts')).checkpoint(context, jobs, options),
     )
   program
     .command('migrate')
-    .description('save a running job, and have it go on with that on other nodes')
+    .description('checkpoint a job and resume it on other nodes')
+    .addHelpText('after', examples('migrate @last --to lab-3'))
     .argument('<job>', JOB)
     .option('--to <node>', 'prefer this node if it has capacity (name, id or id prefix)')
-    .option('--reason <text>', 'why')
+    .option('--reason <text>', 'a reason to record in the job log')
     .action(async (job: string, options: { to?: string; reason?: string }) =>
       (await import('./checkpoint.ts')).migrate(context, job, options),
     )
   program
     .command('restart')
-    .description('have a job begin anew with a checkpoint; one that has ended goes on as another')
+    .description('restart a job from a checkpoint; a finished job is resubmitted as a new one')
+    .addHelpText('after', examples('restart @last --from 2'))
     .argument('<job>', JOB)
     .option('--from <checkpoint>', 'checkpoint number (default: the latest)', wholeNumber)
     .action(async (job: string, options: { from?: number }) =>
@@ -260,19 +287,22 @@ function registerActing(program: Command, context: CommandContext): void {
     )
   program
     .command('attach')
-    .description('make a process of this machine a job: seen, metered, suspended and ended as others are')
+    .description('manage a local process as a job; it can then be monitored, suspended and cancelled')
+    .addHelpText('after', examples('attach 4711 --name render'))
     .argument('<pid>', 'process id', wholeNumber)
     .option('--name <name>', "job name (default: the program's name)")
     .option('-c, --cores <count>', 'cores to allocate to the process', wholeNumber)
     .action(async (pid: number, options: AttachOptions) => (await import('./attach.ts')).attach(context, pid, options))
   program
     .command('forgive')
-    .description('give jobs again to a node where others have failed; without a node, show which are avoided')
+    .description('show or clear the node blocklist; nodes are blocked after jobs fail on them')
+    .addHelpText('after', examples('forgive', 'forgive lab-3'))
     .argument('[nodes...]', 'node names, ids or id prefixes; omit to print the blocklist')
     .action(async (nodes: string[]) => (await import('./forgive.ts')).forgive(context, nodes))
   program
     .command('get')
-    .description('fetch output files of a job: those that `stage: { out: [...] }` names')
+    .description("download a job's output files")
+    .addHelpText('after', examples('get @last --to results'))
     .argument('<job>', JOB)
     .argument('[names...]', 'files to download (default: all that the job lists in `stage: { out: [...] }`)')
     .option('--unit <index>', 'download only from this unit', wholeNumber)
@@ -285,10 +315,14 @@ function registerActing(program: Command, context: CommandContext): void {
 }
 
 function registerReserve(program: Command, context: CommandContext): void {
-  const reserve = program.command('reserve').description('reserve nodes for a time to come')
+  const reserve = program
+    .command('reserve')
+    .description('reserve nodes in advance')
+    .addHelpText('after', examples('reserve create -n 4 --for 2h', 'reserve ls'))
   reserve
     .command('create')
     .description('reserve nodes; fails unless all of them are free for that period')
+    .addHelpText('after', examples('reserve create -n 4 --from 1h --for 2h --name class'))
     .requiredOption('--for <duration>', 'length of the reservation, for example 2h')
     .option('--from <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
     .option('-w, --where <expression>', 'use only nodes that match this expression')
@@ -303,16 +337,19 @@ function registerReserve(program: Command, context: CommandContext): void {
   reserve
     .command('ls')
     .description("list all users' reservations")
+    .addHelpText('after', examples('reserve ls --all'))
     .option('-a, --all', 'include reservations that have ended')
     .action(async (options: { all?: true }) => (await import('./reserve.ts')).listReservations(context, options))
   reserve
     .command('show')
     .description("show a reservation's nodes and history")
+    .addHelpText('after', examples('reserve show class'))
     .argument('<reservation>', RESERVATION)
     .action(async (name: string) => (await import('./reserve.ts')).showReservation(context, name))
   reserve
     .command('modify')
     .description("change a reservation's period or number of nodes")
+    .addHelpText('after', examples('reserve modify class --for 3h'))
     .argument('<reservation>', RESERVATION)
     .option('--from <time>', 'new start time')
     .option('--for <duration>', 'new length')
@@ -323,8 +360,9 @@ function registerReserve(program: Command, context: CommandContext): void {
   reserve
     .command('cancel')
     .description('cancel reservations and the jobs running in them')
+    .addHelpText('after', examples('reserve cancel class'))
     .argument('<reservations...>', RESERVATION)
-    .option('--reason <text>', 'why')
+    .option('--reason <text>', 'a reason to record in the job log')
     .action(async (names: string[], options: { reason?: string }) =>
       (await import('./reserve.ts')).cancelReservations(context, names, options),
     )
@@ -345,4 +383,8 @@ function wholeNumber(value: string): number {
 
 function anyWholeNumber(value: string): number {
   return value.startsWith('-') ? -wholeNumber(value.slice(1)) : wholeNumber(value)
+}
+
+function examples(...commands: readonly string[]): string {
+  return ['\nExamples:', ...commands].join('\n  roost ')
 }

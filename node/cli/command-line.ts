@@ -2,6 +2,7 @@ import type { Command, CommanderError } from 'commander'
 import { ERROR_CODES, EXIT, nearest, RoostError } from '../../overlay/index.ts'
 import { fromCommander, QuietExit, reportFailure } from './failure.ts'
 import { scanGlobals, type Globals, type Scan } from './globals.ts'
+import { groupByTask } from './help-groups.ts'
 import { addPluginCommands, addPluginWords } from './plugin-commands.ts'
 import { createProgram, hasCommand } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
@@ -27,6 +28,7 @@ async function run(args: readonly string[], { word, words }: Scan, session: Sess
   const isAboutAll = word === undefined || word === 'help'
   if (isAboutAll) await addPluginWords(program, session)
   else if (!hasCommand(program, word)) await addPluginCommands(program, session, word)
+  if (isAboutAll) groupByTask(program)
   if (word === undefined && !args.some((arg) => arg.startsWith('-'))) {
     program.outputHelp()
     return

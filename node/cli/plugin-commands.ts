@@ -65,5 +65,5 @@ async function loadPlugins({ host, settings }: Session): Promise<Loaded[]> {
 
 function addWords(program: Command, plugin: Plugin): void {
   for (const [word, description] of Object.entries(plugin.commands?.words ?? {}))
-    program.command(word).description(description).helpGroup(`From the plugin ${plugin.name}:`)
+    program.command(word).description(description)
 }

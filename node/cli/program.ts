@@ -2,6 +2,7 @@ import { Command, Option } from 'commander'
 import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
 import { actions } from './commands/index.ts'
+import { OTHER_COMMANDS } from './help-groups.ts'
 import type { Session } from './session.ts'
 
 /** Returns whether a top-level command with this name is registered. */
@@ -16,6 +17,7 @@ export function createProgram(session: Session): Command {
     .usage('COMMAND [ARGUMENTS] [FLAGS]')
     .version(session.host.version, '--version', 'print the version')
     .helpOption('-h, --help', 'show help for a command')
+    .commandsGroup(OTHER_COMMANDS)
     .helpCommand('help [COMMAND]', 'show help for a command')
     .option('--json', 'print one JSON document instead of text')
     .option('--verbose', 'print stack traces for errors')
@@ -27,6 +29,7 @@ export function createProgram(session: Session): Command {
       outputError: () => {},
     })
     .configureHelp({ showGlobalOptions: false, subcommandTerm: termOf })
+    .addHelpText('after', examples('dev up -n 3', 'nodes', 'run -- hostname'))
     .addHelpText('after', '\nRun `roost help COMMAND` for the flags and examples of a command.')
     .exitOverride()
 
@@ -40,10 +43,10 @@ export function createProgram(session: Session): Command {
       await action(session, args, flags, program)
     }
 
-  program.commandsGroup('This machine:')
   program
     .command('up')
     .description('start the daemon, creating a grid if this machine is not in one')
+    .addHelpText('after', examples('up --detach', 'up --grid lab --name lab-1'))
     .addOption(new Option('--join <ticket>', 'join a grid with this ticket'))
     .addOption(new Option('--grid <name>', 'the name of a new grid').conflicts('join'))
     .addOption(setting('name', '<name>'))
@@ -54,25 +57,35 @@ export function createProgram(session: Session): Command {
     .addOption(setting('log-level', '<level>'))
     .option('--detach', 'run in the background, and return once the daemon is ready')
     .action(lazily(actions.up))
-  program.command('down').description('stop the daemon and wait for it to exit').action(lazily(actions.down))
+  program
+    .command('down')
+    .description('stop the daemon and wait for it to exit')
+    .addHelpText('after', examples('down'))
+    .action(lazily(actions.down))
   program
     .command('status')
     .description('show the status of this node, its grid and its plugins')
+    .addHelpText('after', examples('status'))
     .action(lazily(actions.status))
   program
     .command('doctor')
     .description('diagnose problems on this machine and suggest fixes')
+    .addHelpText('after', examples('doctor'))
     .action(lazily(actions.doctor))
-  const net = program.command('net').description('diagnose network connectivity')
+  const net = program
+    .command('net')
+    .description('diagnose network connectivity')
+    .addHelpText('after', examples('net check'))
   net
     .command('check')
     .description('check whether other nodes can reach this one, and suggest fixes')
+    .addHelpText('after', examples('net check'))
     .action(lazily(actions.checkNet))
 
-  program.commandsGroup('The grid:')
   program
     .command('join')
     .description('join a grid with a ticket and start the daemon')
+    .addHelpText('after', examples('join TICKET --name lab-2'))
     .argument('<ticket>', 'the ticket printed by `roost invite`')
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
@@ -83,47 +96,64 @@ export function createProgram(session: Session): Command {
   program
     .command('invite')
     .description('print a ticket that lets one machine join')
+    .addHelpText('after', examples('invite --ttl 1h'))
     .option('--ttl <duration>', 'how long the ticket is valid, for example 90m, 24h or 7d', '24h')
     .action(lazily(actions.invite))
   program
     .command('leave')
     .description('leave the grid, stop the daemon and delete its credentials')
+    .addHelpText('after', examples('leave'))
     .action(lazily(actions.leave))
   const policy = program
     .command('vo')
     .description("manage the grid's virtual organisation")
+    .addHelpText('after', examples('vo policy show'))
     .command('policy')
     .description("manage the grid's access policy")
+    .addHelpText('after', examples('vo policy set policy.cedar'))
   policy
     .command('show')
     .description('print the policy')
+    .addHelpText('after', examples('vo policy show --schema'))
     .option('--schema', 'print the Cedar schema for policies instead')
     .action(lazily(actions.showPolicy))
   policy
     .command('set')
     .description('set the policy for all nodes; run this on the machine that created the grid')
+    .addHelpText('after', examples('vo policy set policy.cedar'))
     .argument('<file>', 'rules in the Cedar language (`-` reads standard input)')
     .action(lazily(actions.setPolicy))
   policy
     .command('clear')
     .description('remove the policy, so that nothing is forbidden')
+    .addHelpText('after', examples('vo policy clear'))
     .action(lazily(actions.clearPolicy))
-  program.command('nodes').description('list the nodes known to this one').action(lazily(actions.nodes))
-  const node = program.command('node').description('inspect, label or drain a node')
+  program
+    .command('nodes')
+    .description('list the nodes known to this one')
+    .addHelpText('after', examples('nodes'))
+    .action(lazily(actions.nodes))
+  const node = program
+    .command('node')
+    .description('inspect, label or drain a node')
+    .addHelpText('after', examples('node show lab-2', 'node drain --for 2h'))
   node
     .command('show')
     .description("show a node's attributes and current measurements")
+    .addHelpText('after', examples('node show lab-2'))
     .argument('<id>', 'node name, id or id prefix')
     .action(lazily(actions.showNode))
   node
     .command('label')
     .description('set attributes of this node (name=value), or remove them (-name)')
+    .addHelpText('after', examples('node label Site=lyon rack=7', 'node label -rack'))
     .argument('<labels...>', 'such as site=lyon gpu.driver=550 -old')
     .allowUnknownOption()
     .action(lazily(actions.labelNode))
   node
     .command('drain')
     .description('stop accepting new units on this node; running units continue')
+    .addHelpText('after', examples("node drain --for 2h --reason 'new disks'"))
     .argument('[node]', 'must be this node; other machines cannot be drained remotely')
     .option('--at <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
     .option('--for <duration>', 'how long to drain, for example 90m or 7d (default: until `roost node undrain`)')
@@ -133,11 +163,13 @@ export function createProgram(session: Session): Command {
   node
     .command('undrain')
     .description('accept units again or, if the node is not draining, cancel planned maintenance')
+    .addHelpText('after', examples('node undrain'))
     .argument('[node]', 'must be this node')
     .action(lazily(actions.undrainNode))
   program
     .command('find')
     .description('find live nodes that match an expression')
+    .addHelpText('after', examples("find 'Cores >= 8 && Memory >= 16GiB'", 'find true --rank FreeMemory -n 3'))
     .argument('<expression>', "such as 'Cores >= 8 && Memory >= 16GiB'")
     .option('-n, --count <number>', 'maximum number of results', '20')
     .option('--rank <expression>', 'sort by this expression, highest first')
@@ -148,15 +180,20 @@ export function createProgram(session: Session): Command {
   program
     .command('expr')
     .description('evaluate an expression, for example to test a query')
+    .addHelpText('after', examples("expr '2GiB / 4'", "expr 'Cores >= 8' --ad machine.json"))
     .argument('<expression>', 'a ClassAd expression')
     .option('--ad <file>', 'attributes to evaluate against (`-` reads standard input)')
     .option('--target <file>', 'attributes for `TARGET` references')
     .action(lazily(actions.evaluateExpression))
 
-  const app = program.command('app').description('publish, find and connect to applications')
+  const app = program
+    .command('app')
+    .description('publish, find and connect to applications')
+    .addHelpText('after', examples('app publish web --port 8080', 'app connect web 9000'))
   app
     .command('publish')
     .description('publish a local application under a name until it is removed')
+    .addHelpText('after', examples('app publish web --port 8080 --attribute version=2'))
     .argument('<name>', 'such as web or render.db')
     .option('--port <number>', 'a local port that the application listens on (repeatable)', gather)
     .option('--endpoint <address>', 'another address: host:port or scheme://host:port/path', gather)
@@ -166,6 +203,7 @@ export function createProgram(session: Session): Command {
   app
     .command('find')
     .description('find applications that match an expression')
+    .addHelpText('after', examples("app find 'version >= 2'"))
     .argument('[expression]', 'such as \'Name == "web" && version >= 2\' (default: all applications)')
     .option('-n, --count <number>', 'maximum number of results', '100')
     .option('--timeout <duration>', 'time limit for the search', '5s')
@@ -173,38 +211,62 @@ export function createProgram(session: Session): Command {
   app
     .command('rm')
     .description('unpublish an application from this machine')
+    .addHelpText('after', examples('app rm web'))
     .argument('<name>')
     .action(lazily(actions.removeApplication))
   app
     .command('connect')
     .description('forward a local port to an application until interrupted')
+    .addHelpText('after', examples('app connect web 9000'))
     .argument('<name>', 'NAME for your own application, or OWNER/NAME')
     .argument('[port]', 'the local port (default: any free port)')
     .action(lazily(actions.connectApplication))
 
-  program.commandsGroup('To try and to build:')
-  const dev = program.command('dev').description('run a test grid of real daemons on this machine')
+  const dev = program
+    .command('dev')
+    .description('run a test grid of real daemons on this machine')
+    .addHelpText('after', examples('dev up -n 3', 'dev demo'))
   dev
     .command('up')
     .description('start a dev grid')
+    .addHelpText('after', examples('dev up -n 5'))
     .option('-n, --count <number>', 'number of daemons', '3')
     .action(lazily(actions.devUp))
-  dev.command('kill').description('kill daemon K with SIGKILL').argument('<k>').action(lazily(actions.devKill))
-  dev.command('restart').description('restart daemon K').argument('<k>').action(lazily(actions.devRestart))
-  dev.command('down').description('stop the dev grid and delete its data').action(lazily(actions.devDown))
+  dev
+    .command('kill')
+    .description('kill daemon K with SIGKILL')
+    .addHelpText('after', examples('dev kill 2'))
+    .argument('<k>')
+    .action(lazily(actions.devKill))
+  dev
+    .command('restart')
+    .description('restart daemon K')
+    .addHelpText('after', examples('dev restart 2'))
+    .argument('<k>')
+    .action(lazily(actions.devRestart))
+  dev
+    .command('down')
+    .description('stop the dev grid and delete its data')
+    .addHelpText('after', examples('dev down'))
+    .action(lazily(actions.devDown))
   dev
     .command('demo')
     .description('start a grid, kill a node, run a job, and check each step')
+    .addHelpText('after', examples('dev demo --keep'))
     .option('--keep', 'leave the grid running')
     .action(lazily(actions.devDemo))
-  program.command('sim').description('simulate a grid on virtual time (see `roost sim help`)').allowUnknownOption()
+  program
+    .command('sim')
+    .description('simulate a grid on virtual time (see `roost sim help`)')
+    .addHelpText('after', examples('sim run smoke --nodes 200'))
+    .allowUnknownOption()
   program
     .command('completion')
     .description('print a completion script for a shell')
+    .addHelpText('after', examples('completion bash'))
     .argument('<shell>', 'bash, zsh or fish')
     .action(lazily(actions.completion))
 
-  program.commandsGroup('Plugins:')
   return program
 }
 
@@ -225,4 +287,8 @@ function gather(value: string, before: readonly string[] = []): readonly string[
 function setting(key: SettingKey, value: string): Option {
   const { flag, about } = SETTING_KEYS[key]
   return new Option(`${flag} ${value}`, about)
+}
+
+function examples(...commands: readonly string[]): string {
+  return ['\nExamples:', ...commands].join('\n  roost ')
 }
