@@ -4,6 +4,7 @@ import { bytesText, isFinal } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { ask, findJob, jobEvents, showJob } from './daemon.ts'
 import { shortId } from './format.ts'
+import { fetchNode } from './nodes.ts'
 import { readingHeaders } from './reading.ts'
 import { submitDescription } from './submission.ts'
 import { wish, wishAll } from './wish.ts'
@@ -34,7 +35,7 @@ export async function migrate(
   { to: node, reason }: { readonly to?: string; readonly reason?: string },
 ): Promise<void> {
   const { id } = await findJob(context, name)
-  const to = node === undefined ? undefined : await nodeId(context, node)
+  const to = node === undefined ? undefined : (await fetchNode(context, node)).id
   const job = await wish(context, 'migrate', { id, to, reason })
   const number = job.array ? undefined : await saved(context, job)
   context.output.line(`${shortId(id)} is migrating`)
@@ -102,9 +103,4 @@ function unsaved(id: string, reason: string): RoostError {
   return new RoostError('UNIT_FAILED', `checkpoint of job ${shortId(id)} failed: ${reason}`, {
     hint: 'check its state and checkpoints with `roost show JOB`',
   })
-}
-
-async function nodeId(context: CommandContext, name: string): Promise<string> {
-  const response = await context.fetch(`http://roost/nodes/${encodeURIComponent(name)}`)
-  return ((await response.json()) as { readonly id: string }).id
 }

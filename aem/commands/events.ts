@@ -5,6 +5,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { bytesText, timesText, type JobEvent } from '../protocol/index.ts'
 import { jobEvents, jobName } from './daemon.ts'
 import { shortId, time, usageText } from './format.ts'
+import { loadNodeNamer, type NodeNamer } from './nodes.ts'
 
 export interface EventsOptions {
   readonly follow?: true
@@ -22,13 +23,15 @@ export async function events(context: CommandContext, job: string, options: Even
   const names = name?.split(',')
   const isMeant = (event: JobEvent): boolean =>
     names === undefined || (event.type === 'sent' && names.includes(event.name))
-  for await (const event of jobEvents(context, jobName(context, job), { from, follow: follow === true })) {
+  const id = jobName(context, job)
+  const nodeName = await loadNodeNamer(context)
+  for await (const event of jobEvents(context, id, { from, follow: follow === true })) {
     const told = event.type === 'elements' ? event.events : [{ event, element: undefined }]
     const meant = told.filter((one) => isMeant(one.event))
     if (meant.length > 0) context.output.record(event)
     for (const one of meant) {
       const ofElement = one.element === undefined ? '' : `  (element ${one.element})`
-      context.output.line(`${String(event.number).padStart(4)}  ${words(one.event)}${ofElement}`)
+      context.output.line(`${String(event.number).padStart(4)}  ${words(one.event, nodeName)}${ofElement}`)
       if (exec !== undefined) await runFor(context, exec, one.event)
     }
   }
@@ -51,40 +54,40 @@ async function runFor(context: CommandContext, command: string, event: JobEvent)
     context.output.progress(`the --exec command for event ${event.number} exited with ${status ?? 'a signal'}`)
 }
 
-function words(event: JobEvent): string {
-  return `${time(event.atMs)}  ${event.type.padEnd(12)}  ${about(event)}`
+function words(event: JobEvent, nodeName: NodeNamer): string {
+  return `${time(event.atMs)}  ${event.type.padEnd(12)}  ${about(event, nodeName)}`
 }
 
 /** Describes an event in one line. */
-export function about(event: JobEvent): string {
+export function about(event: JobEvent, nodeName: NodeNamer): string {
   switch (event.type) {
     case 'submitted':
-      return `by ${shortId(event.owner)} at ${shortId(event.controller)}`
+      return `by ${shortId(event.owner)} at ${nodeName(event.controller)}`
     case 'queued':
       return event.reason
     case 'matched':
-      return `attempt ${event.attempt}: ${event.nodes.map(shortId).join(' ')}`
+      return `attempt ${event.attempt}: ${event.nodes.map(nodeName).join(' ')}`
     case 'placed':
       return `attempt ${event.attempt}: confirmed by all nodes`
     case 'unit-started':
-      return `unit ${event.unit} on ${shortId(event.node)}`
+      return `unit ${event.unit} on ${nodeName(event.node)}`
     case 'unit-exited':
-      return `unit ${event.unit} on ${shortId(event.node)}: ${exitText(event.exit)}${event.usage ? `; ${usageText(event.usage)}` : ''}`
+      return `unit ${event.unit} on ${nodeName(event.node)}: ${exitText(event.exit)}${event.usage ? `; ${usageText(event.usage)}` : ''}`
     case 'sampled':
-      return `unit ${event.unit} on ${shortId(event.node)}: ${usageText(event.usage)}`
+      return `unit ${event.unit} on ${nodeName(event.node)}: ${usageText(event.usage)}`
     case 'unit-lost':
     case 'unit-found':
-      return `unit ${event.unit} on ${shortId(event.node)}: ${event.reason}`
+      return `unit ${event.unit} on ${nodeName(event.node)}: ${event.reason}`
     case 'resized':
       return resizeText(event)
     case 'joining':
-      return `requested more units from ${event.nodes.map(shortId).join(' ')}`
+      return `requested more units from ${event.nodes.map(nodeName).join(' ')}`
     case 'joined':
       return `unit ${event.units.join(', ')}`
     case 'awaited':
       return `job ${shortId(event.job)} has ended: ${event.state}`
     case 'taken-over':
-      return `by ${shortId(event.controller)} from ${shortId(event.from)}`
+      return `by ${nodeName(event.controller)} from ${nodeName(event.from)}`
     case 'released':
     case 'resumed':
       return 'by its owner'

@@ -2,6 +2,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { AvoidedNodes } from '../service/index.ts'
 import { ask } from './daemon.ts'
 import { duration, shortId } from './format.ts'
+import { fetchNode } from './nodes.ts'
 
 /**
  * `roost forgive NODE...`: removes nodes from this machine's blocklist of nodes on which jobs have failed. Without
@@ -10,8 +11,7 @@ import { duration, shortId } from './format.ts'
 export async function forgive(context: CommandContext, names: readonly string[]): Promise<void> {
   const { output } = context
   for (const name of names) {
-    const response = await context.fetch(`http://roost/nodes/${encodeURIComponent(name)}`)
-    const { id } = (await response.json()) as { readonly id: string }
+    const { id } = await fetchNode(context, name)
     const { wasAvoided } = await ask<{ wasAvoided: boolean }>(context, `/avoided/${id}`, { method: 'DELETE' })
     output.progress(wasAvoided ? `removed ${name} from the blocklist` : `${name} was not on the blocklist`)
   }

@@ -12,7 +12,8 @@ import {
 import type { Job } from '../service/index.ts'
 import { allEvents, jobEvents, pause, showJob } from './daemon.ts'
 import { about } from './events.ts'
-import { after, commandText, duration, shortId, time, usageText } from './format.ts'
+import { after, commandText, duration, time, usageText } from './format.ts'
+import { loadNodeNamer, type NodeNamer } from './nodes.ts'
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'
 
@@ -40,7 +41,7 @@ export async function show(
   if (options.watch) return watch(context, name)
   const shown = await look(context, name)
   context.output.document(shown)
-  print(context, shown)
+  print(context, shown, await loadNodeNamer(context))
 }
 
 async function look(context: CommandContext, name: string): Promise<Shown> {
@@ -64,8 +65,9 @@ async function watch(context: CommandContext, name: string): Promise<void> {
     const shown = await look(context, last?.id ?? name)
     if (shown.lastNumber !== last?.lastNumber) context.output.record(shown)
     last = shown
+    const nodeName = await loadNodeNamer(context)
     screen.begin()
-    print(context, shown)
+    print(context, shown, nodeName)
     if (isFinal(shown.state)) return
     await pause(WATCH_MS, context.signal)
   }
@@ -74,16 +76,17 @@ async function watch(context: CommandContext, name: string): Promise<void> {
 async function append(context: CommandContext, name: string): Promise<void> {
   const { output } = context
   const job = await showJob(context, name)
-  for (const line of facts(job)) output.line(line)
+  const nodeName = await loadNodeNamer(context)
+  for (const line of facts(job, nodeName)) output.line(line)
   output.line('')
   for await (const event of jobEvents(context, job.id, { from: 1, follow: true })) {
-    const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs)
+    const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs, nodeName)
     output.line(`${at.padStart(10)}  ${type.padEnd(12)}  ${detail}`)
   }
 }
 
-function print({ output }: CommandContext, shown: Shown): void {
-  for (const line of facts(shown)) output.line(line)
+function print({ output }: CommandContext, shown: Shown, nodeName: NodeNamer): void {
+  for (const line of facts(shown, nodeName)) output.line(line)
   output.line('')
   if (shown.array) {
     const rows = shown.array.groups.map(({ state, count, indexes }) => ({ state, count, elements: indexes }))
@@ -93,7 +96,7 @@ function print({ output }: CommandContext, shown: Shown): void {
     shown.units.map((unit) => ({
       unit: unit.index,
       state: unit.state,
-      node: unit.node === undefined ? '' : shortId(unit.node),
+      node: unit.node === undefined ? '' : nodeName(unit.node),
       time: unit.startedAtMs === undefined ? '' : duration((unit.endedAtMs ?? Date.now()) - unit.startedAtMs),
       used: unit.usage ? usageText(unit.usage) : '',
       reason: unit.reason,
@@ -103,19 +106,19 @@ function print({ output }: CommandContext, shown: Shown): void {
   if (shown.attempts.length > 0) {
     output.line('')
     output.table(
-      shown.attempts.map((attempt) => attemptRow(attempt, shown.submittedAtMs)),
+      shown.attempts.map((attempt) => attemptRow(attempt, shown.submittedAtMs, nodeName)),
       ['attempt', 'time', 'nodes', 'detail'],
     )
   }
   if (shown.events.length === 0) return
   output.line('')
   output.table(
-    shown.events.map((event) => eventRow(event, shown.submittedAtMs)),
+    shown.events.map((event) => eventRow(event, shown.submittedAtMs, nodeName)),
     ['time', 'event', 'detail'],
   )
 }
 
-function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number) {
+function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number, nodeName: NodeNamer) {
   const ends = new Map<string, number>()
   for (const { end, startedAtMs } of units) {
     const words = end ?? (startedAtMs === undefined ? 'not started' : 'running')
@@ -129,11 +132,20 @@ function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submitte
     retried: `failed and retried: ${told}`,
     continued: `resumed from a checkpoint in the next attempt: ${reason}`,
   }[outcome]
-  return { attempt, time: after(atMs - submittedAtMs), nodes: units.map(({ node }) => shortId(node)).join(' '), detail }
+  return {
+    attempt,
+    time: after(atMs - submittedAtMs),
+    nodes: units.map(({ node }) => nodeName(node)).join(' '),
+    detail,
+  }
 }
 
-function eventRow(event: JobEvent, submittedAtMs: number): { time: string; event: string; detail: string } {
-  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: about(event) }
+function eventRow(
+  event: JobEvent,
+  submittedAtMs: number,
+  nodeName: NodeNamer,
+): { time: string; event: string; detail: string } {
+  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: about(event, nodeName) }
 }
 
 function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description']>['array']>): string {
@@ -145,7 +157,7 @@ function checkpointsText({ kept, making }: NonNullable<Job['checkpoints']>): str
   return [...told, ...(making ? [`in progress: ${making.reason}`] : [])].join(', ') || 'none yet'
 }
 
-function facts(job: Job & Pick<Shown, 'why'>): string[] {
+function facts(job: Job & Pick<Shown, 'why'>, nodeName: NodeNamer): string[] {
   const { description, inputs = [] } = job
   const labels = Object.entries(job.labels).map(([name, value]) => `${name}=${value}`)
   const told: [string, string | undefined][] = [
@@ -164,7 +176,7 @@ function facts(job: Job & Pick<Shown, 'why'>): string[] {
     ['reservation', description?.reservation],
     ['where', description?.where],
     ['owner', job.owner],
-    ['controller', job.controller],
+    ['controller', `${job.controller} (${nodeName(job.controller)})`],
     ['submitted', time(job.submittedAtMs)],
     ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],

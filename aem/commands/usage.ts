@@ -5,6 +5,7 @@ import type { UsageSums } from '../service/index.ts'
 import { reportEmpty, requireCoverage } from './coverage.ts'
 import { ask, jobName, linesOf } from './daemon.ts'
 import { shortId, sizeText } from './format.ts'
+import { fetchNode, loadNodeNamer } from './nodes.ts'
 import { ownId, pastMs } from './list.ts'
 
 export interface UsageOptions {
@@ -27,7 +28,7 @@ export async function usage(context: CommandContext, options: UsageOptions): Pro
   const sums = await ask<UsageSums>(context, `/usage?by=${by}&${query}`)
   output.document(sums)
   if (sums.totals.length === 0) reportEmpty(context, sums, 'no matching units have finished')
-  else show(context, by, sums.totals)
+  else show(context, by, sums.totals, by === 'node' ? await loadNodeNamer(context) : shortId)
   requireCoverage(context, sums, 'the usage report')
 }
 
@@ -42,11 +43,6 @@ async function queryOf(
   if (since !== undefined) query.set('fromMs', String(pastMs('--since', since)))
   if (until !== undefined) query.set('untilMs', String(pastMs('--until', until)))
   return query
-}
-
-async function fetchNode(context: CommandContext, name: string): Promise<{ id: string; name: string }> {
-  const response = await context.fetch(`http://roost/nodes/${encodeURIComponent(name)}`)
-  return (await response.json()) as { id: string; name: string }
 }
 
 function oneOf(option: string, value: string, known: readonly string[]): string {
@@ -70,9 +66,14 @@ async function writeRecords(context: CommandContext, format: string, query: URLS
   requireCoverage(context, { unreached, isDegraded: response.headers.has('roost-degraded') }, 'the usage report')
 }
 
-function show({ output }: CommandContext, by: string, totals: UsageSums['totals']): void {
+function show(
+  { output }: CommandContext,
+  by: string,
+  totals: UsageSums['totals'],
+  nameOf: (id: string) => string,
+): void {
   const rows = totals.map((total) => ({
-    [by]: by === 'day' || by === 'month' ? total.key : shortId(total.key),
+    [by]: by === 'day' || by === 'month' ? total.key : nameOf(total.key),
     name: total.name ?? '',
     jobs: total.jobsCount,
     units: total.unitsCount,

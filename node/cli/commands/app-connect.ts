@@ -3,6 +3,7 @@ import type { TunnelLine } from '../../surface/index.ts'
 import { parseCount } from '../quantity.ts'
 import type { Session } from '../session.ts'
 import { ownedName } from './app-owner.ts'
+import { fetchNodeNames } from './nodes.ts'
 
 /** `roost app connect [OWNER/]NAME [PORT]`: forwards a local port to an application until interrupted. */
 export async function connectApplication(session: Session, [text, port]: readonly string[]): Promise<void> {
@@ -10,6 +11,7 @@ export async function connectApplication(session: Session, [text, port]: readonl
   const { output } = session
   const wanted = port === undefined ? 0 : parseCount(port, 'the port', { min: 0, max: 65_535 })
   const { name, owner } = await ownedName(session, text!)
+  const names = await fetchNodeNames(session)
   const response = await session.fetch(`/applications/${encodeURIComponent(name)}/tunnel`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -21,7 +23,8 @@ export async function connectApplication(session: Session, [text, port]: readonl
     if (line.type === 'listening') {
       output.line(`127.0.0.1:${line.port}`)
       output.progress(`forwarding to ${owner}/${name}; press Ctrl-C to stop`)
-    } else if (line.type === 'connected') output.progress(`connected to ${line.node}`)
+    } else if (line.type === 'connected')
+      output.progress(`connected to ${names.get(line.node) ?? 'node'} (${line.node})`)
     else if (line.type === 'failed') output.progress(`connection failed: ${line.message} (${line.code})`)
   }
   throw new RoostError('CONNECTION_LOST', 'the daemon closed the tunnel', {

@@ -25,6 +25,7 @@ import { send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
 import { ownerHere } from './app-owner.ts'
+import { fetchNodeNames } from './nodes.ts'
 
 const COUNT_MAX = 10_000
 
@@ -64,7 +65,8 @@ export async function findApplications(session: Session, [where]: readonly strin
   session.output.document(reply)
   const sorted = reply.applications.toSorted((one, other) => (one.name < other.name ? -1 : 1))
   const own = session.output.json || insideJob(session) !== undefined ? undefined : await ownerHere(session)
-  session.output.table(rowsOf(sorted, own), ['name', 'owner', 'node', 'instance', 'endpoints', 'attributes'])
+  const names = own === undefined ? new Map<string, string>() : await fetchNodeNames(session)
+  session.output.table(rowsOf(sorted, own, names), ['name', 'owner', 'node', 'instance', 'endpoints', 'attributes'])
   if (sorted.length === 0 && !reply.isComplete)
     throw new RoostError('PEER_UNREACHABLE', 'no application found, but part of the directory did not answer in time', {
       hint: 'raise --timeout, or see `roost nodes` for machines that are down',
@@ -140,12 +142,16 @@ async function ways(session: Session): Promise<{ readonly fetch: Fetch }> {
 }
 
 /** Builds table rows. The owner id `own` is shown as `me`. */
-function rowsOf(applications: readonly ApplicationReport[], own: string | undefined): Record<string, string>[] {
+function rowsOf(
+  applications: readonly ApplicationReport[],
+  own: string | undefined,
+  names: ReadonlyMap<string, string>,
+): Record<string, string>[] {
   const short = shortIds(applications.flatMap(({ owner, publisher }) => [owner, publisher]))
   return applications.map(({ name, owner, publisher, instance, endpoints, attributes }) => ({
     name,
     owner: owner === own ? 'me' : short.get(owner)!,
-    node: short.get(publisher)!,
+    node: names.get(publisher) ?? short.get(publisher)!,
     instance,
     endpoints: endpoints.join(' '),
     attributes: Object.entries(attributes)

@@ -35,3 +35,9 @@ export function machineCells(attributes: Attributes): Record<string, string | nu
     arch: text('Arch'),
   }
 }
+
+/** Fetches the names of the known nodes, by id. */
+export async function fetchNodeNames(session: Session): Promise<ReadonlyMap<string, string>> {
+  const reply = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
+  return new Map(reply.nodes.map(({ id, name }) => [id, name]))
+}

@@ -102,7 +102,10 @@ describe('a tunnel', () => {
     socket.end('hello')
     expect(String((await once(socket, 'data'))[0])).toBe('hello')
     kill()
-    expect(await running).toMatchObject({ status: 130, stderr: expect.stringContaining(`connected to ${second.id}`) })
+    expect(await running).toMatchObject({
+      status: 130,
+      stderr: expect.stringMatching(`connected to \\S+ \\(${second.id}\\)`),
+    })
     await until('the port is closed', async () => (await once(dial(port), 'error').catch(() => [])).length > 0)
   })
 

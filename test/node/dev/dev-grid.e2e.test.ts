@@ -73,6 +73,11 @@ describe('a dev grid', () => {
     expect((await run(['down'], { ROOST_DEV_DIR: '', TMPDIR: home })).stderr).toContain('roost dev down')
   })
 
+  test('shows the machines of a job by name', async () => {
+    expect((await run(['run', 'true'])).status).toBe(0)
+    for (const command of ['show', 'events']) expect((await run([command, '@last'])).stdout).toMatch(/unit 0 on dev-\d/)
+  })
+
   test('is not started twice', async () => {
     expect(await run(['dev', 'up'])).toMatchObject({ status: 7, stderr: expect.stringContaining('roost dev down') })
   })

@@ -70,7 +70,7 @@ describe('of a job that waits', () => {
       [4, 5, 6].map((cores) => `Cores >= 64: ${cores} here`),
     )
     expect(terminal.rows).toEqual([
-      { nodes: 3, reason: 'Cores >= 64: 4 to 6 there', which: expect.stringMatching(/^node-. node-. node-.$/) },
+      { nodes: 3, reason: 'Cores >= 64: 4 to 6 there', names: expect.stringMatching(/^node-. node-. node-.$/) },
     ])
   })
 
