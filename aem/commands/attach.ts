@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Attachable } from '../service/index.ts'
-import { ask } from './daemon.ts'
+import { ask } from './job-api.ts'
 import { submitDescription, tellOfFewCopies } from './submission.ts'
 
 export interface AttachOptions {

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isFinal } from '../protocol/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './wish.ts'
+import { wishAll } from './job-action.ts'
 
 /**
  * `roost cancel JOB...`: returns once the controllers have stored the request. `roost wait` waits until the jobs have

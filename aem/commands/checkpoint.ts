@@ -2,12 +2,12 @@ import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { bytesText, isFinal } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { ask, findJob, jobEvents, showJob } from './daemon.ts'
+import { ask, findJob, jobEvents, showJob } from './job-api.ts'
 import { shortId } from './format.ts'
 import { fetchNode } from './nodes.ts'
-import { readingHeaders } from './reading.ts'
+import { readingHeaders } from './read-authorization.ts'
 import { submitDescription } from './submission.ts'
-import { wish, wishAll } from './wish.ts'
+import { wish, wishAll } from './job-action.ts'
 
 /**
  * `roost checkpoint JOB...`: returns once all checkpoints are stored. If one fails, the command fails and the job keeps

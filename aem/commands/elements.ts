@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { elementIdOf, indexesOf } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { findJob } from './daemon.ts'
+import { findJob } from './job-api.ts'
 
 /** A job or an array element, either of which has its own units. */
 export interface Placed {

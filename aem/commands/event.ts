@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './wish.ts'
+import { wishAll } from './job-action.ts'
 
 /** `roost event JOB NAME [DATA]`: appends an event to the job log, from which the job's programs receive it. */
 export async function event(

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { bytesText, timesText, type JobEvent } from '../protocol/index.ts'
-import { jobEvents, jobName } from './daemon.ts'
+import { jobEvents, jobName } from './job-api.ts'
 import { shortId, time, usageText } from './format.ts'
 import { loadNodeNamer, type NodeNamer } from './nodes.ts'
 

@@ -1,7 +1,7 @@
 import { Mutex, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { EXEC_ACTION, OUTPUT_STREAMS } from '../protocol/index.ts'
-import { ask, findJob, linesOf } from './daemon.ts'
+import { ask, findJob, linesOf } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
 
 export interface ExecOptions {

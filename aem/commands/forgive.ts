@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { AvoidedNodes } from '../service/index.ts'
-import { ask } from './daemon.ts'
+import { ask } from './job-api.ts'
 import { duration, shortId } from './format.ts'
 import { fetchNode } from './nodes.ts'
 

@@ -9,9 +9,9 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName } from '../disk/index.ts'
 import type { Job, OutputFiles } from '../service/index.ts'
-import { ask, findJob } from './daemon.ts'
+import { ask, findJob } from './job-api.ts'
 import { placedOf } from './elements.ts'
-import { readingHeaders } from './reading.ts'
+import { readingHeaders } from './read-authorization.ts'
 
 export interface GetOptions {
   readonly unit?: number

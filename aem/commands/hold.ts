@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './wish.ts'
+import { wishAll } from './job-action.ts'
 
 /** `roost hold JOB...`: prevents queued jobs from being scheduled. */
 export async function hold(

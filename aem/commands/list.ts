@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
 import { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
-import { ask, pause } from './daemon.ts'
+import { ask, pause } from './job-api.ts'
 import { ago, shortId } from './format.ts'
 import { Screen } from './screen.ts'
 

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { OUTPUT_STREAMS } from '../protocol/index.ts'
-import { findJob, unitOutput, type UnitName } from './daemon.ts'
+import { findJob, unitOutput, type UnitName } from './job-api.ts'
 import { placedOf, unitName } from './elements.ts'
 import { OutputWriter } from './output-writer.ts'
 import { watchJob } from './watch.ts'

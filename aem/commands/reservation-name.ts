@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isJobId } from '../protocol/index.ts'
 import type { Job, JobList } from '../service/index.ts'
 import { requireCoverage } from './coverage.ts'
-import { ask, showJob } from './daemon.ts'
+import { ask, showJob } from './job-api.ts'
 import { shortId } from './format.ts'
 
 /** Finds a reservation by id, id prefix, name or `@last`. Throws `JOB_NOT_FOUND` or `ID_AMBIGUOUS`. */

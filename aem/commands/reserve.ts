@@ -3,12 +3,12 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isFinal, readDescription } from '../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../service/index.ts'
 import { reportEmpty, requireCoverage } from './coverage.ts'
-import { ask, jobEvents } from './daemon.ts'
+import { ask, jobEvents } from './job-api.ts'
 import { shortId } from './format.ts'
 import { findReservation } from './reservation-name.ts'
 import { show } from './show.ts'
 import { submitDescription, tellOfFewCopies } from './submission.ts'
-import { wish } from './wish.ts'
+import { wish } from './job-action.ts'
 
 export interface ReserveOptions {
   readonly for: string

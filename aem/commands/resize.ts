@@ -2,7 +2,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Job } from '../service/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './wish.ts'
+import { wishAll } from './job-action.ts'
 
 /**
  * `roost resize JOB COUNT|+N|-N`: records the new size in the job log. Units are added as capacity becomes available.

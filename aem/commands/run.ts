@@ -5,7 +5,7 @@ import { readDescription, volumePathOf } from '../protocol/index.ts'
 import { withReservation } from './reservation-name.ts'
 import { submitDescription, tellOfFewCopies, type InputSource } from './submission.ts'
 import { watchJob } from './watch.ts'
-import { wish } from './wish.ts'
+import { wish } from './job-action.ts'
 
 export interface RunOptions {
   readonly where?: string

@@ -10,7 +10,7 @@ import {
   type StateNames,
 } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { allEvents, jobEvents, pause, showJob } from './daemon.ts'
+import { allEvents, jobEvents, pause, showJob } from './job-api.ts'
 import { about } from './events.ts'
 import { after, commandText, duration, time, usageText } from './format.ts'
 import { loadNodeNamer, type NodeNamer } from './nodes.ts'

@@ -2,7 +2,7 @@ import { nearest, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { SIGNAL_NUMBERS } from '../protocol/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './wish.ts'
+import { wishAll } from './job-action.ts'
 
 /** `roost signal JOB NAME`: signals all running units, or those selected with `--unit`. */
 export async function signal(

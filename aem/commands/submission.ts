@@ -11,7 +11,7 @@ import {
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { readDescription, SUBMIT_ACTION, volumesOf, type JobDescription } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
-import { ask } from './daemon.ts'
+import { ask } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
 
 /** The limit on a job's input files in total, which must fit in one request. Larger data belongs on a volume. */

@@ -3,13 +3,13 @@ import { asRoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { orderJobs, type JobText, type Link, type OrderedJob } from '../description/index.ts'
 import { malformedJob, sandboxUrl } from '../protocol/index.ts'
-import { findJob } from './daemon.ts'
+import { findJob } from './job-api.ts'
 import { showJobs } from './dry-run.ts'
 import { readJobs } from './job-file.ts'
 import { withReservation } from './reservation-name.ts'
 import type { Submitted } from '../service/index.ts'
 import { checkInputs, inputsOf, submitDescription, tellOfFewCopies } from './submission.ts'
-import { wish } from './wish.ts'
+import { wish } from './job-action.ts'
 
 export interface SubmitOptions {
   readonly key?: string

@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './wish.ts'
+import { wishAll } from './job-action.ts'
 
 /** `roost suspend JOB...`: pauses running jobs. They keep their memory. */
 export async function suspend(

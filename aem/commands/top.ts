@@ -3,7 +3,7 @@ import { parseDurationMs, RoostError } from '../../overlay/index.ts'
 import { cpuMsOf } from '../protocol/index.ts'
 import type { Top } from '../service/index.ts'
 import { requireCoverage, warnUnreached } from './coverage.ts'
-import { ask, linesOf } from './daemon.ts'
+import { ask, linesOf } from './job-api.ts'
 import { duration, shortId, sizeText } from './format.ts'
 import { Screen } from './screen.ts'
 

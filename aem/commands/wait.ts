@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { jobEnd, findJob } from './daemon.ts'
+import { jobEnd, findJob } from './job-api.ts'
 import { shortId } from './format.ts'
 
 /** `roost wait JOB...`: exits with the status of the first unsuccessful job, in argument order. */

@@ -1,10 +1,10 @@
 import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Why } from '../service/index.ts'
-import { ask, findJob } from './daemon.ts'
+import { ask, findJob } from './job-api.ts'
 import { shortId } from './format.ts'
 import { readJob } from './job-file.ts'
-import { readingHeaders } from './reading.ts'
+import { readingHeaders } from './read-authorization.ts'
 
 /** The most nodes named for each reason. The rest are only counted. */
 const NAMED_COUNT_MAX = 3

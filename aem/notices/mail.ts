@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { Letter } from './letter.ts'
+import type { Letter } from './notification.ts'
 
 const SEND_MS = 60_000
 

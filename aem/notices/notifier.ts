@@ -14,9 +14,9 @@ import {
   type NoticeCursor,
 } from '../protocol/index.ts'
 import type { NoticeCursorStore } from '../store/index.ts'
-import { letterOf, Unwanted, type Letter } from './letter.ts'
+import { letterOf, Unwanted, type Letter } from './notification.ts'
 import { mail } from './mail.ts'
-import { post } from './web.ts'
+import { post } from './webhook.ts'
 
 export interface NotifierDependencies {
   readonly host: Pick<Host, 'log' | 'runtime' | 'trust'>

@@ -10,7 +10,7 @@ import type { Globals } from './globals.ts'
 import { interruptSignal } from './interrupt.ts'
 import { lastIds, type Last } from './last.ts'
 import { createOutput, type Streams } from './output.ts'
-import { findPlace, type Place } from './place.ts'
+import { findPlace, type Place } from './daemon-location.ts'
 
 /** Dependencies injected by the executable, so that the CLI imports neither the plugins nor the daemon. */
 export interface CommandLineHost extends Streams {

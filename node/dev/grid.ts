@@ -16,7 +16,7 @@ import type { Environment } from '../config/index.ts'
 import { SOCKET_NAME } from '../data/index.ts'
 import { compileCacheVariable } from './compile-cache.ts'
 import { isRunning, noteDaemon, readGrid, writeGrid, type DevDaemon, type DevGrid } from './grid-file.ts'
-import { endUnits } from './leftovers.ts'
+import { endUnits } from './orphaned-units.ts'
 
 /** The dependencies and options for managing a dev grid. */
 export interface DevTools {

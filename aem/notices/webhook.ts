@@ -1,6 +1,6 @@
 import { RoostError } from '../../overlay/index.ts'
 import { HttpClient } from '../../http/index.ts'
-import { Unwanted, type Letter } from './letter.ts'
+import { Unwanted, type Letter } from './notification.ts'
 
 /** The timeout for a webhook request. */
 const ANSWER_MS = 10_000

@@ -1,9 +1,8 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { signedNameOf, type JobAction, type Span } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { ask, findJob } from './daemon.ts'
+import { ask, findJob } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
-
 
 /** The parameters of a job action, which are signed together with the job id. */
 export interface Wished {

@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { splitElement, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { nowMs } from './clock.ts'
-import { readingHeaders } from './reading.ts'
+import { readingHeaders } from './read-authorization.ts'
 
 /**
  * How long a command keeps reconnecting to a broken stream without receiving anything. This is long enough for a daemon
