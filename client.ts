@@ -64,8 +64,8 @@ export interface RoostClient extends FileBytes {
 export async function connect(options: ConnectOptions = {}): Promise<RoostClient> {
   const settings = await loadSettings({ flags: {}, env: process.env, pluginNames: [] })
   const { dataDir = settings.dataDir, userDir = settings.userDir, signal = new AbortController().signal } = options
-  const ask = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start it: `roost up`' })
-  const fetch: Fetch = async (input, init) => nativeResponse(await ask(input, init))
+  const request = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start it: `roost up`' })
+  const fetch: Fetch = async (input, init) => nativeResponse(await request(input, init))
   const sign: RoostClient['sign'] = (action, body) => signAsUser(userDir, fetch, { action, body })
   const signed = async (action: string, body: Plain): Promise<Uint8Array<ArrayBuffer>> => {
     const { encode } = await import('./node/codec/index.ts')

@@ -35,7 +35,7 @@ function refuseOldNode(): void {
  * Enables the compile cache in a private directory. The default directory belongs to whichever user created it first,
  * and its contents are executed.
  */
-function keepCompiledCode(): void {
+function enableCompileCache(): void {
   const uid = process.getuid!()
   const dir = `${process.env['TMPDIR'] || '/tmp'}/roost-code-${uid}`
   try {
@@ -50,7 +50,7 @@ function keepCompiledCode(): void {
 async function run(): Promise<void> {
   // A closed pipe, as in `roost nodes | head -1`, is not an error.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
-  keepCompiledCode()
+  enableCompileCache()
   const [{ builtInPlugins }, { runCommandLine }] = await Promise.all([
     import('./node/main.ts'),
     import('./node/cli/index.ts'),

@@ -8,12 +8,12 @@ import { collectLicences } from './build/licences.ts'
 import { buildIfStale, hashFiles } from './build/stamp.ts'
 import {
   asCachedScript,
-  builtInsAsTheyAre,
+  directBuiltIns,
   childProcessWhenUsed,
   inAscii,
   promisedFilesWhenUsed,
   withoutBareImports,
-  withoutEmptyDoors,
+  withoutFacades,
 } from './build/startup-plugins.ts'
 import { buildVendor, importsFromVendor, PACKAGE_FILES, vendoredImports } from './build/vendor.ts'
 
@@ -27,7 +27,7 @@ const INLINED = ['commander', 'cborg', 'multiformats/bases/base58']
  * The modules that `roost run` imports lazily. They and their dependencies become one chunk, which also covers most
  * other commands.
  */
-const COMMAND_DOORS = [
+const COMMAND_ENTRIES = [
   'node/main.ts',
   'node/cli/index.ts',
   'node/host/index.ts',
@@ -47,7 +47,7 @@ const OPTIONS = {
   // roost's modules have no side effects on import, so unused re-exports can be dropped.
   treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
   checks: { ineffectiveDynamicImport: false },
-  plugins: [withoutBareImports, builtInsAsTheyAre, childProcessWhenUsed, inAscii],
+  plugins: [withoutBareImports, directBuiltIns, childProcessWhenUsed, inAscii],
   // Strip comments, because a process keeps all loaded source in memory.
   output: { dir: 'dist', comments: false },
 } satisfies BuildOptions
@@ -59,11 +59,11 @@ await buildIfStale('dist/.stamps/bundle', hashFiles([...sources, ...PACKAGE_FILE
 async function bundle(): Promise<string[]> {
   const chunks = (await build({ ...OPTIONS, write: false })).output.filter((file) => file.type === 'chunk')
   const vendorFiles = await buildVendor(chunks.flatMap(({ code }) => vendoredImports(code)))
-  const commandModules = modulesBehind(COMMAND_DOORS, chunks)
+  const commandModules = modulesLoadedBy(COMMAND_ENTRIES, chunks)
   const group = { name: 'command', test: (id: string) => commandModules.has(id), includeDependenciesRecursively: false }
   const { output } = await build({
     ...OPTIONS,
-    plugins: [...OPTIONS.plugins, importsFromVendor, withoutEmptyDoors, promisedFilesWhenUsed, asCachedScript],
+    plugins: [...OPTIONS.plugins, importsFromVendor, withoutFacades, promisedFilesWhenUsed, asCachedScript],
     preserveEntrySignatures: 'allow-extension',
     output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
   })
@@ -72,13 +72,13 @@ async function bundle(): Promise<string[]> {
 }
 
 /** Returns all modules in the chunks that importing these entry points would load. */
-function modulesBehind(doors: readonly string[], chunks: readonly OutputChunk[]): Set<string> {
+function modulesLoadedBy(entries: readonly string[], chunks: readonly OutputChunk[]): Set<string> {
   const loaded = new Set(
-    doors.map((door) => {
+    entries.map((facade) => {
       const chunk = chunks.find(({ facadeModuleId, moduleIds }) =>
-        [facadeModuleId, ...moduleIds].includes(resolve(door)),
+        [facadeModuleId, ...moduleIds].includes(resolve(facade)),
       )
-      if (!chunk) throw new Error(`${door} is not in the bundle; update COMMAND_ENTRIES`)
+      if (!chunk) throw new Error(`${facade} is not in the bundle; update COMMAND_ENTRIES`)
       return chunk
     }),
   )

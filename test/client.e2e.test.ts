@@ -21,10 +21,10 @@ test('calls core routes with types', async () => {
 })
 
 test('streams matching nodes, then a summary', async () => {
-  const news: string[] = []
+  const events: string[] = []
   for await (const line of client.find({ where: 'Cores >= 1' }))
-    news.push(line.type === 'node' ? line.name : line.explanation.reason)
-  expect(news).toEqual(['here', 'nobody-left'])
+    events.push(line.type === 'node' ? line.name : line.explanation.reason)
+  expect(events).toEqual(['here', 'nobody-left'])
 })
 
 test('publishes and finds applications', async () => {
@@ -59,13 +59,13 @@ test('calls plugin routes with types', async () => {
 test('creates, modifies and cancels a reservation', async () => {
   const from = `${new Date(Date.now() + 3_600_000).toISOString().slice(0, 16)}Z`
   const { id } = await client.submit({ reserve: { from, for: '1h' } })
-  const look = async () => (await client.jobs.jobs[':id'].$get({ param: { id }, header: {} })).json()
-  await vi.waitFor(async () => expect((await look()).state).toBe('running'), 60_000)
+  const fetchJob = async () => (await client.jobs.jobs[':id'].$get({ param: { id }, header: {} })).json()
+  await vi.waitFor(async () => expect((await fetchJob()).state).toBe('running'), 60_000)
   const fromMs = Date.parse(from)
   const reserved = { fromMs, untilMs: fromMs + 7_200_000 }
   expect(await client.wish('modify', id, { reserved })).toMatchObject({ reserved })
   await client.wish('cancel', id)
-  await vi.waitFor(async () => expect((await look()).state).toBe('cancelled'), 60_000)
+  await vi.waitFor(async () => expect((await fetchJob()).state).toBe('cancelled'), 60_000)
 })
 
 test('creates a volume, writes and reads files, and takes a snapshot', async () => {

@@ -44,6 +44,6 @@ function seconds(ms: number | undefined): number | undefined {
  * formula.
  */
 function cell(text: string): string {
-  const told = /^[=+@-]/.test(text) ? `'${text}` : text
-  return /[",\r\n]/.test(told) ? `"${told.replaceAll('"', '""')}"` : told
+  const literal = /^[=+@-]/.test(text) ? `'${text}` : text
+  return /[",\r\n]/.test(literal) ? `"${literal.replaceAll('"', '""')}"` : literal
 }

@@ -15,50 +15,50 @@ export function recordToOgf(record: UsageRecord, vo: string): string {
   const { unitId, name, owner, node, home, cores, memoryBytes, startedAtMs, endedAtMs, exit, usage } = record
   const { jobId } = parseUnitId(unitId)!
   const exitCode = exitCodeOf({ state: 'exited', exit })
-  const cpu = (usageType: string, ms: number | undefined): Given =>
+  const cpu = (usageType: string, ms: number | undefined): OptionalElement =>
     ms === undefined ? undefined : tag('ur:CpuDuration', duration(ms), { 'ur:usageType': usageType })
   const blocks = [
-    block('RecordIdentityBlock', [given('RecordId', unitId), given('CreateTime', time(endedAtMs))]),
-    block('SubjectIdentityBlock', [given('GlobalUserId', owner), given('GlobalGroupId', vo)]),
+    block('RecordIdentityBlock', [optionalElement('RecordId', unitId), optionalElement('CreateTime', time(endedAtMs))]),
+    block('SubjectIdentityBlock', [optionalElement('GlobalUserId', owner), optionalElement('GlobalGroupId', vo)]),
     block('JobUsageBlock', [
-      given('GlobalJobId', jobId),
-      given('LocalJobId', unitId),
-      given('JobName', name),
-      given('MachineName', node),
-      given('SubmitHost', home),
-      given('Status', exitCode === 0 ? 'completed' : exit.kind === 'exited' ? 'failed' : 'aborted'),
+      optionalElement('GlobalJobId', jobId),
+      optionalElement('LocalJobId', unitId),
+      optionalElement('JobName', name),
+      optionalElement('MachineName', node),
+      optionalElement('SubmitHost', home),
+      optionalElement('Status', exitCode === 0 ? 'completed' : exit.kind === 'exited' ? 'failed' : 'aborted'),
     ]),
     block('ComputeUsageBlock', [
       cpu('user', usage.userMs),
       cpu('system', usage.systemMs),
       cpu('all', cpuMsOf(usage)),
-      given('WallDuration', duration(wallMsOf(record))),
-      given('StartTime', time(startedAtMs)),
-      given('EndTime', time(endedAtMs)),
+      optionalElement('WallDuration', duration(wallMsOf(record))),
+      optionalElement('StartTime', time(startedAtMs)),
+      optionalElement('EndTime', time(endedAtMs)),
       tag('ur:ExecutionHost', [tag('ur:Hostname', node)]),
-      given('Processors', cores),
-      given('NodeCount', 1),
-      given('ExitStatus', exitCode),
+      optionalElement('Processors', cores),
+      optionalElement('NodeCount', 1),
+      optionalElement('ExitStatus', exitCode),
     ]),
     block('MemoryUsageBlock', [
-      given('MemoryClass', 'RAM'),
-      given('MemoryResourceCapacityUsed', usage.memoryBytes),
-      given('MemoryResourceCapacityAllocated', memoryBytes),
+      optionalElement('MemoryClass', 'RAM'),
+      optionalElement('MemoryResourceCapacityUsed', usage.memoryBytes),
+      optionalElement('MemoryResourceCapacityAllocated', memoryBytes),
     ]),
   ]
   return `${tag('ur:UsageRecord', blocks)}\n`
 }
 
-type Given = string | undefined
+type OptionalElement = string | undefined
 
-function block(name: string, elements: readonly Given[]): string {
+function block(name: string, elements: readonly OptionalElement[]): string {
   return tag(
     `ur:${name}`,
     elements.filter((element) => element !== undefined),
   )
 }
 
-function given(name: string, value: string | number | undefined): Given {
+function optionalElement(name: string, value: string | number | undefined): OptionalElement {
   return value === undefined ? undefined : tag(`ur:${name}`, escaped(writable(String(value))))
 }
 

@@ -36,7 +36,7 @@ export class Totals {
   add(record: UsageRecord): void {
     const jobId = submittedIdOf(parseUnitId(record.unitId)!.jobId)
     const key = keyOf(record, jobId, this.#grouping)
-    const group = this.#groups.get(key) ?? { total: { ...NOTHING, key }, jobs: new Set() }
+    const group = this.#groups.get(key) ?? { total: { ...ZERO_TOTAL, key }, jobs: new Set() }
     const { usage, cores, exit, name } = record
     const { total, jobs } = group
     jobs.add(jobId)
@@ -63,7 +63,7 @@ export class Totals {
   }
 }
 
-const NOTHING = {
+const ZERO_TOTAL = {
   jobsCount: 0,
   unitsCount: 0,
   failedCount: 0,

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Attachable } from '../service/index.ts'
-import { ask } from './job-api.ts'
-import { submitDescription, tellOfFewCopies } from './submission.ts'
+import { requestJson } from './job-api.ts'
+import { submitDescription, warnIfUnderReplicated } from './submission.ts'
 
 export interface AttachOptions {
   readonly name?: string
@@ -12,11 +12,11 @@ export interface AttachOptions {
  * `roost attach PID`: turns a local process into a job. The daemon identifies the process that currently has this id.
  */
 export async function attach(context: CommandContext, pid: number, options: AttachOptions): Promise<void> {
-  const { name, ...process } = await ask<Attachable>(context, `/processes/${pid}`)
+  const { name, ...process } = await requestJson<Attachable>(context, `/processes/${pid}`)
   const { cores } = options
   const raw = { name: options.name ?? name, attach: process, ...(cores !== undefined && { cores }) }
   const submitted = await submitDescription(context, { raw, inputs: [] })
-  tellOfFewCopies(context, submitted)
+  warnIfUnderReplicated(context, submitted)
   context.output.line(submitted.id)
   context.output.document({ id: submitted.id })
 }

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isFinal } from '../protocol/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './job-action.ts'
+import { sendJobActionToAll } from './job-action.ts'
 
 /**
  * `roost cancel JOB...`: returns once the controllers have stored the request. `roost wait` waits until the jobs have
@@ -12,7 +12,7 @@ export async function cancel(
   names: readonly string[],
   { reason }: { readonly reason?: string },
 ): Promise<void> {
-  const tell = ({ id, state }: { id: string; state: Parameters<typeof isFinal>[0] }): string =>
+  const describe = ({ id, state }: { id: string; state: Parameters<typeof isFinal>[0] }): string =>
     `${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}`
-  await wishAll(context, 'cancel', { names, reason, tell })
+  await sendJobActionToAll(context, 'cancel', { names, reason, describe })
 }

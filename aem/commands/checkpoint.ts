@@ -2,12 +2,12 @@ import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { bytesText, isFinal } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { ask, findJob, jobEvents, showJob } from './job-api.ts'
+import { requestJson, findJob, jobEvents, showJob } from './job-api.ts'
 import { shortId } from './format.ts'
 import { fetchNode } from './nodes.ts'
 import { readingHeaders } from './read-authorization.ts'
 import { submitDescription } from './submission.ts'
-import { wish, wishAll } from './job-action.ts'
+import { sendJobAction, sendJobActionToAll } from './job-action.ts'
 
 /**
  * `roost checkpoint JOB...`: returns once all checkpoints are stored. If one fails, the command fails and the job keeps
@@ -21,9 +21,9 @@ export async function checkpoint(
   const found = await Promise.all(names.map((name) => findJob(context, name)))
   const jobs: { id: string; checkpoint?: number }[] = []
   for (const { id } of found) {
-    const job = await wish(context, 'checkpoint', { id, reason })
+    const job = await sendJobAction(context, 'checkpoint', { id, reason })
     if (job.array) context.output.line(`checkpointing the running elements of ${shortId(id)}`)
-    jobs.push(job.array ? { id } : { id, checkpoint: await saved(context, job) })
+    jobs.push(job.array ? { id } : { id, checkpoint: await waitForCheckpoint(context, job) })
   }
   context.output.document({ jobs })
 }
@@ -36,8 +36,8 @@ export async function migrate(
 ): Promise<void> {
   const { id } = await findJob(context, name)
   const to = node === undefined ? undefined : (await fetchNode(context, node)).id
-  const job = await wish(context, 'migrate', { id, to, reason })
-  const number = job.array ? undefined : await saved(context, job)
+  const job = await sendJobAction(context, 'migrate', { id, to, reason })
+  const number = job.array ? undefined : await waitForCheckpoint(context, job)
   context.output.line(`${shortId(id)} is migrating`)
   context.output.document({ jobs: [{ id, ...(number !== undefined && { checkpoint: number }) }] })
 }
@@ -53,13 +53,13 @@ export async function restart(
 ): Promise<void> {
   if (Number.isNaN(from)) throw new RoostError('USAGE', '--from must be a checkpoint number from `roost show JOB`')
   const job = await showJob(context, name)
-  if (isFinal(job.state)) return continued(context, job, from)
-  const tell = ({ id, reason }: Job): string => `${shortId(id)}: ${reason}`
-  await wishAll(context, 'restart', { names: [job.id], checkpoint: from, tell })
+  if (isFinal(job.state)) return resubmitFromCheckpoint(context, job, from)
+  const describe = ({ id, reason }: Job): string => `${shortId(id)}: ${reason}`
+  await sendJobActionToAll(context, 'restart', { names: [job.id], checkpoint: from, describe })
 }
 
 /** Submits a copy of a finished job that starts from one of its checkpoints. */
-async function continued(context: CommandContext, job: Job, from: number | undefined): Promise<void> {
+async function resubmitFromCheckpoint(context: CommandContext, job: Job, from: number | undefined): Promise<void> {
   const { id, state, checkpoints } = job
   const chosen = checkpoints?.kept.findLast(({ number }) => from === undefined || number === from)
   if (chosen === undefined || job.array || id.includes('_'))
@@ -67,7 +67,7 @@ async function continued(context: CommandContext, job: Job, from: number | undef
       hint: 'list its checkpoints with `roost show JOB`; if it has none, submit it again',
     })
   const headers = await readingHeaders(context, id)
-  const written = await ask<Readonly<Record<string, Plain>>>(context, `/jobs/${id}/description`, { headers })
+  const written = await requestJson<Readonly<Record<string, Plain>>>(context, `/jobs/${id}/description`, { headers })
   const { after: _after, stage, checkpoint: plan, ...fields } = written
   // The checkpoint already contains the input files.
   const { in: _in, ...staged } = (stage ?? {}) as Readonly<Record<string, Plain>>
@@ -84,7 +84,7 @@ async function continued(context: CommandContext, job: Job, from: number | undef
 }
 
 /** Waits for the checkpoint in progress and returns its number. */
-async function saved(context: CommandContext, { id, lastNumber, checkpoints }: Job): Promise<number> {
+async function waitForCheckpoint(context: CommandContext, { id, lastNumber, checkpoints }: Job): Promise<number> {
   const number = checkpoints!.lastNumber
   const kept = checkpoints!.kept.find((one) => one.number === number)
   if (kept) return number
@@ -93,13 +93,13 @@ async function saved(context: CommandContext, { id, lastNumber, checkpoints }: J
       context.output.line(`checkpoint ${number} of ${shortId(id)}: ${bytesText(event.bytes)}`)
       return number
     }
-    if (event.type === 'checkpoint-failed' && event.checkpoint === number) throw unsaved(id, event.reason)
-    if (event.type === 'retrying' || event.type === 'ended') throw unsaved(id, event.reason)
+    if (event.type === 'checkpoint-failed' && event.checkpoint === number) throw checkpointFailed(id, event.reason)
+    if (event.type === 'retrying' || event.type === 'ended') throw checkpointFailed(id, event.reason)
   }
-  throw unsaved(id, 'the event stream ended')
+  throw checkpointFailed(id, 'the event stream ended')
 }
 
-function unsaved(id: string, reason: string): RoostError {
+function checkpointFailed(id: string, reason: string): RoostError {
   return new RoostError('UNIT_FAILED', `checkpoint of job ${shortId(id)} failed: ${reason}`, {
     hint: 'check its state and checkpoints with `roost show JOB`',
   })

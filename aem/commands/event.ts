@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './job-action.ts'
+import { sendJobActionToAll } from './job-action.ts'
 
 /** `roost event JOB NAME [DATA]`: appends an event to the job log, from which the job's programs receive it. */
 export async function event(
@@ -8,6 +8,6 @@ export async function event(
   job: string,
   { name, data }: { readonly name: string; readonly data: string | undefined },
 ): Promise<void> {
-  const tell = ({ id }: { id: string }): string => `sent ${name} to ${shortId(id)}`
-  await wishAll(context, 'event', { names: [job], name, data, tell })
+  const describe = ({ id }: { id: string }): string => `sent ${name} to ${shortId(id)}`
+  await sendJobActionToAll(context, 'event', { names: [job], name, data, describe })
 }

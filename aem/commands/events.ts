@@ -21,24 +21,24 @@ export async function events(context: CommandContext, job: string, options: Even
   const { follow, from, name, exec } = options
   if (!(from >= 1)) throw new RoostError('USAGE', '--from must be a whole number of at least 1')
   const names = name?.split(',')
-  const isMeant = (event: JobEvent): boolean =>
+  const isSelected = (event: JobEvent): boolean =>
     names === undefined || (event.type === 'sent' && names.includes(event.name))
   const id = jobName(context, job)
   const nodeName = await loadNodeNamer(context)
   for await (const event of jobEvents(context, id, { from, follow: follow === true })) {
-    const told = event.type === 'elements' ? event.events : [{ event, element: undefined }]
-    const meant = told.filter((one) => isMeant(one.event))
-    if (meant.length > 0) context.output.record(event)
-    for (const one of meant) {
+    const parts = event.type === 'elements' ? event.events : [{ event, element: undefined }]
+    const selected = parts.filter((one) => isSelected(one.event))
+    if (selected.length > 0) context.output.record(event)
+    for (const one of selected) {
       const ofElement = one.element === undefined ? '' : `  (element ${one.element})`
-      context.output.line(`${String(event.number).padStart(4)}  ${words(one.event, nodeName)}${ofElement}`)
-      if (exec !== undefined) await runFor(context, exec, one.event)
+      context.output.line(`${String(event.number).padStart(4)}  ${formatEventLine(one.event, nodeName)}${ofElement}`)
+      if (exec !== undefined) await runHook(context, exec, one.event)
     }
   }
 }
 
 /** Runs the `--exec` command for an event. A failure is reported but does not stop the stream. */
-async function runFor(context: CommandContext, command: string, event: JobEvent): Promise<void> {
+async function runHook(context: CommandContext, command: string, event: JobEvent): Promise<void> {
   const sent = event.type === 'sent' ? event : undefined
   const child = spawn('/bin/sh', ['-c', command], {
     stdio: ['ignore', 'inherit', 'inherit'],
@@ -54,12 +54,12 @@ async function runFor(context: CommandContext, command: string, event: JobEvent)
     context.output.progress(`the --exec command for event ${event.number} exited with ${status ?? 'a signal'}`)
 }
 
-function words(event: JobEvent, nodeName: NodeNamer): string {
-  return `${time(event.atMs)}  ${event.type.padEnd(12)}  ${about(event, nodeName)}`
+function formatEventLine(event: JobEvent, nodeName: NodeNamer): string {
+  return `${time(event.atMs)}  ${event.type.padEnd(12)}  ${describeEvent(event, nodeName)}`
 }
 
 /** Describes an event in one line. */
-export function about(event: JobEvent, nodeName: NodeNamer): string {
+export function describeEvent(event: JobEvent, nodeName: NodeNamer): string {
   switch (event.type) {
     case 'submitted':
       return `by ${shortId(event.owner)} at ${nodeName(event.controller)}`
@@ -122,12 +122,12 @@ function unitsText(count: number): string {
 }
 
 function resizeText({ missing, units, fromUnit }: Extract<JobEvent, { type: 'resized' }>): string {
-  const told = [
+  const parts = [
     missing === 0 ? '' : `${missing} more requested`,
     units.length === 0 ? '' : `unit ${units.join(', ')} released`,
     missing + units.length === 0 ? 'no more units requested' : '',
   ]
-  const what = told.filter((part) => part !== '').join('; ')
+  const what = parts.filter((part) => part !== '').join('; ')
   return fromUnit === undefined ? what : `${what}, by unit ${fromUnit}`
 }
 

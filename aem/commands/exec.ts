@@ -1,7 +1,7 @@
 import { Mutex, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { EXEC_ACTION, OUTPUT_STREAMS } from '../protocol/index.ts'
-import { ask, findJob, linesOf } from './job-api.ts'
+import { requestJson, findJob, linesOf } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
 
 export interface ExecOptions {
@@ -13,7 +13,7 @@ export interface ExecOptions {
 /** The default command: bash if it is installed, otherwise sh. */
 const SHELL = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh']
 
-interface Told {
+interface SessionOutput {
   readonly session?: string
   readonly stdout?: string
   readonly stderr?: string
@@ -35,30 +35,30 @@ export async function exec(
   const hasTerminal = mayHaveTerminal && process.stdin.isTTY && process.stdout.isTTY
   const command = words.length === 0 ? SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
   const terminal = hasTerminal ? { ...terminalSize(), type: process.env['TERM'] ?? 'dumb' } : undefined
-  const wish = { jobId: id, unit, via: await context.node(), command, ...(terminal && { terminal }) }
-  const statement = await context.sign(EXEC_ACTION, wish)
+  const sendJobAction = { jobId: id, unit, via: await context.node(), command, ...(terminal && { terminal }) }
+  const statement = await context.sign(EXEC_ACTION, sendJobAction)
   const path = `/jobs/${id}/units/${unit}/sessions`
   const response = await context.fetch(`http://roost/aem${path}`, { method: 'POST', body: encodeStatement(statement) })
-  const input = new Input((told) =>
-    ask(context, `${path}/${session}`, {
+  const input = new InputForwarder((parts) =>
+    requestJson(context, `${path}/${session}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(told),
+      body: JSON.stringify(parts),
     }),
   )
   let session: string | undefined
   try {
     for await (const line of linesOf(response.body)) {
-      const told = JSON.parse(line) as Told
-      if (told.session !== undefined) {
-        session = told.session
+      const parts = JSON.parse(line) as SessionOutput
+      if (parts.session !== undefined) {
+        session = parts.session
         input.begin(hasTerminal)
       }
       for (const stream of OUTPUT_STREAMS)
-        if (told[stream] !== undefined) context.output.write(stream, Buffer.from(told[stream], 'base64'))
-      if (told.exitCode === undefined) continue
+        if (parts[stream] !== undefined) context.output.write(stream, Buffer.from(parts[stream], 'base64'))
+      if (parts.exitCode === undefined) continue
       input.end()
-      context.exit(told.exitCode)
+      context.exit(parts.exitCode)
     }
   } finally {
     input.end()
@@ -69,21 +69,21 @@ export async function exec(
   })
 }
 
-interface Said {
+interface SessionInput {
   readonly input?: string
   readonly isOver?: true
   readonly terminal?: { readonly rows: number; readonly columns: number }
 }
 
 /** Forwards standard input to an exec session, in order and with backpressure. */
-class Input {
-  readonly #say: (told: Said) => Promise<unknown>
+class InputForwarder {
+  readonly #post: (parts: SessionInput) => Promise<unknown>
   readonly #mutex = new Mutex()
   #isOpen = false
   #hasTerminal = false
 
-  constructor(say: (told: Said) => Promise<unknown>) {
-    this.#say = say
+  constructor(post: (parts: SessionInput) => Promise<unknown>) {
+    this.#post = post
   }
 
   begin(hasTerminal: boolean): void {
@@ -122,8 +122,8 @@ class Input {
    * Queues a message. Errors are ignored: a program that has exited accepts no input, and the output stream reports its
    * exit.
    */
-  #send(told: Said): void {
-    void this.#mutex.run(() => this.#say(told)).catch(() => undefined)
+  #send(parts: SessionInput): void {
+    void this.#mutex.run(() => this.#post(parts)).catch(() => undefined)
   }
 }
 

@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { AvoidedNodes } from '../service/index.ts'
-import { ask } from './job-api.ts'
+import { requestJson } from './job-api.ts'
 import { duration, shortId } from './format.ts'
 import { fetchNode } from './nodes.ts'
 
@@ -12,10 +12,10 @@ export async function forgive(context: CommandContext, names: readonly string[])
   const { output } = context
   for (const name of names) {
     const { id } = await fetchNode(context, name)
-    const { wasAvoided } = await ask<{ wasAvoided: boolean }>(context, `/avoided/${id}`, { method: 'DELETE' })
+    const { wasAvoided } = await requestJson<{ wasAvoided: boolean }>(context, `/avoided/${id}`, { method: 'DELETE' })
     output.progress(wasAvoided ? `removed ${name} from the blocklist` : `${name} was not on the blocklist`)
   }
-  const avoided = await ask<AvoidedNodes>(context, '/avoided')
+  const avoided = await requestJson<AvoidedNodes>(context, '/avoided')
   output.document(avoided)
   if (names.length > 0) return
   if (avoided.nodes.length === 0) return output.progress('the blocklist is empty')

@@ -61,11 +61,11 @@ const SIZES = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 export function usageText(usage: NonNullable<Job['units'][number]['usage']>): string {
   const { memoryBytes, readBytes, writtenBytes } = usage
   const cpuMs = cpuMsOf(usage)
-  const told = [
+  const parts = [
     cpuMs !== undefined && `cpu ${(cpuMs / 1_000).toFixed(2)}s`,
     memoryBytes !== undefined && `memory ${sizeText(memoryBytes)}`,
     readBytes !== undefined && `read ${sizeText(readBytes)}`,
     writtenBytes !== undefined && `written ${sizeText(writtenBytes)}`,
   ]
-  return told.filter(Boolean).join(', ')
+  return parts.filter(Boolean).join(', ')
 }

@@ -9,7 +9,7 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName } from '../disk/index.ts'
 import type { Job, OutputFiles } from '../service/index.ts'
-import { ask, findJob } from './job-api.ts'
+import { requestJson, findJob } from './job-api.ts'
 import { placedOf } from './elements.ts'
 import { readingHeaders } from './read-authorization.ts'
 
@@ -42,7 +42,7 @@ export async function get(
   for await (const { id, index, element, directory } of unitsOf(context, job, options)) {
     const unitPath = `/jobs/${id}/units/${index}/files`
     const unit = { ...(element !== undefined && { element }), unit: index }
-    const listing = await ask<OutputFiles>(context, `${unitPath}${query}`, { headers })
+    const listing = await requestJson<OutputFiles>(context, `${unitPath}${query}`, { headers })
     const listed = listing.files.map((file) => file.name)
     if (!listing.isWhole && names.length === 0)
       failures.push(`unit ${index} of job ${id} has more than ${listed.length} files; fetch the others by name`)
@@ -80,7 +80,7 @@ export async function get(
     })
   if (fetched.length === 0) context.output.progress('the job has no output files')
   else if (names.length === 0)
-    reportUnwritten(context, await ask<Job>(context, `/jobs/${job.id}`, { headers }), [...fetched, ...skipped])
+    reportUnwritten(context, await requestJson<Job>(context, `/jobs/${job.id}`, { headers }), [...fetched, ...skipped])
   context.output.document({ files: fetched, ...(skipped.length > 0 && { skipped }) })
 }
 
@@ -107,8 +107,8 @@ async function* unitsOf(context: CommandContext, job: Job, { unit, to }: GetOpti
   for await (const { job: placed, element } of placedOf(context, job)) {
     const isSeveral = placed.units.length > 1 && unit === undefined
     for (const { index, unitId, isGivenBack } of placed.units) {
-      const isNothing = unitId === undefined && (element !== undefined || isGivenBack)
-      if ((unit !== undefined && unit !== index) || isNothing) continue
+      const wasNeverPlaced = unitId === undefined && (element !== undefined || isGivenBack)
+      if ((unit !== undefined && unit !== index) || wasNeverPlaced) continue
       const parts = [...(element === undefined ? [] : [String(element)]), ...(isSeveral ? [String(index)] : [])]
       yield { id: placed.id, index, element, directory: join(to, ...parts) }
     }
@@ -133,16 +133,16 @@ async function fetchFile(
   const response = await context.fetch(`http://roost/aem${source}`, { headers })
   // Replace by renaming: this never writes through a link, and a failed download leaves the old file intact.
   const target = options.force ? join(dirname(path), `.roost-${randomUUID()}`) : path
-  let isMade = false
+  let isCreated = false
   try {
     await mkdir(dirname(path), { recursive: true })
-    const file = createWriteStream(target, { flags: 'wx' }).once('open', () => (isMade = true))
+    const file = createWriteStream(target, { flags: 'wx' }).once('open', () => (isCreated = true))
     await pipeline(Readable.fromWeb(response.body as WebStream), file)
     if (target !== path) await rename(target, path)
     return path
   } catch (thrown) {
     // Remove the partial file, which could be mistaken for a complete one.
-    if (isMade) await rm(target, { force: true })
+    if (isCreated) await rm(target, { force: true })
     if ((thrown as NodeJS.ErrnoException).code === 'EEXIST')
       throw new RoostError('CONFLICT', `${path} already exists`, { cause: thrown, hint: 'use --force to overwrite it' })
     throw diskError(thrown, `${path} could not be written`, 'DIRECTORY_UNWRITABLE')

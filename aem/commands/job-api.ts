@@ -13,7 +13,7 @@ const RESUME_WITHIN_MS = 30_000
 const RESUME_DELAY_MS = 500
 
 /** Sends a request to the job plugin and returns the JSON reply. */
-export async function ask<Reply>(
+export async function requestJson<Reply>(
   context: Pick<CommandContext, 'fetch'>,
   path: string,
   init?: RequestInit,
@@ -35,13 +35,13 @@ export function jobName(context: CommandContext, text: string): string {
 
 /** Fetches the public view of a job. */
 export function findJob(context: CommandContext, text: string): Promise<Job> {
-  return ask<Job>(context, `/jobs/${jobName(context, text)}`)
+  return requestJson<Job>(context, `/jobs/${jobName(context, text)}`)
 }
 
 /** Fetches a job, including its private details if the user owns it. */
 export async function showJob(context: CommandContext, text: string): Promise<Job> {
   const { id } = await findJob(context, text)
-  return ask<Job>(context, `/jobs/${id}`, { headers: await readingHeaders(context, id) })
+  return requestJson<Job>(context, `/jobs/${id}`, { headers: await readingHeaders(context, id) })
 }
 
 export interface FollowEventsOptions {
@@ -70,14 +70,20 @@ export async function* jobEvents(
         hint: `check its state with \`roost show ${id}\``,
       })
   }
-  let isSilent = false
+  let isDisconnected = false
   const onBreak = (): void => {
-    if (!isSilent) context.output.progress(`the daemon is not responding; retrying for ${RESUME_WITHIN_MS / 1000} s`)
-    isSilent = true
+    if (!isDisconnected)
+      context.output.progress(`the daemon is not responding; retrying for ${RESUME_WITHIN_MS / 1000} s`)
+    isDisconnected = true
   }
-  for await (const line of resuming(open, { follow, signal, onBreak, giveUp: (thrown) => lostSight(thrown, id) })) {
-    if (isSilent) context.output.progress('reconnected to the daemon')
-    isSilent = false
+  for await (const line of resuming(open, {
+    follow,
+    signal,
+    onBreak,
+    toTimeoutError: (thrown) => cannotFollow(thrown, id),
+  })) {
+    if (isDisconnected) context.output.progress('reconnected to the daemon')
+    isDisconnected = false
     const event = JSON.parse(line) as JobEvent
     if (event.number < next) continue
     next = event.number + 1
@@ -88,7 +94,7 @@ export async function* jobEvents(
 }
 
 /** Builds the error for a daemon that stayed unreachable for too long. The job's units keep running. */
-function lostSight(thrown: unknown, id: string): RoostError {
+function cannotFollow(thrown: unknown, id: string): RoostError {
   const { code, message } = asRoostError(thrown)
   return new RoostError(code, `cannot follow job ${id}: ${message}`, {
     cause: thrown,
@@ -148,7 +154,7 @@ interface ResumeOptions {
   /** Called after each failed attempt. */
   onBreak?(): void
   /** Builds the error to throw when the time for reconnecting runs out. */
-  giveUp?(thrown: unknown): RoostError
+  toTimeoutError?(thrown: unknown): RoostError
 }
 
 /**
@@ -156,7 +162,7 @@ interface ResumeOptions {
  */
 async function* resuming<Item>(
   open: () => AsyncIterable<Item>,
-  { follow, signal, onBreak, giveUp }: ResumeOptions,
+  { follow, signal, onBreak, toTimeoutError }: ResumeOptions,
 ): AsyncGenerator<Item, void, void> {
   for (let lastProgressMs = nowMs(); ;) {
     try {
@@ -167,8 +173,8 @@ async function* resuming<Item>(
       return
     } catch (thrown) {
       const isTooLong = nowMs() - lastProgressMs > RESUME_WITHIN_MS
-      if (!follow || signal.aborted || !isPassing(thrown)) throw thrown
-      if (isTooLong) throw giveUp?.(thrown) ?? thrown
+      if (!follow || signal.aborted || !isTransient(thrown)) throw thrown
+      if (isTooLong) throw toTimeoutError?.(thrown) ?? thrown
       onBreak?.()
       await pause(RESUME_DELAY_MS, signal)
     }
@@ -176,11 +182,11 @@ async function* resuming<Item>(
 }
 
 /** Returns whether an error could be caused by a daemon restart or a brief network outage. */
-function isPassing(thrown: unknown): boolean {
-  return thrown instanceof RoostError && PASSING.has(thrown.code)
+function isTransient(thrown: unknown): boolean {
+  return thrown instanceof RoostError && TRANSIENT_CODES.has(thrown.code)
 }
 
-const PASSING: ReadonlySet<string> = new Set([
+const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'CONNECTION_LOST',
   'DAEMON_UNREACHABLE',
   'PEER_UNREACHABLE',

@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
 import { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
-import { ask, pause } from './job-api.ts'
+import { requestJson, pause } from './job-api.ts'
 import { ago, shortId } from './format.ts'
 import { Screen } from './screen.ts'
 
@@ -23,7 +23,7 @@ const WATCH_MS = 2_000
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
   const query = await queryOf(context, options)
   if (options.watch) return watchList(context, query, options)
-  const reply = await ask<JobList>(context, `/jobs?${query}`)
+  const reply = await requestJson<JobList>(context, `/jobs?${query}`)
   context.output.document(reply)
   showList(context, reply, options)
   requireCoverage(context, reply, 'the job list')
@@ -83,7 +83,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
   let before: ReadonlyMap<string, string> | undefined
   let gapsBefore = '[]'
   for (;;) {
-    const reply = await ask<JobList>(context, `/jobs?${query}`)
+    const reply = await requestJson<JobList>(context, `/jobs?${query}`)
     const gaps = JSON.stringify(reply.unreached)
     // A job that is missing from a degraded list may still exist, so it keeps its last known state.
     const now = new Map(reply.isDegraded ? before : undefined)

@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isJobId } from '../protocol/index.ts'
 import type { Job, JobList } from '../service/index.ts'
 import { requireCoverage } from './coverage.ts'
-import { ask, showJob } from './job-api.ts'
+import { requestJson, showJob } from './job-api.ts'
 import { shortId } from './format.ts'
 
 /** Finds a reservation by id, id prefix, name or `@last`. Throws `JOB_NOT_FOUND` or `ID_AMBIGUOUS`. */
@@ -37,7 +37,7 @@ export async function withReservation(context: CommandContext, raw: Plain): Prom
 /** Resolves a reservation name to an id. A name takes precedence over an id prefix. */
 async function idOf(context: CommandContext, text: string): Promise<string> {
   if (isJobId(text)) return text
-  const { jobs, ...coverage } = await ask<JobList>(context, '/jobs?reserved=true')
+  const { jobs, ...coverage } = await requestJson<JobList>(context, '/jobs?reserved=true')
   const [named, other] = jobs.filter(({ name }) => name === text)
   if (other !== undefined)
     throw new RoostError('ID_AMBIGUOUS', `several reservations are named ${text}`, {

@@ -3,12 +3,12 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isFinal, readDescription } from '../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../service/index.ts'
 import { reportEmpty, requireCoverage } from './coverage.ts'
-import { ask, jobEvents } from './job-api.ts'
+import { requestJson, jobEvents } from './job-api.ts'
 import { shortId } from './format.ts'
 import { findReservation } from './reservation-name.ts'
 import { show } from './show.ts'
-import { submitDescription, tellOfFewCopies } from './submission.ts'
-import { wish } from './job-action.ts'
+import { submitDescription, warnIfUnderReplicated } from './submission.ts'
+import { sendJobAction } from './job-action.ts'
 
 export interface ReserveOptions {
   readonly for: string
@@ -28,10 +28,10 @@ export interface ReserveOptions {
  * that period.
  */
 export async function createReservation(context: CommandContext, options: ReserveOptions): Promise<void> {
-  const { from = '0s', for: length, spread, pack, ...asked } = options
+  const { from = '0s', for: length, spread, pack, ...resources } = options
   const fromMs = timeOf(from, '--from')
   const reserve = { from: isoText(fromMs), for: length, ...(spread && { spread }), ...(pack && { pack }) }
-  const raw: Plain = { reserve, ...definedIn(asked) }
+  const raw: Plain = { reserve, ...definedIn(resources) }
   readDescription(raw)
   const submitted = await submitDescription(context, { raw, inputs: [], kind: 'reservation' })
   const { id } = submitted
@@ -39,15 +39,15 @@ export async function createReservation(context: CommandContext, options: Reserv
     if (event.type === 'ended')
       throw new RoostError('CONFLICT', event.reason, { hint: 'list existing reservations with `roost reserve ls`' })
     if (event.type !== 'placed') continue
-    tellOfFewCopies(context, submitted)
-    return tell(context, await findReservation(context, id))
+    warnIfUnderReplicated(context, submitted)
+    return describe(context, await findReservation(context, id))
   }
 }
 
 /** `roost reserve ls` */
 export async function listReservations(context: CommandContext, { all }: { readonly all?: true }): Promise<void> {
   const { output } = context
-  const reply = await ask<JobList>(context, `/jobs?reserved=true&all=${all === true}`)
+  const reply = await requestJson<JobList>(context, `/jobs?reserved=true&all=${all === true}`)
   const { jobs: reservations, ...coverage } = reply
   output.document({ reservations, ...coverage })
   const rows = reservations.map((one) => ({
@@ -87,10 +87,10 @@ export async function modifyReservation(
     const before = job.reserved!
     const fromMs = from === undefined ? before.fromMs : timeOf(from, '--from')
     const forMs = length === undefined ? before.untilMs - before.fromMs : lengthOf(length)
-    job = await wish(context, 'modify', { id, reserved: { fromMs, untilMs: fromMs + forMs } })
+    job = await sendJobAction(context, 'modify', { id, reserved: { fromMs, untilMs: fromMs + forMs } })
   }
-  if (nodes !== undefined) job = await wish(context, 'resize', { id, count: nodes })
-  tell(context, job)
+  if (nodes !== undefined) job = await sendJobAction(context, 'resize', { id, count: nodes })
+  describe(context, job)
 }
 
 /** `roost reserve cancel RESERVATION...`: cancels reservations and the jobs running in them. */
@@ -102,14 +102,14 @@ export async function cancelReservations(
   const found = await Promise.all(names.map((name) => findReservation(context, name)))
   const reservations: { id: string; state: string }[] = []
   for (const { id } of found) {
-    const { state } = await wish(context, 'cancel', { id, reason })
+    const { state } = await sendJobAction(context, 'cancel', { id, reason })
     context.output.line(`${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}`)
     reservations.push({ id, state })
   }
   context.output.document({ reservations })
 }
 
-function tell({ output }: CommandContext, job: Job): void {
+function describe({ output }: CommandContext, job: Job): void {
   output.document({ id: job.id, reserved: job.reserved, reason: job.reason })
   output.line(job.id)
   output.progress(job.reason)

@@ -2,13 +2,13 @@ import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Job } from '../service/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './job-action.ts'
+import { sendJobActionToAll } from './job-action.ts'
 
 /**
  * `roost resize JOB COUNT|+N|-N`: records the new size in the job log. Units are added as capacity becomes available.
  */
 export async function resize(context: CommandContext, job: string, size: string): Promise<void> {
-  await wishAll(context, 'resize', { names: [job], ...sizeOf(size), tell })
+  await sendJobActionToAll(context, 'resize', { names: [job], ...sizeOf(size), describe })
 }
 
 function sizeOf(text: string): { count: number } | { change: number } {
@@ -20,10 +20,10 @@ function sizeOf(text: string): { count: number } | { change: number } {
   return sign === '' ? { count: Number(digits) } : { change: Number(`${sign}${digits}`) }
 }
 
-function tell({ id, units, growth }: Job): string {
-  const isThere = ({ isGivenBack, state }: Job['units'][number]): boolean =>
+function describe({ id, units, growth }: Job): string {
+  const isActive = ({ isGivenBack, state }: Job['units'][number]): boolean =>
     !isGivenBack && (state === 'starting' || state === 'running')
-  const count = units.filter(isThere).length
+  const count = units.filter(isActive).length
   const wanted = growth === undefined ? '' : ` and is waiting for ${growth.count} more`
   return `${shortId(id)} has ${count} ${count === 1 ? 'unit' : 'units'}${wanted}`
 }

@@ -3,9 +3,9 @@ import { asRoostError, RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { readDescription, volumePathOf } from '../protocol/index.ts'
 import { withReservation } from './reservation-name.ts'
-import { submitDescription, tellOfFewCopies, type InputSource } from './submission.ts'
+import { submitDescription, warnIfUnderReplicated, type InputSource } from './submission.ts'
 import { watchJob } from './watch.ts'
-import { wish } from './job-action.ts'
+import { sendJobAction } from './job-action.ts'
 
 export interface RunOptions {
   readonly where?: string
@@ -52,7 +52,7 @@ export async function run(context: CommandContext, words: readonly string[], opt
   const raw = await withReservation(context, described)
   const submitted = await submitDescription(context, { raw, inputs })
   const { id } = submitted
-  tellOfFewCopies(context, submitted)
+  warnIfUnderReplicated(context, submitted)
   context.output.progress(`job ${id}`)
   const leaving = new AbortController()
   const onInterrupt = async (): Promise<void> => {
@@ -75,15 +75,15 @@ export async function run(context: CommandContext, words: readonly string[], opt
 export function descriptionFrom(words: readonly string[], options: RunOptions, inputs: readonly InputSource[]): Plain {
   const { out = [], env = [] } = options
   const limits = {
-    ...given('time', options.time),
-    ...given('memory', options.memoryLimit),
-    ...given('disk', options.diskLimit),
-    ...given('processes', options.processes),
+    ...optionalField('time', options.time),
+    ...optionalField('memory', options.memoryLimit),
+    ...optionalField('disk', options.diskLimit),
+    ...optionalField('processes', options.processes),
   }
   const retry = {
-    ...given('exit', options.retry, '--retry'),
+    ...optionalField('exit', options.retry, '--retry'),
     ...(options.retryCodes !== undefined && { codes: options.retryCodes.split(',').map(Number) }),
-    ...given('node-loss', options.retryNodeLoss, '--retry-node-loss'),
+    ...optionalField('node-loss', options.retryNodeLoss, '--retry-node-loss'),
   }
   if (options.network && !options.isolate) throw new RoostError('USAGE', '--network requires --isolate')
   const remote = (options.in ?? []).flatMap((file) => {
@@ -100,36 +100,36 @@ export function descriptionFrom(words: readonly string[], options: RunOptions, i
     ...(inputs.length > 0 && { in: inputs.map(({ name }) => name) }),
     ...(remote.length > 0 && { from: Object.fromEntries(remote) }),
     ...(out.length > 0 && { out }),
-    ...given('to', options.to),
+    ...optionalField('to', options.to),
   }
   return {
     run: words.length === 1 ? words[0]! : words,
-    ...given('name', options.name),
-    ...given('where', options.where),
-    ...given('rank', options.rank),
-    ...given('nodes', options.nodes),
-    ...given('spread', options.spread),
-    ...given('pack', options.pack),
-    ...given('array', options.array),
-    ...given('cores', options.cores),
-    ...given('memory', options.memory),
+    ...optionalField('name', options.name),
+    ...optionalField('where', options.where),
+    ...optionalField('rank', options.rank),
+    ...optionalField('nodes', options.nodes),
+    ...optionalField('spread', options.spread),
+    ...optionalField('pack', options.pack),
+    ...optionalField('array', options.array),
+    ...optionalField('cores', options.cores),
+    ...optionalField('memory', options.memory),
     ...(options.isolate && { isolate: options.network ? { network: true } : true }),
-    ...given('container', options.container),
+    ...optionalField('container', options.container),
     ...(Object.keys(retry).length > 0 && { retry }),
-    ...given('on-node-loss', options.onNodeLoss),
-    ...given('priority', options.priority),
-    ...given('queue-timeout', options.queueTimeout),
+    ...optionalField('on-node-loss', options.onNodeLoss),
+    ...optionalField('priority', options.priority),
+    ...optionalField('queue-timeout', options.queueTimeout),
     ...(options.checkpoint && { checkpoint: true }),
     ...(options.checkpointEvery !== undefined && { checkpoint: { every: options.checkpointEvery } }),
-    ...given('reservation', options.reservation),
-    ...given('sample', options.sample),
+    ...optionalField('reservation', options.reservation),
+    ...optionalField('sample', options.sample),
     ...(env.length > 0 && { env: Object.fromEntries(env.map(variable)) }),
     ...(Object.keys(limits).length > 0 && { limits }),
     ...(Object.keys(stage).length > 0 && { stage }),
   }
 }
 
-function given(
+function optionalField(
   name: string,
   value: string | number | undefined,
   flag = `--${name}`,
@@ -158,7 +158,7 @@ function inputSource(file: string): InputSource {
 async function cancelAfterInterrupt(context: CommandContext, id: string): Promise<boolean> {
   context.output.progress(`cancelling job ${id}; press Ctrl-C again to exit without waiting`)
   try {
-    await wish(context, 'cancel', { id, reason: 'interrupted at the terminal' }, { signal: NEVER })
+    await sendJobAction(context, 'cancel', { id, reason: 'interrupted at the terminal' }, { signal: NEVER })
     return true
   } catch (thrown) {
     const error = asRoostError(thrown)

@@ -11,7 +11,7 @@ import {
 } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { allEvents, jobEvents, pause, showJob } from './job-api.ts'
-import { about } from './events.ts'
+import { describeEvent } from './events.ts'
 import { after, commandText, duration, time, usageText } from './format.ts'
 import { loadNodeNamer, type NodeNamer } from './nodes.ts'
 import { Screen } from './screen.ts'
@@ -21,7 +21,7 @@ import { whyJob } from './why.ts'
 const WATCH_MS = 1_000
 
 /** The `--json` output: the job, the names of its state in other systems, and its history. */
-interface Shown extends Job {
+interface JobDetails extends Job {
   /** The reason why a job that has been matched to nodes has not started. */
   readonly why?: string
   readonly names: StateNames
@@ -39,12 +39,12 @@ export async function show(
   options: { readonly watch?: true } = {},
 ): Promise<void> {
   if (options.watch) return watch(context, name)
-  const shown = await look(context, name)
-  context.output.document(shown)
-  print(context, shown, await loadNodeNamer(context))
+  const details = await fetchDetails(context, name)
+  context.output.document(details)
+  print(context, details, await loadNodeNamer(context))
 }
 
-async function look(context: CommandContext, name: string): Promise<Shown> {
+async function fetchDetails(context: CommandContext, name: string): Promise<JobDetails> {
   const job = await showJob(context, name)
   // An array has too many events to show here; `roost events` prints them.
   const events = job.array ? [] : await allEvents(context, job.id)
@@ -60,15 +60,15 @@ async function look(context: CommandContext, name: string): Promise<Shown> {
 async function watch(context: CommandContext, name: string): Promise<void> {
   const screen = new Screen(context.output)
   if (!screen.isTerminal && !context.output.json) return append(context, name)
-  let last: Shown | undefined
+  let last: JobDetails | undefined
   for (;;) {
-    const shown = await look(context, last?.id ?? name)
-    if (shown.lastNumber !== last?.lastNumber) context.output.record(shown)
-    last = shown
+    const details = await fetchDetails(context, last?.id ?? name)
+    if (details.lastNumber !== last?.lastNumber) context.output.record(details)
+    last = details
     const nodeName = await loadNodeNamer(context)
     screen.begin()
-    print(context, shown, nodeName)
-    if (isFinal(shown.state)) return
+    print(context, details, nodeName)
+    if (isFinal(details.state)) return
     await pause(WATCH_MS, context.signal)
   }
 }
@@ -77,7 +77,7 @@ async function append(context: CommandContext, name: string): Promise<void> {
   const { output } = context
   const job = await showJob(context, name)
   const nodeName = await loadNodeNamer(context)
-  for (const line of facts(job, nodeName)) output.line(line)
+  for (const line of summaryLines(job, nodeName)) output.line(line)
   output.line('')
   for await (const event of jobEvents(context, job.id, { from: 1, follow: true })) {
     const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs, nodeName)
@@ -85,15 +85,15 @@ async function append(context: CommandContext, name: string): Promise<void> {
   }
 }
 
-function print({ output }: CommandContext, shown: Shown, nodeName: NodeNamer): void {
-  for (const line of facts(shown, nodeName)) output.line(line)
+function print({ output }: CommandContext, details: JobDetails, nodeName: NodeNamer): void {
+  for (const line of summaryLines(details, nodeName)) output.line(line)
   output.line('')
-  if (shown.array) {
-    const rows = shown.array.groups.map(({ state, count, indexes }) => ({ state, count, elements: indexes }))
+  if (details.array) {
+    const rows = details.array.groups.map(({ state, count, indexes }) => ({ state, count, elements: indexes }))
     return output.table(rows, ['state', 'count', 'elements'])
   }
   output.table(
-    shown.units.map((unit) => ({
+    details.units.map((unit) => ({
       unit: unit.index,
       state: unit.state,
       node: unit.node === undefined ? '' : nodeName(unit.node),
@@ -103,17 +103,17 @@ function print({ output }: CommandContext, shown: Shown, nodeName: NodeNamer): v
     })),
     ['unit', 'state', 'node', 'time', 'used', 'reason'],
   )
-  if (shown.attempts.length > 0) {
+  if (details.attempts.length > 0) {
     output.line('')
     output.table(
-      shown.attempts.map((attempt) => attemptRow(attempt, shown.submittedAtMs, nodeName)),
+      details.attempts.map((attempt) => attemptRow(attempt, details.submittedAtMs, nodeName)),
       ['attempt', 'time', 'nodes', 'detail'],
     )
   }
-  if (shown.events.length === 0) return
+  if (details.events.length === 0) return
   output.line('')
   output.table(
-    shown.events.map((event) => eventRow(event, shown.submittedAtMs, nodeName)),
+    details.events.map((event) => eventRow(event, details.submittedAtMs, nodeName)),
     ['time', 'event', 'detail'],
   )
 }
@@ -121,15 +121,15 @@ function print({ output }: CommandContext, shown: Shown, nodeName: NodeNamer): v
 function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number, nodeName: NodeNamer) {
   const ends = new Map<string, number>()
   for (const { end, startedAtMs } of units) {
-    const words = end ?? (startedAtMs === undefined ? 'not started' : 'running')
-    ends.set(words, (ends.get(words) ?? 0) + 1)
+    const status = end ?? (startedAtMs === undefined ? 'not started' : 'running')
+    ends.set(status, (ends.get(status) ?? 0) + 1)
   }
-  const told = [...ends].map(([words, count]) => (units.length === 1 ? words : `${count} ${words}`)).join(', ')
+  const parts = [...ends].map(([status, count]) => (units.length === 1 ? status : `${count} ${status}`)).join(', ')
   const detail = {
     asking: 'waiting for nodes to confirm',
-    placed: told,
+    placed: parts,
     'given-up': `aborted: ${reason}`,
-    retried: `failed and retried: ${told}`,
+    retried: `failed and retried: ${parts}`,
     continued: `resumed from a checkpoint in the next attempt: ${reason}`,
   }[outcome]
   return {
@@ -145,7 +145,7 @@ function eventRow(
   submittedAtMs: number,
   nodeName: NodeNamer,
 ): { time: string; event: string; detail: string } {
-  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: about(event, nodeName) }
+  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: describeEvent(event, nodeName) }
 }
 
 function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description']>['array']>): string {
@@ -153,14 +153,14 @@ function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description
 }
 
 function checkpointsText({ kept, making }: NonNullable<Job['checkpoints']>): string {
-  const told = kept.map(({ number, atMs, bytes }) => `${number} (${time(atMs)}, ${bytesText(bytes)})`)
-  return [...told, ...(making ? [`in progress: ${making.reason}`] : [])].join(', ') || 'none yet'
+  const parts = kept.map(({ number, atMs, bytes }) => `${number} (${time(atMs)}, ${bytesText(bytes)})`)
+  return [...parts, ...(making ? [`in progress: ${making.reason}`] : [])].join(', ') || 'none yet'
 }
 
-function facts(job: Job & Pick<Shown, 'why'>, nodeName: NodeNamer): string[] {
+function summaryLines(job: Job & Pick<JobDetails, 'why'>, nodeName: NodeNamer): string[] {
   const { description, inputs = [] } = job
   const labels = Object.entries(job.labels).map(([name, value]) => `${name}=${value}`)
-  const told: [string, string | undefined][] = [
+  const parts: [string, string | undefined][] = [
     ['job', job.id],
     ['name', job.name],
     ['labels', labels.length === 0 ? undefined : labels.join(' ')],
@@ -182,6 +182,6 @@ function facts(job: Job & Pick<Shown, 'why'>, nodeName: NodeNamer): string[] {
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
     ['inputs', inputs.map((input) => `${input.name} (${input.bytes} bytes)`).join(', ') || undefined],
   ]
-  if (description === undefined) told.push(['details', "only the job's owner can see its command and output"])
-  return told.filter(([, value]) => value !== undefined).map(([label, value]) => `${label.padEnd(12)}${value}`)
+  if (description === undefined) parts.push(['details', "only the job's owner can see its command and output"])
+  return parts.filter(([, value]) => value !== undefined).map(([label, value]) => `${label.padEnd(12)}${value}`)
 }

@@ -2,7 +2,7 @@ import { nearest, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { SIGNAL_NUMBERS } from '../protocol/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './job-action.ts'
+import { sendJobActionToAll } from './job-action.ts'
 
 /** `roost signal JOB NAME`: signals all running units, or those selected with `--unit`. */
 export async function signal(
@@ -13,8 +13,8 @@ export async function signal(
 ): Promise<void> {
   if (units?.some(Number.isNaN)) throw new RoostError('USAGE', '--unit must be a unit index, counted from 0')
   const known = signalNamed(signalName)
-  const tell = ({ id }: { id: string }): string => `sent ${known} to ${shortId(id)}`
-  await wishAll(context, 'signal', { names: [name], signal: known, units, tell })
+  const describe = ({ id }: { id: string }): string => `sent ${known} to ${shortId(id)}`
+  await sendJobActionToAll(context, 'signal', { names: [name], signal: known, units, describe })
 }
 
 /** Normalises a signal argument: `USR1`, `SIGUSR1`, `usr1` and `10` all give `USR1`. */

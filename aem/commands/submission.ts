@@ -11,7 +11,7 @@ import {
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { readDescription, SUBMIT_ACTION, volumesOf, type JobDescription } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
-import { ask } from './job-api.ts'
+import { requestJson } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
 
 /** The limit on a job's input files in total, which must fit in one request. Larger data belongs on a volume. */
@@ -52,17 +52,17 @@ export async function submitJob(
   { raw, inputs, key, volumes }: Omit<Submittable, 'kind'>,
 ): Promise<Submitted> {
   const files = await readInputs(inputs)
-  const loans = await lend(context, volumes ?? volumesOf(readDescription(raw)))
+  const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
   const body = {
     // The signature binds the job to the node that will control it.
     controller: await context.node(),
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),
-    ...(loans.length > 0 && { loans }),
+    ...(grants.length > 0 && { loans: grants }),
   }
   const statement = encodeStatement(await context.sign(SUBMIT_ACTION, body))
-  return ask<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(statement, files) })
+  return requestJson<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(statement, files) })
 }
 
 /**
@@ -80,7 +80,7 @@ function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput
 /**
  * Signs the grants that let a job's nodes use volumes on its owner's behalf, and adds the keys of encrypted volumes.
  */
-function lend(
+function grantVolumes(
   { sign, keys }: Pick<CommandContext, 'sign' | 'keys'>,
   volumes: readonly string[],
 ): Promise<KeyedVolumeGrant[]> {
@@ -93,7 +93,7 @@ function lend(
 }
 
 /** Warns if the grid is too small to replicate the job log fully. */
-export function tellOfFewCopies({ output }: CommandContext, { copies, copiesWanted }: Submitted): void {
+export function warnIfUnderReplicated({ output }: CommandContext, { copies, copiesWanted }: Submitted): void {
   if (copies >= copiesWanted) return
   const now =
     copies === 1

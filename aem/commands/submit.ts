@@ -8,8 +8,8 @@ import { showJobs } from './dry-run.ts'
 import { readJobs } from './job-file.ts'
 import { withReservation } from './reservation-name.ts'
 import type { Submitted } from '../service/index.ts'
-import { checkInputs, inputsOf, submitDescription, tellOfFewCopies } from './submission.ts'
-import { wish } from './job-action.ts'
+import { checkInputs, inputsOf, submitDescription, warnIfUnderReplicated } from './submission.ts'
+import { sendJobAction } from './job-action.ts'
 
 export interface SubmitOptions {
   readonly key?: string
@@ -35,33 +35,33 @@ export async function submit(
   const known = await findOthers(context, ordered)
   const raws = new Map<JobText, Plain>()
   for (const { text } of ordered) raws.set(text, await withReservation(context, text.raw))
-  const taken = new Map<JobText, Submitted>()
+  const accepted = new Map<JobText, Submitted>()
   for (const job of ordered)
     try {
       const { description } = job.text
       const raw = raws.get(job.text)!
       const idOf = ({ job: other }: Link): string =>
-        typeof other === 'string' ? known.get(other)! : taken.get(other)!.id
+        typeof other === 'string' ? known.get(other)! : accepted.get(other)!.id
       const submitted = await submitDescription(context, {
         raw: withLinks(raw, job, idOf),
         inputs: inputsOf(description, directory),
         ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(job.text) + 1}` }),
       })
-      if (taken.size === 0) tellOfFewCopies(context, submitted)
-      taken.set(job.text, submitted)
+      if (accepted.size === 0) warnIfUnderReplicated(context, submitted)
+      accepted.set(job.text, submitted)
     } catch (thrown) {
-      const ids = [...taken.values()].map(({ id }) => id)
+      const ids = [...accepted.values()].map(({ id }) => id)
       // With a key, these may be existing jobs that have run for a long time. A retry with that key would also return
       // the cancelled jobs instead of creating new ones.
-      if (key === undefined) await takeBack(context, ids)
+      if (key === undefined) await cancelSubmitted(context, ids)
       else
         for (const id of ids)
           context.output.progress(`job ${id} was not cancelled; submitting again with the same key reuses it`)
       throw thrown
     }
-  const submitted = jobs.map((job) => ({ ...taken.get(job)!, name: job.description.name }))
+  const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
   const [first] = jobs
-  context.output.document(jobs.length === 1 ? taken.get(first!)! : { jobs: submitted })
+  context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
   for (const { id } of submitted) context.output.line(id)
 }
 
@@ -101,10 +101,10 @@ function withLinks(raw: Plain, { after, files }: OrderedJob, idOf: (link: Link) 
 type Fields = Readonly<Record<string, Plain>>
 
 /** Cancels the jobs submitted so far, so that a file is not left partly submitted. */
-async function takeBack(context: CommandContext, ids: readonly string[]): Promise<void> {
+async function cancelSubmitted(context: CommandContext, ids: readonly string[]): Promise<void> {
   for (const id of ids.toReversed())
     try {
-      await wish(context, 'cancel', { id, reason: 'a later job in the same file could not be submitted' })
+      await sendJobAction(context, 'cancel', { id, reason: 'a later job in the same file could not be submitted' })
       context.output.progress(`cancelled job ${id}`)
     } catch (thrown) {
       context.output.progress(

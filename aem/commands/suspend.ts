@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { shortId } from './format.ts'
-import { wishAll } from './job-action.ts'
+import { sendJobActionToAll } from './job-action.ts'
 
 /** `roost suspend JOB...`: pauses running jobs. They keep their memory. */
 export async function suspend(
@@ -8,10 +8,13 @@ export async function suspend(
   names: readonly string[],
   { reason }: { readonly reason?: string },
 ): Promise<void> {
-  await wishAll(context, 'suspend', { names, reason, tell: ({ id }) => `${shortId(id)} is suspended` })
+  await sendJobActionToAll(context, 'suspend', { names, reason, describe: ({ id }) => `${shortId(id)} is suspended` })
 }
 
 /** `roost resume JOB...` */
 export async function resume(context: CommandContext, names: readonly string[]): Promise<void> {
-  await wishAll(context, 'resume', { names, tell: ({ id, state }) => `${shortId(id)} is resumed: ${state}` })
+  await sendJobActionToAll(context, 'resume', {
+    names,
+    describe: ({ id, state }) => `${shortId(id)} is resumed: ${state}`,
+  })
 }

@@ -3,7 +3,7 @@ import { parseDurationMs, RoostError } from '../../overlay/index.ts'
 import { cpuMsOf } from '../protocol/index.ts'
 import type { Top } from '../service/index.ts'
 import { requireCoverage, warnUnreached } from './coverage.ts'
-import { ask, linesOf } from './job-api.ts'
+import { requestJson, linesOf } from './job-api.ts'
 import { duration, shortId, sizeText } from './format.ts'
 import { Screen } from './screen.ts'
 
@@ -20,7 +20,7 @@ export async function top(context: CommandContext, { every, once }: TopOptions):
     throw new RoostError('USAGE', `--every ${every}: expected a duration of at least 1s`)
   const screen = new Screen(output)
   if (once || (!screen.isTerminal && every === undefined)) {
-    const seen = await ask<Top>(context, '/top')
+    const seen = await requestJson<Top>(context, '/top')
     output.document(seen)
     show(context, seen)
     return requireCoverage(context, seen, 'the machine list')

@@ -3,7 +3,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { FORMAT_NAMES, GROUPINGS } from '../accounting/index.ts'
 import type { UsageSums } from '../service/index.ts'
 import { reportEmpty, requireCoverage } from './coverage.ts'
-import { ask, jobName, linesOf } from './job-api.ts'
+import { requestJson, jobName, linesOf } from './job-api.ts'
 import { shortId, sizeText } from './format.ts'
 import { fetchNode, loadNodeNamer } from './nodes.ts'
 import { ownId, pastMs } from './list.ts'
@@ -25,7 +25,7 @@ export async function usage(context: CommandContext, options: UsageOptions): Pro
   if (options.records !== undefined)
     return writeRecords(context, oneOf('--records', options.records, FORMAT_NAMES), query)
   const by = oneOf('--by', options.by ?? 'user', GROUPINGS)
-  const sums = await ask<UsageSums>(context, `/usage?by=${by}&${query}`)
+  const sums = await requestJson<UsageSums>(context, `/usage?by=${by}&${query}`)
   output.document(sums)
   if (sums.totals.length === 0) reportEmpty(context, sums, 'no matching units have finished')
   else show(context, by, sums.totals, by === 'node' ? await loadNodeNamer(context) : shortId)

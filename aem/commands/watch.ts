@@ -28,8 +28,8 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
     if (event.type === 'queued' && event.reason !== lastReason) context.output.progress(`queued: ${event.reason}`)
     if (event.type === 'queued') lastReason = event.reason
-    if (event.type === 'elements') for (const one of event.events) followers.take(id, one.event, one.element)
-    else followers.take(id, event)
+    if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
+    else followers.handleEvent(id, event)
     if (event.type !== 'ended') continue
     await followers.done()
     return event
@@ -53,7 +53,7 @@ class UnitFollowers {
   }
 
   /** Handles an event of the job or of one array element. */
-  take(id: string, event: JobEvent, element?: number): void {
+  handleEvent(id: string, event: JobEvent, element?: number): void {
     const { output } = this.#context
     if (event.type === 'retrying') {
       const whose = element === undefined ? '' : ` of element ${element}`
@@ -69,7 +69,7 @@ class UnitFollowers {
         return event.exit.kind === 'unstartable' ? undefined : unit?.follow(event.empty)
       case 'unit-lost':
         output.progress(`unit ${unitName(event.unit, element)} lost: ${event.reason}`)
-        return unit?.giveUp()
+        return unit?.stop()
       case 'unit-found':
         output.progress(`unit ${unitName(event.unit, element)} found: ${event.reason}`)
         return unit?.follow()
@@ -132,7 +132,7 @@ class UnitFollower {
   }
 
   /** Stops streaming because the node is lost. `follow` resumes if the node returns. */
-  giveUp(): void {
+  stop(): void {
     this.#following?.abort()
     this.#following = undefined
   }

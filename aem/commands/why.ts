@@ -1,7 +1,7 @@
 import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Why } from '../service/index.ts'
-import { ask, findJob } from './job-api.ts'
+import { requestJson, findJob } from './job-api.ts'
 import { shortId } from './format.ts'
 import { readJob } from './job-file.ts'
 import { readingHeaders } from './read-authorization.ts'
@@ -35,14 +35,14 @@ function isFile(subject: string): boolean {
 /** Asks the daemon which nodes could run a description that has not been submitted. */
 export function whyNot(context: CommandContext, description: Plain): Promise<Why> {
   const body = JSON.stringify({ description })
-  return ask<Why>(context, '/why', { method: 'POST', headers: { 'content-type': 'application/json' }, body })
+  return requestJson<Why>(context, '/why', { method: 'POST', headers: { 'content-type': 'application/json' }, body })
 }
 
 /** Asks the daemon why a submitted job is not running. */
 export async function whyJob(context: CommandContext, name: string): Promise<Why> {
   try {
     const { id } = await findJob(context, name)
-    return await ask<Why>(context, `/jobs/${id}/why`, { headers: await readingHeaders(context, id) })
+    return await requestJson<Why>(context, `/jobs/${id}/why`, { headers: await readingHeaders(context, id) })
   } catch (thrown) {
     if (!(thrown instanceof RoostError) || thrown.code !== 'JOB_NOT_FOUND') throw thrown
     throw new RoostError('JOB_NOT_FOUND', thrown.message, {

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { Letter } from './notification.ts'
+import type { Notification } from './notification.ts'
 
 const SEND_MS = 60_000
 
@@ -8,7 +8,12 @@ const SEND_MS = 60_000
  * Pipes a notification to the configured mail command as an RFC 5322 message, which is what `sendmail -t` reads.
  * Rejects unless the command exits with 0.
  */
-export async function mail(command: string, to: string, letter: Letter, signal: AbortSignal): Promise<void> {
+export async function mail(
+  command: string,
+  to: string,
+  notification: Notification,
+  signal: AbortSignal,
+): Promise<void> {
   const child = spawn('/bin/sh', ['-c', command], {
     stdio: ['pipe', 'ignore', 'ignore'],
     signal: AbortSignal.any([signal, AbortSignal.timeout(SEND_MS)]),
@@ -16,13 +21,13 @@ export async function mail(command: string, to: string, letter: Letter, signal: 
   })
   // The command may exit without reading all input. Its exit status decides whether delivery failed.
   child.stdin.on('error', () => {})
-  child.stdin.end(messageFor(to, letter))
+  child.stdin.end(messageFor(to, notification))
   const [status] = (await once(child, 'close')) as [number | null]
   if (status !== 0) throw new Error(`the mail command exited with ${status ?? 'a signal'}`)
 }
 
-export function messageFor(to: string, letter: Letter): string {
-  const { id, job, name, event, state, exitCode, reason, data, unit, element, atMs } = letter
+export function messageFor(to: string, notification: Notification): string {
+  const { id, job, name, event, state, exitCode, reason, data, unit, element, atMs } = notification
   const by = [element === undefined ? '' : `element ${element}`, unit === undefined ? '' : `unit ${unit}`]
   const lines = {
     Job: `${name} (${job})`,

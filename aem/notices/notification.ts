@@ -1,18 +1,21 @@
 import type { JobView, Notice } from '../protocol/index.ts'
 
 /** A notification about a job, as sent by mail or webhook. */
-export interface Letter extends Notice {
+export interface Notification extends Notice {
   /** `JOB/NUMBER/EVENT`, followed by the element and unit if any. It stays the same on redelivery. */
   readonly id: string
   readonly job: string
   readonly name: string
 }
 
-export function letterOf({ id: job, description }: Pick<JobView, 'id' | 'description'>, notice: Notice): Letter {
+export function toNotification(
+  { id: job, description }: Pick<JobView, 'id' | 'description'>,
+  notice: Notice,
+): Notification {
   const { event, number, unit, element } = notice
   const by = [element, unit].filter((part) => part !== undefined).join('.')
   return { id: [job, number, event, ...(by === '' ? [] : [by])].join('/'), job, name: description.name, ...notice }
 }
 
 /** A delivery failure that retrying cannot fix. */
-export class Unwanted extends Error {}
+export class PermanentDeliveryError extends Error {}

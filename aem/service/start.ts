@@ -153,7 +153,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       const level = ROUTINE_EVENTS.has(event.type) ? 'debug' : 'info'
       log[level]({ job: view.id, event: event.type, state: view.state }, 'job event')
       void publish(host, view.id, publicEvent(event))
-      notifier.happened(view)
+      notifier.onJobEvent(view)
       if (event.type === 'submitted') records.submitted(view)
     },
     onError: ({ about, error }) => log.warn({ about, error }, 'trouble with a job'),

@@ -3,7 +3,7 @@ import { ERROR_CODES, EXIT, nearest, RoostError } from '../../overlay/index.ts'
 import { fromCommander, QuietExit, reportFailure } from './failure.ts'
 import { scanGlobals, type Globals, type Scan } from './globals.ts'
 import { groupByTask } from './help-groups.ts'
-import { addPluginCommands, addPluginWords } from './plugin-commands.ts'
+import { addPluginCommands, addPluginSummaries } from './plugin-commands.ts'
 import { createProgram, hasCommand } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
 
@@ -25,10 +25,10 @@ export async function runCommandLine(args: readonly string[], host: CommandLineH
 
 async function run(args: readonly string[], { word, words }: Scan, session: Session): Promise<void> {
   const program = createProgram(session)
-  const isAboutAll = word === undefined || word === 'help'
-  if (isAboutAll) await addPluginWords(program, session)
+  const isRootHelp = word === undefined || word === 'help'
+  if (isRootHelp) await addPluginSummaries(program, session)
   else if (!hasCommand(program, word)) await addPluginCommands(program, session, word)
-  if (isAboutAll) groupByTask(program)
+  if (isRootHelp) groupByTask(program)
   if (word === undefined && !args.some((arg) => arg.startsWith('-'))) {
     program.outputHelp()
     return

@@ -5,14 +5,14 @@ import type { Environment, Settings } from '../config/index.ts'
 import { SOCKET_NAME } from '../data/index.ts'
 
 /** The directories of a local daemon and of the user identity for its grid. */
-export interface Place {
+export interface DaemonLocation {
   readonly dataDir: string
   readonly userDir: string
   /** The dev grid's directory. Absent for the user's own daemon. */
   readonly dev?: string
 }
 
-export interface PlaceOptions {
+export interface LocateOptions {
   readonly env: Environment
   /** Whether the user specified the data directory. */
   readonly isExplicit: boolean
@@ -24,8 +24,11 @@ export interface PlaceOptions {
  * `ROOST_DEV_DIR`, the user's own daemon, and the dev grid in the default directory. The last prints a notice, and lets
  * new users try roost without setting a variable. In a dev grid, the first running daemon is used.
  */
-export async function findPlace(settings: Settings, { env, isExplicit, output }: PlaceOptions): Promise<Place> {
-  const own: Place = { dataDir: settings.dataDir, userDir: settings.userDir }
+export async function locateDaemon(
+  settings: Settings,
+  { env, isExplicit, output }: LocateOptions,
+): Promise<DaemonLocation> {
+  const own: DaemonLocation = { dataDir: settings.dataDir, userDir: settings.userDir }
   if (isExplicit) return own
   const { devDir, firstRunning } = await import('../dev/index.ts')
   const dir = devDir(env)

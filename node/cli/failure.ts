@@ -27,9 +27,9 @@ function isAbort(thrown: unknown): boolean {
 }
 
 function describeFailure(error: RoostError): string {
-  const doubt = error.certain || error.code === 'INTERNAL' ? '' : '; the operation may still have taken effect'
+  const uncertainty = error.certain || error.code === 'INTERNAL' ? '' : '; the operation may still have taken effect'
   const caret = caretUnder(error)
-  return [`roost: ${error.message} (${error.code}${doubt})`, ...(caret ? [caret] : []), error.hint].join('\n')
+  return [`roost: ${error.message} (${error.code}${uncertainty})`, ...(caret ? [caret] : []), error.hint].join('\n')
 }
 
 /** Returns the offending source line with a caret under the column, if the error includes its source. */

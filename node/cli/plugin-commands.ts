@@ -7,9 +7,9 @@ import type { Session } from './session.ts'
 type Loaded = { readonly name: string; readonly plugin: Plugin } | { readonly name: string; readonly error: RoostError }
 
 /** Adds every plugin's command names for `roost help`, without loading the command modules. */
-export async function addPluginWords(program: Command, session: Session): Promise<void> {
+export async function addPluginSummaries(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
-    if ('plugin' in loaded) addWords(program, loaded.plugin)
+    if ('plugin' in loaded) addSummaries(program, loaded.plugin)
     else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`)
 }
 
@@ -42,7 +42,7 @@ export async function addPluginCommands(program: Command, session: Session, word
         hint: broken.error.hint,
       },
     )
-  await addPluginWords(program, session)
+  await addPluginSummaries(program, session)
 }
 
 /** Imports the configured plugins, built-in ones first. The plugin contract requires this to be cheap. */
@@ -63,7 +63,7 @@ async function loadPlugins({ host, settings }: Session): Promise<Loaded[]> {
   )
 }
 
-function addWords(program: Command, plugin: Plugin): void {
+function addSummaries(program: Command, plugin: Plugin): void {
   for (const [word, description] of Object.entries(plugin.commands?.words ?? {}))
     program.command(word).description(description)
 }

@@ -195,9 +195,9 @@ export function createProgram(session: Session): Command {
     .description('publish a local application under a name until it is removed')
     .addHelpText('after', examples('app publish web --port 8080 --attribute version=2'))
     .argument('<name>', 'such as web or render.db')
-    .option('--port <number>', 'a local port that the application listens on (repeatable)', gather)
-    .option('--endpoint <address>', 'another address: host:port or scheme://host:port/path', gather)
-    .option('--attribute <name=value>', 'a searchable attribute (repeatable)', gather)
+    .option('--port <number>', 'a local port that the application listens on (repeatable)', collect)
+    .option('--endpoint <address>', 'another address: host:port or scheme://host:port/path', collect)
+    .option('--attribute <name=value>', 'a searchable attribute (repeatable)', collect)
     .option('--ttl <duration>', 'how long the entry stays valid after this machine stops responding', '60s')
     .action(lazily(actions.publishApplication))
   app
@@ -280,7 +280,7 @@ function termOf(command: Command): string {
 }
 
 /** Collects the values of a repeatable flag. */
-function gather(value: string, before: readonly string[] = []): readonly string[] {
+function collect(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value]
 }
 

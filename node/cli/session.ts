@@ -10,7 +10,7 @@ import type { Globals } from './globals.ts'
 import { interruptSignal } from './interrupt.ts'
 import { lastIds, type Last } from './last.ts'
 import { createOutput, type Streams } from './output.ts'
-import { findPlace, type Place } from './daemon-location.ts'
+import { locateDaemon, type DaemonLocation } from './daemon-location.ts'
 
 /** Dependencies injected by the executable, so that the CLI imports neither the plugins nor the daemon. */
 export interface CommandLineHost extends Streams {
@@ -32,7 +32,7 @@ export interface Session extends CommandContext {
   /** Loads the settings from flags, environment variables and configuration files. */
   settings(flags?: SettingTexts): Promise<Settings>
   /** Locates the daemon that commands use. */
-  place(): Promise<Place>
+  location(): Promise<DaemonLocation>
 }
 
 /** Creates a session. Settings, the daemon's location and the Ctrl-C handler are all set up on first use. */
@@ -46,23 +46,23 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
       pluginNames: Object.keys(host.builtInPlugins),
     })
   const settings = once(() => settingsWith({}))
-  const place = once(async () =>
-    findPlace(await settings(), { env: host.env, isExplicit: isDataExplicit(globals, host.env), output }),
+  const location = once(async () =>
+    locateDaemon(await settings(), { env: host.env, isExplicit: isDataExplicit(globals, host.env), output }),
   )
   const daemonFetch = once(async (): Promise<Fetch> => {
     const { socketFetch } = await import('../client/index.ts')
-    const { dataDir, dev } = await place()
+    const { dataDir, dev } = await location()
     const unreachableHint = dev ? 'start one: `roost dev up -n 3`' : 'start it: `roost up`'
     return socketFetch(join(dataDir, SOCKET_NAME), { signal: interruptSignal(), unreachableHint })
   })
   const keyring = once(async (): Promise<Keyring> => {
     const { keyringOf } = await import('../client/index.ts')
-    return keyringOf((await place()).userDir, await daemonFetch())
+    return keyringOf((await location()).userDir, await daemonFetch())
   })
-  const status = once(async () => (await import('../client/index.ts')).askStatus(await daemonFetch()))
+  const status = once(async () => (await import('../client/index.ts')).fetchStatus(await daemonFetch()))
   const signer = once(async () => {
     const { signerFor } = await import('../client/index.ts')
-    return signerFor((await place()).userDir, await status())
+    return signerFor((await location()).userDir, await status())
   })
   let last: Last | undefined
   return {
@@ -70,7 +70,7 @@ export function createSession(host: CommandLineHost, globals: Globals): Session 
     globals,
     output,
     settings: (flags) => (flags ? settingsWith(flags) : settings()),
-    place,
+    location,
     fetch: async (input, init) => (await daemonFetch())(input, init),
     node: async () => (await status()).id,
     sign: async (action, body) => (await signer())({ action, body }),

@@ -4,7 +4,7 @@ import { formatTable, type Cell } from './table.ts'
 type Row = Readonly<Record<string, Cell>>
 
 /** How long rows are buffered, so that rows that arrive together get the same column widths. */
-const GATHER_MS = 50
+const BUFFER_MS = 50
 
 /**
  * Prints a table incrementally. Each column is as wide as its longest cell so far, so later rows line up unless they
@@ -27,7 +27,7 @@ export class TableStream<Item> {
 
   add(item: Item): void {
     this.#waiting.push(item)
-    this.#timer ??= setTimeout(() => this.flush(), GATHER_MS)
+    this.#timer ??= setTimeout(() => this.flush(), BUFFER_MS)
   }
 
   /** Prints the buffered rows. */

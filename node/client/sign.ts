@@ -7,7 +7,7 @@ type Unsigned = { readonly action: string; readonly body: Plain }
 /** Signs a request with the user's key for the daemon's grid. Throws `NOT_MEMBER` if the user is not a member. */
 export async function signAsUser(userDir: string, fetch: Fetch, statement: Unsigned): Promise<SignedStatement> {
   // Fetch the status first, so that no key is created if the daemon is not running.
-  return (await signerFor(userDir, await askStatus(fetch)))(statement)
+  return (await signerFor(userDir, await fetchStatus(fetch)))(statement)
 }
 
 /** Returns a function that signs requests for this grid. The user's key is read once. */
@@ -22,7 +22,7 @@ export async function signerFor(
 }
 
 /** Fetches the daemon's status, which identifies its node and grid. */
-export async function askStatus(fetch: Fetch): Promise<Status> {
+export async function fetchStatus(fetch: Fetch): Promise<Status> {
   return (await (await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })).json()) as Status
 }
 

@@ -77,7 +77,7 @@ function send(
         // Node.js tests a host name against an IPv6 regular expression that takes milliseconds to compile.
         host: '127.0.0.1',
         ...(headers['connection'] === 'keep-alive'
-          ? { agent: keepingAgent() }
+          ? { agent: keepAliveAgent() }
           : { createConnection: () => connectTo(socketPath) }),
         path: url.pathname + url.search,
         method,
@@ -98,19 +98,19 @@ function send(
  * A read buffer shared by all connections; the HTTP parser copies what it needs. Allocating a buffer per 64 KiB would
  * double the cost of a download.
  */
-const READ = Buffer.allocUnsafeSlow(1_048_576)
+const READ_BUFFER = Buffer.allocUnsafeSlow(1_048_576)
 
 function connectTo(path: string): Socket {
-  const callback = (bytesCount: number): boolean => socket.emit('data', READ.subarray(0, bytesCount))
-  const socket = connect({ path, onread: { buffer: READ, callback } })
+  const callback = (bytesCount: number): boolean => socket.emit('data', READ_BUFFER.subarray(0, bytesCount))
+  const socket = connect({ path, onread: { buffer: READ_BUFFER, callback } })
   return socket
 }
 
-let keeping: Agent | undefined
+let sharedAgent: Agent | undefined
 
 /** Returns the keep-alive agent, which closes idle connections well before the daemon would. */
-function keepingAgent(): Agent {
-  return (keeping ??= Object.assign(new Agent({ keepAlive: true, timeout: 200 }), {
+function keepAliveAgent(): Agent {
+  return (sharedAgent ??= Object.assign(new Agent({ keepAlive: true, timeout: 200 }), {
     createConnection: ({ socketPath }: ClientRequestArgs) => connectTo(socketPath!),
   }))
 }

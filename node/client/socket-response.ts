@@ -13,15 +13,15 @@ export class SocketResponse implements Response {
   readonly redirected = false
   readonly statusText = ''
   readonly #incoming: IncomingMessage
-  readonly #brokenBy: (cause: unknown) => Error
+  readonly #toError: (cause: unknown) => Error
   #headers: Headers | undefined
   #body: ReadableStream<Uint8Array<ArrayBuffer>> | undefined
   #isRead = false
 
   /** `toError` converts a connection failure into the error that reading the body throws. */
-  constructor(incoming: IncomingMessage, brokenBy: (cause: unknown) => Error) {
+  constructor(incoming: IncomingMessage, toError: (cause: unknown) => Error) {
     this.#incoming = incoming
-    this.#brokenBy = brokenBy
+    this.#toError = toError
     // Avoid an uncaught error. A later read of the body still reports it.
     incoming.on('error', () => {})
     if (BODILESS.has(this.status)) incoming.resume()
@@ -90,7 +90,7 @@ export class SocketResponse implements Response {
     try {
       yield* this.#incoming
     } catch (cause) {
-      throw this.#brokenBy(cause)
+      throw this.#toError(cause)
     }
   }
 }

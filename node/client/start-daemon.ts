@@ -36,7 +36,7 @@ const POLL_MS = 25
  * The size of each semi-space of V8's young generation, in MiB. By default they grow to 32 during start-up and stay
  * resident. Smaller ones are collected more often: at 4, a saturated daemon needs 25% more CPU.
  */
-const YOUNG_HALF_MIB_MAX = 8
+const SEMI_SPACE_MIB_MAX = 8
 
 /**
  * How far the heap may grow beyond live data before a collection. V8 allows 300% on a large machine, whose memory is
@@ -49,7 +49,7 @@ const HEAP_GROWTH_PERCENT = 30
  * daemon.
  */
 export const DAEMON_NODE_FLAGS = [
-  `--max-semi-space-size=${YOUNG_HALF_MIB_MAX}`,
+  `--max-semi-space-size=${SEMI_SPACE_MIB_MAX}`,
   `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
   // Parallel scavenging does not help a small young generation, and stalls if many processes share few cores. Marking
   // stays parallel, because a busy daemon accumulates 100 MB of young garbage while it marks on one thread.
@@ -110,7 +110,7 @@ async function ready(child: ChildProcess, options: StartOptions, logFile: string
   const hint = `see the daemon's log: ${logFile}`
   const deadlineMs = performance.now() + READY_MS_MAX
   while (!hasEnded) {
-    const status = await askStatus(options)
+    const status = await fetchStatus(options)
     if (status?.pid === child.pid && status) return { pid: status.pid, status }
     if (options.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before the daemon was ready')
     if (performance.now() > deadlineMs)
@@ -120,7 +120,7 @@ async function ready(child: ChildProcess, options: StartOptions, logFile: string
   throw failure ?? new RoostError('DAEMON_START_FAILED', 'the daemon exited before it was ready', { hint })
 }
 
-async function askStatus({ dataDir, signal }: StartOptions): Promise<Status | undefined> {
+async function fetchStatus({ dataDir, signal }: StartOptions): Promise<Status | undefined> {
   try {
     const response = await socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: '' })('/status')
     return (await response.json()) as Status

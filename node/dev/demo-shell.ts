@@ -52,14 +52,14 @@ export class DemoShell {
     return (await (await this.#fetch(path)).json()) as Reply
   }
 
-  check(isSo: boolean, what: string): void {
-    if (!isSo) throw new RoostError('INTERNAL', `demo check failed: ${what}`)
+  check(condition: boolean, what: string): void {
+    if (!condition) throw new RoostError('INTERNAL', `demo check failed: ${what}`)
   }
 
   /** Polls until a condition holds, or throws after `deadlineMs`. */
-  async until(deadlineMs: number, what: string, isSo: () => Promise<boolean>): Promise<void> {
+  async until(deadlineMs: number, what: string, condition: () => Promise<boolean>): Promise<void> {
     const endMs = performance.now() + deadlineMs
-    while (!(await isSo())) {
+    while (!(await condition())) {
       this.check(performance.now() < endMs, `${what} within ${deadlineMs / 1000} s`)
       await sleep(POLL_MS, undefined, { signal: this.#tools.signal })
     }

@@ -26,7 +26,7 @@ const VICTIM = 4
 
 /** How long failure detection may take. */
 const DEATH_MS_MAX = 20_000
-const GATHER_MS_MAX = 20_000
+const DISCOVERY_MS_MAX = 20_000
 
 /**
  * Starts five daemons, finds machines, kills one daemon, runs a four-unit job on a real file, and cleans up. Uses
@@ -52,13 +52,13 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<vo
     // Clean up after a failure too.
     if (!isKept) await stopGrid(dir, { signal: AbortSignal.timeout(DEATH_MS_MAX) }).catch(() => 0)
   }
-  if (options.keep) tellHowToGoOn(shell, dir, tools)
+  if (options.keep) printNextSteps(shell, dir, tools)
   else await showEnd(shell, dir)
 }
 
 async function showNodes(shell: DemoShell): Promise<void> {
   shell.step('waiting for the nodes to discover each other')
-  await shell.until(GATHER_MS_MAX, `daemon 1 sees all ${DAEMON_COUNT} nodes alive`, async () => {
+  await shell.until(DISCOVERY_MS_MAX, `daemon 1 sees all ${DAEMON_COUNT} nodes alive`, async () => {
     const { nodes } = await shell.get<{ nodes: NodeReport[] }>('/nodes')
     return nodes.filter((node) => node.state === 'alive').length === DAEMON_COUNT
   })
@@ -113,7 +113,7 @@ async function showEnd(shell: DemoShell, dir: string): Promise<void> {
   shell.step('demo passed; the grid is stopped')
 }
 
-function tellHowToGoOn(shell: DemoShell, dir: string, { env }: DevTools): void {
+function printNextSteps(shell: DemoShell, dir: string, { env }: DevTools): void {
   shell.step('demo passed; the grid is still running')
   const isUsual = !env['ROOST_DEV_DIR']
   shell.line(isUsual ? `use it:      export ROOST_DEV_DIR=${dir}` : `use it (ROOST_DEV_DIR is ${dir}):`)

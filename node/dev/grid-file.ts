@@ -60,7 +60,7 @@ export async function writeGrid(dir: string, grid: DevGrid): Promise<void> {
 }
 
 /** Adds or updates a daemon in the state file. Concurrent calls within one process are serialised. */
-export function noteDaemon(dir: string, daemon: DevDaemon): Promise<void> {
+export function recordDaemon(dir: string, daemon: DevDaemon): Promise<void> {
   return mutex.run(async () => {
     const daemons = (await readGrid(dir))?.daemons ?? []
     const others = daemons.filter(({ number }) => number !== daemon.number)

@@ -15,8 +15,8 @@ import {
 import type { Environment } from '../config/index.ts'
 import { SOCKET_NAME } from '../data/index.ts'
 import { compileCacheVariable } from './compile-cache.ts'
-import { isRunning, noteDaemon, readGrid, writeGrid, type DevDaemon, type DevGrid } from './grid-file.ts'
-import { endUnits } from './orphaned-units.ts'
+import { isRunning, recordDaemon, readGrid, writeGrid, type DevDaemon, type DevGrid } from './grid-file.ts'
+import { killOrphanedUnits } from './orphaned-units.ts'
 
 /** The dependencies and options for managing a dev grid. */
 export interface DevTools {
@@ -34,7 +34,7 @@ export interface DevTools {
 export const DAEMON_COUNT_MAX = 64
 
 /** How many daemons start concurrently. Start-up is CPU-bound, so more than one per core does not help. */
-const STARTS_AT_ONCE = Math.min(4, availableParallelism())
+const START_CONCURRENCY = Math.min(4, availableParallelism())
 
 /**
  * The programs that dev daemons detect. Probing the default list of about 30 takes longer than the rest of start-up.
@@ -43,7 +43,7 @@ const SOFTWARE = ['bash', 'awk', 'perl', 'python3']
 
 /** The most attempts to join, if attempts time out. */
 const JOIN_TRIES_COUNT = 5
-const SLOW_CODES: readonly string[] = ['PEER_UNREACHABLE', 'CALL_TIMEOUT', 'CONNECTION_LOST']
+const RETRYABLE_CODES: readonly string[] = ['PEER_UNREACHABLE', 'CALL_TIMEOUT', 'CONNECTION_LOST']
 
 /** The lifetime of a dev grid's tickets, which are normally used within a minute. */
 const TICKET_TTL_MS = 600_000
@@ -66,12 +66,12 @@ export async function startGrid(dir: string, count: number, tools: DevTools): Pr
       for (let number = waiting.shift(); number !== undefined; number = waiting.shift()) {
         const daemon = await startJoining(dir, number, daemons[0]!, tools)
         // Record each daemon at once, so that `dev down` can stop it after an interrupted start.
-        await noteDaemon(dir, daemon)
+        await recordDaemon(dir, daemon)
         daemons.push(daemon)
         tools.progress(`${daemons.length} of ${count} daemons are up`)
       }
     }
-    const workers = Array.from({ length: STARTS_AT_ONCE }, async () => {
+    const workers = Array.from({ length: START_CONCURRENCY }, async () => {
       try {
         await work()
       } catch (error) {
@@ -102,7 +102,7 @@ export async function restartDaemon(dir: string, number: number, tools: DevTools
   const before = await daemonOf(dir, number)
   if (isRunning(before)) await stop(before, tools)
   const daemon = await start(dir, number, [], tools)
-  await noteDaemon(dir, daemon)
+  await recordDaemon(dir, daemon)
   return daemon
 }
 
@@ -118,7 +118,7 @@ export async function replaceDaemon(dir: string, number: number, tools: DevTools
   if (isRunning(before)) await stop(before, tools)
   await rm(before.dataDir, { recursive: true, force: true })
   const daemon = await startJoining(dir, number, authority, tools)
-  await noteDaemon(dir, daemon)
+  await recordDaemon(dir, daemon)
   return daemon
 }
 
@@ -129,7 +129,7 @@ export async function stopGrid(dir: string, tools: Pick<DevTools, 'signal'>): Pr
   const grid = await requireGrid(dir)
   const running = grid.daemons.filter(isRunning)
   await Promise.all(running.map((daemon) => stop(daemon, tools)))
-  await endUnits(dir)
+  await killOrphanedUnits(dir)
   await clear(dir, grid)
   return running.length
 }
@@ -160,7 +160,7 @@ async function startJoining(dir: string, number: number, authority: DevDaemon, t
       return await start(dir, number, ['--join', await ticket(dir, authority, tools)], tools)
     } catch (thrown) {
       const { code } = asRoostError(thrown)
-      if (triesLeft === 0 || !SLOW_CODES.includes(code)) throw thrown
+      if (triesLeft === 0 || !RETRYABLE_CODES.includes(code)) throw thrown
       tools.progress(`daemon ${number} timed out while joining; retrying`)
       // Discard the key, and any credentials from a reply that arrived too late.
       await rm(join(dir, String(number)), { recursive: true, force: true })
@@ -203,7 +203,7 @@ async function refuseRunning(dir: string): Promise<void> {
       hint: 'inspect it with `roost nodes`, or stop it with `roost dev down`',
     })
   if (grid) {
-    await endUnits(dir)
+    await killOrphanedUnits(dir)
     await clear(dir, grid)
   }
   const others = await readdir(dir).catch(() => [])

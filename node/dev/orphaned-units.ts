@@ -6,15 +6,15 @@ import { join } from 'node:path'
  * removed. Units are recognised by `ROOST_SANDBOX` and shims by their process title. This needs Linux's /proc;
  * elsewhere units run until they exit.
  */
-export async function endUnits(dir: string): Promise<number> {
+export async function killOrphanedUnits(dir: string): Promise<number> {
   const marks = [`\0ROOST_SANDBOX=${join(dir, '/')}`, `\0roost-shim ${join(dir, '/')}`]
   const pids = (await readdir('/proc').catch(() => [])).filter((name) => /^\d+$/.test(name)).map(Number)
   const ended = await Promise.all(
     pids.map(async (pid) => {
-      const told = await Promise.all(
+      const contents = await Promise.all(
         ['environ', 'cmdline'].map((file) => readFile(`/proc/${pid}/${file}`, 'utf8').catch(() => '')),
       )
-      const text = `\0${told.join('\0')}`
+      const text = `\0${contents.join('\0')}`
       if (pid === process.pid || !marks.some((mark) => text.includes(mark))) return false
       try {
         return process.kill(pid, 'SIGKILL')

@@ -16,7 +16,7 @@ export const withoutBareImports = rewriting('without bare imports', (code) =>
  * Replaces imports of built-in modules with `getBuiltinModule`. An import evaluates every lazy export, which for
  * `node:http` loads undici.
  */
-export const builtInsAsTheyAre = rewriting('direct built-ins', (code) =>
+export const directBuiltIns = rewriting('direct built-ins', (code) =>
   code.replaceAll(
     /^import (?:([\w$]+),? )?(?:(\{.+\}) )?from ("node:.+");$/gm,
     (_line, whole?: string, some?: string, id?: string) =>
@@ -55,24 +55,26 @@ export const inAscii = rewriting('in ASCII', (code) =>
 )
 
 /** Bypasses chunks that only re-export from the command chunk. Each would take 1 ms to resolve and load. */
-export const withoutEmptyDoors: Plugin = {
+export const withoutFacades: Plugin = {
   name: 'without facades',
   generateBundle(_options, bundle) {
     const chunks = Object.values(bundle).filter((file) => file.type === 'chunk')
     const command = chunkNamed(bundle, 'command')
     const localNames = new Map(namesIn(command.code).map(([local, exported]) => [exported, local]))
     const isEmpty = new RegExp(`^export \\{.+\\} from "\\./${command.fileName}";\\s*$`)
-    for (const [number, door] of chunks.filter(({ code }) => isEmpty.test(code)).entries()) {
+    for (const [number, facade] of chunks.filter(({ code }) => isEmpty.test(code)).entries()) {
       const fields = (valueOf: (exported: string) => string): string =>
-        `{ ${namesIn(door.code)
+        `{ ${namesIn(facade.code)
           .map(([exported, name]) => `${name}: ${valueOf(exported)}`)
           .join(', ')} }`
       // Declare it at the top level, where no name is shadowed.
-      command.code += `\nconst door$${number} = ${fields((exported) => localNames.get(exported)!)};`
-      const inside = `Promise.resolve(door$${number})`
+      command.code += `\nconst facade$${number} = ${fields((exported) => localNames.get(exported)!)};`
+      const inside = `Promise.resolve(facade$${number})`
       const outside = `import("./${command.fileName}").then((all) => (${fields((exported) => `all.${exported}`)}))`
       for (const chunk of chunks)
-        chunk.code = chunk.code.replaceAll(`import("./${door.fileName}")`, () => (chunk === command ? inside : outside))
+        chunk.code = chunk.code.replaceAll(`import("./${facade.fileName}")`, () =>
+          chunk === command ? inside : outside,
+        )
     }
   },
 }
@@ -99,7 +101,7 @@ export const asCachedScript: Plugin = {
     this.emitFile({ type: 'asset', fileName, source })
     const { output } = await build({
       platform: 'node',
-      plugins: [builtInsAsTheyAre],
+      plugins: [directBuiltIns],
       output: { comments: false },
       input: 'scripts/build/cached-script.ts',
       write: false,

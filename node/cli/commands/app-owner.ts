@@ -17,20 +17,20 @@ export interface OwnedName {
 export async function ownedName(session: Session, text: string): Promise<OwnedName> {
   const slash = text.indexOf('/')
   const name = text.slice(slash + 1)
-  const said = slash === -1 ? undefined : text.slice(0, slash)
-  if (said === ANY_OWNER) return { name, owner: said }
-  if (said === '@last') return { name, owner: lastJob(session) }
+  const ownerText = slash === -1 ? undefined : text.slice(0, slash)
+  if (ownerText === ANY_OWNER) return { name, owner: ownerText }
+  if (ownerText === '@last') return { name, owner: lastJob(session) }
   const owners = await ownersOf(session, name)
-  const own = said === undefined || said === 'me' ? await ownerHere(session) : undefined
-  if (own !== undefined && (said === 'me' || owners.includes(own))) return { name, owner: own }
-  const matching = owners.filter((id) => id.startsWith(said ?? ''))
+  const own = ownerText === undefined || ownerText === 'me' ? await localOwnerId(session) : undefined
+  if (own !== undefined && (ownerText === 'me' || owners.includes(own))) return { name, owner: own }
+  const matching = owners.filter((id) => id.startsWith(ownerText ?? ''))
   if (matching.length > 1) throw severalOwners(name, matching)
-  if (matching[0] === undefined) throw nobody(text)
+  if (matching[0] === undefined) throw notPublished(text)
   return { name, owner: matching[0] }
 }
 
 /** Returns the owner id under which this user publishes: the user's id, or the node's if the user is not a member. */
-export async function ownerHere(session: Session): Promise<string> {
+export async function localOwnerId(session: Session): Promise<string> {
   try {
     // The request is only signed to learn the signer's id. It is never sent.
     return (await session.sign(PUBLISH_ACTION, {})).signer
@@ -58,6 +58,6 @@ async function ownersOf(session: Session, name: string): Promise<string[]> {
   }
 }
 
-function nobody(what: string): RoostError {
+function notPublished(what: string): RoostError {
   return new RoostError('APPLICATION_NOT_FOUND', `no live node publishes ${what}`)
 }

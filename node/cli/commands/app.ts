@@ -24,7 +24,7 @@ import { parseCount, parseDurationMs } from '../quantity.ts'
 import { send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
-import { ownerHere } from './app-owner.ts'
+import { localOwnerId } from './app-owner.ts'
 import { fetchNodeNames } from './nodes.ts'
 
 const COUNT_MAX = 10_000
@@ -44,8 +44,8 @@ export async function publishApplication(session: Session, [name]: readonly stri
   }
   const ttlMs = flags['ttl'] === undefined ? APPLICATION_TTL_MS_DEFAULT : parseDurationMs(String(flags['ttl']), '--ttl')
   const request = { name: name!, endpoints, attributes, ttlMs } as PublishRequest
-  const signed = insideJob(session) ? {} : await signedAs(session, request)
-  const published = await send<ApplicationReport>(await ways(session), 'POST', '/applications', {
+  const signed = unitSocketPath(session) ? {} : await signedAs(session, request)
+  const published = await send<ApplicationReport>(await connectToDaemon(session), 'POST', '/applications', {
     ...request,
     ...signed,
   })
@@ -61,10 +61,10 @@ export async function findApplications(session: Session, [where]: readonly strin
     count: parseCount(String(flags['count']), '--count', { min: 1, max: COUNT_MAX }),
     timeoutMs: Math.min(parseDurationMs(String(flags['timeout']), '--timeout'), 60_000),
   }
-  const reply = await send<FindApplicationsReply>(await ways(session), 'POST', '/applications/find', request)
+  const reply = await send<FindApplicationsReply>(await connectToDaemon(session), 'POST', '/applications/find', request)
   session.output.document(reply)
   const sorted = reply.applications.toSorted((one, other) => (one.name < other.name ? -1 : 1))
-  const own = session.output.json || insideJob(session) !== undefined ? undefined : await ownerHere(session)
+  const own = session.output.json || unitSocketPath(session) !== undefined ? undefined : await localOwnerId(session)
   const names = own === undefined ? new Map<string, string>() : await fetchNodeNames(session)
   session.output.table(rowsOf(sorted, own, names), ['name', 'owner', 'node', 'instance', 'endpoints', 'attributes'])
   if (sorted.length === 0 && !reply.isComplete)
@@ -86,7 +86,7 @@ function nothingFound(where = 'true'): string {
 
 /** `roost app rm NAME` */
 export async function removeApplication(session: Session, [name]: readonly string[]): Promise<void> {
-  const { fetch } = await ways(session)
+  const { fetch } = await connectToDaemon(session)
   const response = await fetch(`/applications/${encodeURIComponent(name!)}`, { method: 'DELETE' })
   session.output.document(await response.json())
   session.output.progress(`unpublished ${name} from this machine`)
@@ -119,7 +119,7 @@ async function signedAs(session: Session, request: PublishRequest): Promise<{ re
 }
 
 /** Returns the path of the unit's socket, or undefined outside a job. */
-function insideJob({ host: { env } }: Session): string | undefined {
+function unitSocketPath({ host: { env } }: Session): string | undefined {
   const { ROOST_SOCKET: socket, ROOST_UNIT: unit } = env
   if (unit && !socket)
     throw new RoostError('DAEMON_UNREACHABLE', 'this unit has no socket to its daemon', {
@@ -129,8 +129,8 @@ function insideJob({ host: { env } }: Session): string | undefined {
 }
 
 /** Connects through the unit's socket, which identifies the job, or through the user's socket outside a job. */
-async function ways(session: Session): Promise<{ readonly fetch: Fetch }> {
-  const path = insideJob(session)
+async function connectToDaemon(session: Session): Promise<{ readonly fetch: Fetch }> {
+  const path = unitSocketPath(session)
   if (path === undefined) return session
   const { socketFetch } = await import('../../client/index.ts')
   return {

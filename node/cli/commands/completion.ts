@@ -5,14 +5,14 @@ import type { Flags } from '../action.ts'
 import type { Session } from '../session.ts'
 
 /** The subcommands and flags that can follow a command. */
-interface Words {
+interface Completions {
   /** The command's path, which is empty for the root. */
   readonly path: readonly string[]
   readonly commands: readonly { readonly name: string; readonly about: string }[]
   readonly flags: readonly string[]
 }
 
-const SHELLS: Readonly<Record<string, (all: readonly Words[]) => string>> = { bash, zsh, fish }
+const SHELLS: Readonly<Record<string, (all: readonly Completions[]) => string>> = { bash, zsh, fish }
 
 /** `roost completion SHELL`: generates a completion script from the command definitions. */
 export async function completion(
@@ -32,9 +32,9 @@ export async function completion(
   session.output.line(script.trimEnd())
 }
 
-function collect(command: Command, path: readonly string[]): Words[] {
+function collect(command: Command, path: readonly string[]): Completions[] {
   const globals = ['--json', '--verbose', '--data', '--config', '--help']
-  const own: Words = {
+  const own: Completions = {
     path,
     commands: [
       ...command.commands.map((child) => ({ name: child.name(), about: child.description() })),
@@ -49,7 +49,7 @@ function collect(command: Command, path: readonly string[]): Words[] {
 const LAST = { name: '@last', about: 'the most recently submitted job' }
 
 /** Completion candidates by argument name. For other arguments, the shell offers file names. */
-const WORDS_OF_ARGUMENTS: Readonly<Record<string, Words['commands']>> = {
+const WORDS_OF_ARGUMENTS: Readonly<Record<string, Completions['commands']>> = {
   shell: Object.keys(SHELLS).map((name) => ({ name, about: `for ${name}` })),
   job: [LAST],
   jobs: [LAST],
@@ -59,7 +59,7 @@ const WORDS_OF_ARGUMENTS: Readonly<Record<string, Words['commands']>> = {
  * Generates shell `case` branches, longest path first because the first match wins. Patterns match whole words, so
  * `node` does not match `nodes`.
  */
-function cases(all: readonly Words[], body: (words: Words) => string): string {
+function cases(all: readonly Completions[], body: (words: Completions) => string): string {
   return all
     .toReversed()
     .map((words) => {
@@ -69,8 +69,8 @@ function cases(all: readonly Words[], body: (words: Words) => string): string {
     .join('\n')
 }
 
-function bash(all: readonly Words[]): string {
-  const body = ({ commands, flags }: Words): string =>
+function bash(all: readonly Completions[]): string {
+  const body = ({ commands, flags }: Completions): string =>
     `words="${commands.map(({ name }) => name).join(' ')}" flags="${flags.join(' ')}"`
   return `# roost completion bash > ~/.local/share/bash-completion/completions/roost
 _roost() {
@@ -92,8 +92,8 @@ complete -o default -F _roost roost
 `
 }
 
-function zsh(all: readonly Words[]): string {
-  const body = ({ commands, flags }: Words): string => {
+function zsh(all: readonly Completions[]): string {
+  const body = ({ commands, flags }: Completions): string => {
     const described = commands.map(({ name, about }) => `'${quoteZsh(`${name}:${about}`)}'`)
     return `found=(${described.join(' ')}) flags=(${flags.join(' ')})`
   }
@@ -128,7 +128,7 @@ function quoteZsh(text: string): string {
   return text.replace(/'/g, `'\\''`)
 }
 
-function fish(all: readonly Words[]): string {
+function fish(all: readonly Completions[]): string {
   const lines = all.flatMap(({ path, commands, flags }) => {
     const condition = path.length === 0 ? '__fish_use_subcommand' : seenInFish(path, all)
     return [
@@ -145,7 +145,7 @@ function fish(all: readonly Words[]): string {
  * Builds the fish condition for a command path. It excludes subcommands of the same name, so that `down` does not match
  * `dev down`.
  */
-function seenInFish(path: readonly string[], all: readonly Words[]): string {
+function seenInFish(path: readonly string[], all: readonly Completions[]): string {
   const seen = path.map((word) => `__fish_seen_subcommand_from ${word}`)
   const groups = all.filter((words) => words.path.length === 1 && path.length === 1 && words.path[0] !== path[0])
   const others = groups

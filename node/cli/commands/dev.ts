@@ -19,7 +19,7 @@ export async function devUp(session: Session, _args: readonly string[], flags: F
   const dir = devDir(session.host.env)
   const count = parseCount(String(flags['count']), '--count', { min: 1, max: DAEMON_COUNT_MAX })
   const { daemons } = await startGrid(dir, count, tools(session))
-  tellDaemons(session, dir, daemons)
+  printDaemons(session, dir, daemons)
   session.output.progress(
     session.host.env['ROOST_DEV_DIR']
       ? 'commands now use daemon 1; try `roost nodes`'
@@ -37,7 +37,7 @@ export async function devKill(session: Session, [k]: readonly string[]): Promise
 /** `roost dev restart K` */
 export async function devRestart(session: Session, [k]: readonly string[]): Promise<void> {
   const dir = devDir(session.host.env)
-  tellDaemons(session, dir, [await restartDaemon(dir, daemonNumber(k!), tools(session))])
+  printDaemons(session, dir, [await restartDaemon(dir, daemonNumber(k!), tools(session))])
 }
 
 /** `roost dev down` */
@@ -63,7 +63,7 @@ function daemonNumber(text: string): number {
   return parseCount(text, 'K', { min: 1, max: DAEMON_COUNT_MAX })
 }
 
-function tellDaemons({ output }: Session, dir: string, daemons: readonly DevDaemon[]): void {
+function printDaemons({ output }: Session, dir: string, daemons: readonly DevDaemon[]): void {
   const report = daemons.map(({ number, id, name, address, dataDir, process: { pid } }) => ({
     number,
     id,

@@ -7,13 +7,18 @@ import { localChecks, type Check } from './doctor-checks.ts'
 
 /** `roost doctor`: prints the local checks, then the daemon's. Exits with 1 if any check failed. */
 export async function doctor(session: Session): Promise<void> {
-  const place = await session.place()
+  const location = await session.location()
   const settings = await session.settings()
   const daemon = await daemonChecks(session)
-  const local = await localChecks({ ...place, listen: settings.listen, port: settings.port, daemonRuns: daemon.runs })
+  const local = await localChecks({
+    ...location,
+    listen: settings.listen,
+    port: settings.port,
+    daemonRuns: daemon.runs,
+  })
   // The daemon's check replaces a local check of the same name.
-  const told = new Set(daemon.checks.map((check) => check.name))
-  const checks = [...local.filter((check) => !told.has(check.name)), ...daemon.checks]
+  const reported = new Set(daemon.checks.map((check) => check.name))
+  const checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
   session.output.document({ checks })
   const rows = checks.map(({ name, state, detail }) => ({ state, check: name, detail }))
   session.output.table(rows, ['state', 'check', 'detail'])

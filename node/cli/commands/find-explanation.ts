@@ -11,7 +11,7 @@ export function explain(explanation: Explanation): string[] {
     ['grouping', groupingText(explanation)],
     ['cells', cellsText(explanation)],
     ['contacts', contactsText(explanation)],
-    ['examined', lookedAtText(explanation)],
+    ['examined', examinedText(explanation)],
     ['asked', askedText(explanation)],
     ['ended', endText(explanation)],
   ]
@@ -40,7 +40,7 @@ function contactsText({ contactCount, roundTripCount, failedCount }: Explanation
   return `${counted(contactCount, 'node')} asked for descriptors, in ${counted(roundTripCount, 'round trip')}${failed}`
 }
 
-function lookedAtText({ consideredCount, heldCount, ruledOutCount }: Explanation): string {
+function examinedText({ consideredCount, heldCount, ruledOutCount }: Explanation): string {
   return `${counted(consideredCount, 'node')}, ${heldCount} known locally; ${ruledOutCount} ruled out by static attributes`
 }
 

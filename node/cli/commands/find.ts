@@ -36,7 +36,7 @@ export async function find(session: Session, [where]: readonly string[], flags: 
   const { end, count } = await showNodes(session, request)
   output.progress(summaryOf(end, count))
   if (flags['explain'] === true) for (const line of explain(end.explanation)) output.line(line)
-  if (count === 0 && !output.json) await tellSlips(session, query)
+  if (count === 0 && !output.json) await warnUnknownAttributes(session, query)
 }
 
 type End = Extract<FindLine, { type: 'end' }>
@@ -96,7 +96,7 @@ export function summaryOf(
 }
 
 /** Warns about attributes that no node has, because a misspelt name otherwise just matches nothing. */
-async function tellSlips(session: Session, query: Expression): Promise<void> {
+async function warnUnknownAttributes(session: Session, query: Expression): Promise<void> {
   const { nodes } = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
   const machines = nodes.map(({ attributes }) => attributes)
   for (const { name, guess } of unknownNames(query, machines))

@@ -6,7 +6,7 @@ import type { Session } from '../session.ts'
 /** `roost invite`: prints only the ticket on stdout, so that it can be piped. */
 export async function invite(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const ttlMs = parseDurationMs(String(flags['ttl']), '--ttl')
-  const { userDir } = await session.place()
+  const { userDir } = await session.location()
   const reply = await requestInvite(userDir, session.fetch, { ttlMs })
   session.output.document(reply)
   session.output.line(reply.ticket)

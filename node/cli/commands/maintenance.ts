@@ -21,10 +21,10 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
     ...(reason !== undefined && { reason }),
     ...(checkpoint && { movesOut: true }),
   }
-  const id = await requireOwn(session, name)
+  const id = await requireLocalNode(session, name)
   const reply = await send<MaintenanceWindows>(session, 'POST', '/maintenance', request)
   session.output.document(reply)
-  tellMaintenance(session, reply.windows)
+  printMaintenance(session, reply.windows)
   const { attributes } = await get<NodeReport>(session, `/nodes/${id}`)
   if (Number(attributes['RunningJobs']) > 0)
     session.output.progress(`units still running on this node: ${attributes['RunningJobs']}`)
@@ -32,14 +32,14 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
 
 /** `roost node undrain [NODE]` */
 export async function undrainNode(session: Session, [name]: readonly string[]): Promise<void> {
-  await requireOwn(session, name)
+  await requireLocalNode(session, name)
   const reply = await send<MaintenanceWindows>(session, 'DELETE', '/maintenance')
   session.output.document(reply)
-  tellMaintenance(session, reply.windows)
+  printMaintenance(session, reply.windows)
 }
 
 /** Prints whether this machine accepts work, and its maintenance windows. */
-export function tellMaintenance({ output }: Session, windows: MaintenanceWindows['windows']): void {
+export function printMaintenance({ output }: Session, windows: MaintenanceWindows['windows']): void {
   const nowMs = Date.now()
   if (!windows.some(({ fromMs }) => fromMs <= nowMs)) output.line('work     production')
   for (const { fromMs, untilMs, reason } of windows.toSorted((one, other) => one.fromMs - other.fromMs)) {
@@ -53,7 +53,7 @@ export function tellMaintenance({ output }: Session, windows: MaintenanceWindows
  * Returns the local node's id. Throws `DENIED` if `name` is another node, because a machine can only be drained
  * locally.
  */
-async function requireOwn(session: Session, name: string | undefined): Promise<string> {
+async function requireLocalNode(session: Session, name: string | undefined): Promise<string> {
   const own = await get<Status>(session, '/status')
   if (name === undefined) return own.id
   const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(name)}`)

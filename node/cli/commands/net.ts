@@ -1,6 +1,6 @@
 import { EXIT } from '../../../overlay/index.ts'
 import type { NetCheck } from '../../surface/index.ts'
-import { tellAddresses } from '../addresses.ts'
+import { printAddresses } from '../addresses.ts'
 import { QuietExit } from '../failure.ts'
 import type { Session } from '../session.ts'
 
@@ -11,7 +11,7 @@ export async function checkNet(session: Session): Promise<void> {
   const report = (await response.json()) as NetCheck
   output.document(report)
   output.line(`reach      ${report.state}: ${report.detail}`)
-  tellAddresses(output, report.addresses, 11)
+  printAddresses(output, report.addresses, 11)
   for (const { name, id } of report.relays) output.line(`relay      ${name} (${id})`)
   for (const { name, answer, host } of report.witnesses)
     output.line(`peer       ${name}: ${ANSWERS[answer]}${host === undefined ? '' : `, sees it as ${host}`}`)

@@ -1,7 +1,7 @@
 import { isAttributeName, RoostError, type Attributes, type AttributeValue } from '../../../overlay/index.ts'
 import { parseLabel } from '../../config/index.ts'
 import type { NodeReport } from '../../surface/index.ts'
-import { tellAddresses } from '../addresses.ts'
+import { printAddresses } from '../addresses.ts'
 import { formatBytes, formatDuration } from '../quantity.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -12,7 +12,7 @@ export async function showNode(session: Session, [id]: readonly string[]): Promi
     throw new RoostError('USAGE', 'the node id is empty', { hint: 'give a node name, an id or an id prefix' })
   const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(id!)}`)
   session.output.document(node)
-  tellNode(session, node)
+  printNode(session, node)
 }
 
 /** `roost node label name=value... -name...`: applies all changes, or none if one is malformed. */
@@ -27,7 +27,7 @@ export async function labelNode(session: Session, labels: readonly string[]): Pr
     }
   const node = await send<NodeReport>(session, 'PUT', '/labels', { set, remove })
   session.output.document(node)
-  tellNode(session, node)
+  printNode(session, node)
 }
 
 function removedName(label: string): string {
@@ -36,12 +36,12 @@ function removedName(label: string): string {
   throw new RoostError('ATTRIBUTE_INVALID', `cannot remove "${label}": invalid label name`, { hint: 'write -name' })
 }
 
-function tellNode({ output }: Session, node: NodeReport): void {
+function printNode({ output }: Session, node: NodeReport): void {
   output.line(`id         ${node.id}`)
   output.line(`name       ${node.name}`)
   output.line(`state      ${node.state}, for ${formatDuration(node.sinceMs)}`)
   output.line(`sequence   ${node.sequence}`)
-  tellAddresses(output, node.addresses, 11)
+  printAddresses(output, node.addresses, 11)
   output.line('')
   output.table(attributeRows(node.attributes), ['attribute', 'value'])
 }

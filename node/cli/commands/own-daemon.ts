@@ -18,7 +18,7 @@ export async function ownDaemonStatus(dataDir: string, signal: AbortSignal): Pro
 
 /** Prevents a command from stopping a dev grid's daemon unless `ROOST_DEV_DIR` or `--data` selects it. */
 export async function refuseUnnamedDev(session: Session): Promise<void> {
-  const { dev } = await session.place()
+  const { dev } = await session.location()
   if (dev !== undefined && !session.host.env['ROOST_DEV_DIR'])
     throw new RoostError('DAEMON_UNREACHABLE', 'your own daemon is not running', {
       hint: 'to stop the dev grid, run `roost dev down`',

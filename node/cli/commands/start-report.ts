@@ -3,7 +3,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { describeFailedPlugins, socketFetch, type StartedDaemon } from '../../client/index.ts'
 import { LOG_NAME, SOCKET_NAME } from '../../data/index.ts'
 import type { DoctorReply } from '../../surface/index.ts'
-import { tellAddresses } from '../addresses.ts'
+import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 
@@ -31,7 +31,7 @@ export async function reportStart(
   })
   output.line(`node     ${status.name} (${status.id})`)
   output.line(`grid     ${status.grid.name} (${status.grid.fingerprint.slice(0, 16)})`)
-  tellAddresses(output, status.addresses, 9)
+  printAddresses(output, status.addresses, 9)
   output.line(`log      ${status.dataDir}/${LOG_NAME}`)
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const failures = describeFailedPlugins(status)

@@ -1,9 +1,9 @@
 import type { Status } from '../../surface/index.ts'
-import { tellAddresses } from '../addresses.ts'
+import { printAddresses } from '../addresses.ts'
 import { formatDuration } from '../quantity.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
-import { tellMaintenance } from './maintenance.ts'
+import { printMaintenance } from './maintenance.ts'
 
 /** `roost status` */
 export async function status(session: Session): Promise<void> {
@@ -17,8 +17,8 @@ export async function status(session: Session): Promise<void> {
   output.line(`member   until ${new Date(grid.certificateNotAfterMs).toISOString()}`)
   output.line(`nodes    ${nodes.alive} alive, ${nodes.suspect} suspect, ${nodes.dead} dead, ${nodes.left} left`)
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
-  tellAddresses(output, report.addresses, 9)
-  tellMaintenance(session, report.maintenance)
+  printAddresses(output, report.addresses, 9)
+  printMaintenance(session, report.maintenance)
   output.line(
     `daemon   ${report.version}, process ${report.pid}, up for ${formatDuration(Date.now() - report.startedAtMs)}`,
   )

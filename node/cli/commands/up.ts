@@ -17,7 +17,7 @@ export async function up(session: Session, _args: readonly string[], flags: Flag
     return
   }
   makeDataDir(settings.dataDir)
-  const status = await tellStarter(() =>
+  const status = await reportErrorsToParent(() =>
     session.host.runDaemon({
       ...settings,
       ...(typeof flags['join'] === 'string' && { ticket: flags['join'] }),
@@ -77,7 +77,7 @@ function given<Name extends string>(flags: Flags, names: readonly Name[]): [Name
 }
 
 /** Runs the daemon, and sends any error to the parent process over IPC, where `startDaemon` receives it. */
-async function tellStarter(run: () => Promise<number>): Promise<number> {
+async function reportErrorsToParent(run: () => Promise<number>): Promise<number> {
   try {
     return await run()
   } catch (error) {

@@ -20,11 +20,11 @@ async function submitted(terminal: Terminal, description: object): Promise<strin
 test('notifies by webhook and mail, retries failures, and does not resend after a restart', async () => {
   const directory = temporaryDirectory()
   const mails = join(directory, 'mails')
-  const letters: any[] = []
+  const notifications: any[] = []
   const hook = await serveFile((request, response) => {
-    void json(request).then((letter) => {
-      letters.push(letter)
-      response.writeHead(letters.length === 1 ? 503 : 204).end()
+    void json(request).then((notification) => {
+      notifications.push(notification)
+      response.writeHead(notifications.length === 1 ? 503 : 204).end()
     })
   })
   const grid = new Grid()
@@ -37,16 +37,16 @@ test('notifies by webhook and mail, retries failures, and does not resend after 
   expect(await statusOf(wait(terminal.context, [id]))).toBe(3)
   const half = { event: 'half', job: id, name: 'render', data: 'true' }
   const end = { event: 'end', job: id, state: 'failed', exitCode: 3 }
-  await expect.poll(() => letters, { timeout: 30_000 }).toMatchObject([half, half, end])
-  expect(letters[0].id).toBe(letters[1].id)
-  const heard = (): readonly string[] => readFileSync(mails, 'utf8').match(/^Subject: .*$/gm) ?? []
-  await expect.poll(heard, { timeout: 30_000 }).toEqual(['Subject: render: half', 'Subject: render: failed'])
+  await expect.poll(() => notifications, { timeout: 30_000 }).toMatchObject([half, half, end])
+  expect(notifications[0].id).toBe(notifications[1].id)
+  const subjects = (): readonly string[] => readFileSync(mails, 'utf8').match(/^Subject: .*$/gm) ?? []
+  await expect.poll(subjects, { timeout: 30_000 }).toEqual(['Subject: render: half', 'Subject: render: failed'])
 
   await grid.remove(node)
   const again = terminalAt(await grid.add(0, directory))
   const next = await submitted(again, { run: 'true', notify })
-  await expect.poll(() => letters.at(-1), { timeout: 30_000 }).toMatchObject({ job: next, state: 'done' })
-  expect(letters).toHaveLength(4)
+  await expect.poll(() => notifications.at(-1), { timeout: 30_000 }).toMatchObject({ job: next, state: 'done' })
+  expect(notifications).toHaveLength(4)
 })
 
 test("blocks another member's webhook to this machine, and warns if mail is not configured", async () => {
@@ -64,10 +64,10 @@ test("blocks another member's webhook to this machine, and warns if mail is not 
 
 test('encodes a non-ASCII job name in the mail subject', () => {
   const job = '0123456789abcdefghjkmnpqrs'
-  const letter = { id: `${job}/9/end`, job, name: 'Größe der Wolken über Lyon', event: 'end', number: 9, atMs: 0 }
-  const [head, body] = messageFor('ada@example.org', { ...letter, state: 'done', exitCode: 0 }).split('\n\n')
+  const notification = { id: `${job}/9/end`, job, name: 'Größe der Wolken über Lyon', event: 'end', number: 9, atMs: 0 }
+  const [head, body] = messageFor('ada@example.org', { ...notification, state: 'done', exitCode: 0 }).split('\n\n')
   const subject = /^Subject: (.*(\n .*)*)/m.exec(head!)![1]!
   const words = subject.split('\n ').map((word) => /^=\?utf-8\?B\?(.*)\?=$/.exec(word)![1]!)
-  expect(words.map((word) => Buffer.from(word, 'base64').toString()).join('')).toBe(`${letter.name}: done`)
+  expect(words.map((word) => Buffer.from(word, 'base64').toString()).join('')).toBe(`${notification.name}: done`)
   expect(body).toContain('State: done, exit status 0\n')
 })

@@ -250,8 +250,8 @@ describe('help and completion', () => {
     const { stdout: script } = await run(['completion', 'bash'])
     const completed = (...words: string[]): string[] => {
       const ask = `COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _roost; echo "\${COMPREPLY[*]}"`
-      const told = execFileSync('bash', ['-c', `${script}\n${ask}`, 'bash', 'roost', ...words], { encoding: 'utf8' })
-      return told.trim().split(' ')
+      const printed = execFileSync('bash', ['-c', `${script}\n${ask}`, 'bash', 'roost', ...words], { encoding: 'utf8' })
+      return printed.trim().split(' ')
     }
     expect(completed('fi')).toEqual(['find'])
     expect(completed('--json', 'no')).toEqual(['nodes', 'node'])

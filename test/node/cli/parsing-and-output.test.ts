@@ -86,53 +86,53 @@ describe('output', () => {
 })
 
 describe('a failure', () => {
-  function told(thrown: unknown, options: { json?: boolean; verbose?: boolean } = {}): [number, string] {
+  function printed(thrown: unknown, options: { json?: boolean; verbose?: boolean } = {}): [number, string] {
     const { stream, text } = memory()
     return [reportFailure(thrown, stream, { json: false, verbose: false, ...options }), text()]
   }
 
   test('prints a message line and a hint line', () => {
     const error = new RoostError('DENIED', 'no entry', { hint: 'ask' })
-    expect(told(error)).toEqual([4, 'roost: no entry (DENIED)\nask\n'])
+    expect(printed(error)).toEqual([4, 'roost: no entry (DENIED)\nask\n'])
   })
 
   test('notes an uncertain outcome', () => {
-    const [, text] = told(new RoostError('CALL_TIMEOUT', 'no answer', { certain: false }))
+    const [, text] = printed(new RoostError('CALL_TIMEOUT', 'no answer', { certain: false }))
     expect(text).toContain('(CALL_TIMEOUT; the operation may still have taken effect)')
   })
 
   test('marks the column of an expression error', () => {
     const error = new RoostError('EXPRESSION_MALFORMED', 'bad', { line: 2, column: 3, data: { source: 'a\nb ?c' } })
-    expect(told(error)[1].split('\n').slice(1, 3)).toEqual(['  b ?c', '    ^'])
+    expect(printed(error)[1].split('\n').slice(1, 3)).toEqual(['  b ?c', '    ^'])
   })
 
   test('omits the caret on an empty line', () => {
     const error = new RoostError('JOB_MALFORMED', 'cut', { line: 2, column: 1, data: { source: 'run: [\n' } })
-    expect(told(error)[1].split('\n')).toHaveLength(3)
+    expect(printed(error)[1].split('\n')).toHaveLength(3)
   })
 
   test('shows only the relevant part of a long line', () => {
     const source = `${'x'.repeat(500)}?`
     const error = new RoostError('EXPRESSION_MALFORMED', 'bad', { line: 1, column: 501, data: { source } })
-    const [, shown, mark] = told(error)[1].split('\n')
+    const [, shown, mark] = printed(error)[1].split('\n')
     expect(shown!.length).toBeLessThan(130)
     expect(shown![mark!.indexOf('^')]).toBe('?')
   })
 
   test('prints a JSON record with --json', () => {
-    const [status, text] = told(new RoostError('DENIED', 'no entry'), { json: true })
+    const [status, text] = printed(new RoostError('DENIED', 'no entry'), { json: true })
     expect(status).toBe(4)
     expect(JSON.parse(text)).toMatchObject({ code: 'DENIED', message: 'no entry', certain: true })
   })
 
   test('shows the stack and causes only with --verbose', () => {
     const error = new RoostError('INTERNAL', 'outer', { cause: new Error('inner') })
-    expect(told(error)[1]).not.toContain('    at ')
-    expect(told(error, { verbose: true })[1]).toMatch(/ {4}at [^]*caused by Error: inner/)
+    expect(printed(error)[1]).not.toContain('    at ')
+    expect(printed(error, { verbose: true })[1]).toMatch(/ {4}at [^]*caused by Error: inner/)
   })
 
   test('exits with 130 after Ctrl-C', () => {
-    expect(told(new DOMException('The operation was aborted', 'AbortError'))[0]).toBe(130)
+    expect(printed(new DOMException('The operation was aborted', 'AbortError'))[0]).toBe(130)
   })
 
   test('from Commander becomes a USAGE error', () => {

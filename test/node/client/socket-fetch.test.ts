@@ -68,12 +68,15 @@ test('an interrupted form upload fails without an unhandled rejection', async ()
     for (const name of ['statement', 'file']) form.set(name, new Blob([new Uint8Array(byteCount)]))
     return form
   }
-  const nobody = socketFetch(join(dir, 'nobody.sock'), { signal: new AbortController().signal, unreachableHint: '' })
-  const rude = await serve((request) => request.socket.destroy())
+  const unreachable = socketFetch(join(dir, 'nobody.sock'), {
+    signal: new AbortController().signal,
+    unreachableHint: '',
+  })
+  const disconnecting = await serve((request) => request.socket.destroy())
   for (const byteCount of [10, 200_000, 10, 200_000]) {
     const init = { method: 'POST', body: formOf(byteCount) }
-    await expect(nobody('/', init)).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' })
-    await expect(rude('/', init)).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
+    await expect(unreachable('/', init)).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' })
+    await expect(disconnecting('/', init)).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
   }
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve))
   expect(unhandled).toEqual([])

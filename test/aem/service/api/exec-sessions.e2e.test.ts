@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { linesOf } from '../../../../aem/commands/job-api.ts'
 import { encodeStatement } from '../../../../aem/commands/statement.ts'
 import { submit } from '../../../../aem/commands/submit.ts'
-import { wish } from '../../../../aem/commands/job-action.ts'
+import { sendJobAction } from '../../../../aem/commands/job-action.ts'
 import type { Job } from '../../../../aem/service/index.ts'
 import { until } from '../../../support/machine.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
@@ -25,7 +25,7 @@ beforeEach(async () => {
     job = (await (await node.fetch(`http://node/jobs/${id}`)).json()) as Job
     return job.state === 'running'
   })
-  return async () => void (await wish(owner.context, 'cancel', { id, reason: 'over' }))
+  return async () => void (await sendJobAction(owner.context, 'cancel', { id, reason: 'over' }))
 })
 
 /** What its owner sends to this node to have a command run. */
