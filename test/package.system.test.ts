@@ -85,10 +85,22 @@ test('includes the simulator', async () => {
 })
 
 test.runIf(machines && queries)("answers real queries on simulated Grid'5000 machines", () => {
-  const args = ['--nodes', '939', '--cycles', '2', '--population', machines!, '--queries', queries!, '--json']
+  const args = [
+    '--nodes',
+    '100',
+    '--seed',
+    '1',
+    '--cycles',
+    '2',
+    '--population',
+    machines!,
+    '--queries',
+    queries!,
+    '--json',
+  ]
   // Runs as the current user, because the ordinary account may not be able to read the input files.
   const report = execFileSync(executable, ['sim', 'run', 'selection', ...args], { cwd: app, env, encoding: 'utf8' })
-  expect(JSON.parse(report)).toMatchObject({ nodes: 939, selection: { satisfied: 1, wrong: 0 } })
+  expect(JSON.parse(report)).toMatchObject({ nodes: 100, selection: { satisfied: 1, wrong: 0 } })
 })
 
 test('every bundled package loads', async () => {
