@@ -4,6 +4,7 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { build, type BuildOptions, type OutputChunk } from 'rolldown'
+import { inlineScripts } from './build/inline-scripts.ts'
 import { collectLicences } from './build/licences.ts'
 import { buildIfStale, hashFiles } from './build/stamp.ts'
 import {
@@ -47,7 +48,7 @@ const OPTIONS = {
   // roost's modules have no side effects on import, so unused re-exports can be dropped.
   treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
   checks: { ineffectiveDynamicImport: false },
-  plugins: [withoutBareImports, directBuiltIns, childProcessWhenUsed, inAscii],
+  plugins: [inlineScripts, withoutBareImports, directBuiltIns, childProcessWhenUsed, inAscii],
   // Strip comments, because a process keeps all loaded source in memory.
   output: { dir: 'dist', comments: false },
 } satisfies BuildOptions

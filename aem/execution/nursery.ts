@@ -2,9 +2,10 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { RoostError } from '../../overlay/index.ts'
-import { attendedWords, CAN_ATTEND, PERL_SHIM, WNOHANG } from './perl-shim.ts'
+import { attendedWords, CAN_ATTEND, PERL_SHIM, perlConstants } from './perl-shim.ts'
 import { shimArguments, type ShimOptions } from './shim.ts'
 import { spawnApart } from './spawn-apart.ts'
+import { SCRIPTS } from './scripts/index.ts'
 
 /** A shim that is to run a unit. */
 export interface Beginning {
@@ -37,7 +38,7 @@ export class Nursery {
   static async open(): Promise<Nursery | undefined> {
     // Kernels can be built without the list of a process's children (proc(5)), by which a subreaper finds what it inherited.
     if (!CAN_ATTEND || !existsSync(`/proc/self/task/${process.pid}/children`)) return undefined
-    const trial = spawn('perl', ['-e', `${PERL_SHIM} exit(become_subreaper() && hear_children() ? 0 : 1)`], {
+    const trial = spawn('perl', ['-e', `${PERL_SHIM} exit(become_subreaper() && watch_children() ? 0 : 1)`], {
       stdio: 'ignore',
     })
     const isFit = new Promise<boolean>((resolve) => {
@@ -126,105 +127,7 @@ export async function beginHere({ shim, cwd, env }: Beginning): Promise<Begun> {
   return { ended }
 }
 
-const EINTR = 4
-
-/** A shim gets no other unit once it was given the last more than so many whole seconds ago. */
-const SHIM_KEPT_S = 1
-/** Shims that may get another at one time; each costs the nursery a pipe. */
-const SHIMS_KEPT_COUNT_MAX = 64
 /** Units of one shim: what each leaves in its memory adds up. */
 export const SHIM_UNITS_COUNT_MAX = 100
 
-/**
- * Reads requests, each with its length on a line before it, and writes `begun NUMBER PID` or `unable NUMBER`, and `ended PID`. It ends with its input. What it opens here is closed in those
- * that it begins (perlvar, $^F).
- *
- * A shim that is done says so by its id on the pipe `done`, and reads its next request from a pipe of its own. It leaves when that is closed.
- */
-const PROGRAM = `${PERL_SHIM}
-hear_children or exit;
-pipe my $done, my $doer;
-$SIG{PIPE} = sub { };
-my ($input, %kept, @idle) = '';
-
-sub send_all {
-  my ($file, $text) = @_;
-  while (length $text) {
-    my $count = syswrite $file, $text;
-    return unless $count or $! == ${EINTR};
-    substr $text, 0, $count || 0, '';
-  }
-  1;
-}
-
-sub answer { send_all \\*STDOUT, "@_\\n" }
-
-sub take_request {
-  $input =~ /^(\\d+)\\n/ && length $input >= $+[0] + $1 or return;
-  substr $input, 0, $+[0] + $1, '';
-}
-
-sub words_of { split /\\0/, substr($_[0], 1 + index $_[0], "\\n"), -1 }
-
-sub serve {
-  my ($request, $requests) = @_;
-  ($input, %kept) = '';
-  lead_session;
-  open STDIN, '</dev/null';
-  open STDOUT, '>/dev/null';
-  for (;;) {
-    my (undef, $cwd, $count, @words) = words_of $request;
-    my @attended = splice @words, 0, $count;
-    %ENV = (PWD => $cwd, @words);
-    chdir $cwd or exit 1;
-    attend(@attended);
-    chdir '/';
-    $0 = 'roost-shim';
-    syswrite $doer, pack 'N', $$;
-    sysread $requests, $input, 65536, length $input or leave until $request = take_request;
-  }
-}
-
-sub hand_on {
-  while (my $pid = pop @idle) {
-    my $shim = $kept{$pid};
-    send_all $shim->{pipe}, $_[0] or next;
-    $shim->{given} = time;
-    delete $kept{$pid} if ++$shim->{count} == ${SHIM_UNITS_COUNT_MAX};
-    return $pid;
-  }
-  0;
-}
-
-sub fork_shim {
-  pipe my $requests, my $pipe or return;
-  my $pid = fork // return;
-  unless ($pid) { close $pipe; serve $_[0], $requests }
-  $kept{$pid} = { pipe => $pipe, given => time, count => 1 } if keys %kept < ${SHIMS_KEPT_COUNT_MAX};
-  $pid;
-}
-
-for (;;) {
-  my $ready = '';
-  vec($ready, $_, 1) = 1 for 0, fileno $woken, fileno $done;
-  my $found = select $ready, undef, undef, %kept ? ${SHIM_KEPT_S} : undef;
-  delete @kept{grep { abs(time - $kept{$_}{given}) > ${SHIM_KEPT_S} } keys %kept};
-  next unless $found > 0;
-  if (vec $ready, fileno $done, 1) {
-    sysread $done, my $pids, 4096;
-    for my $pid (unpack 'N*', $pids) { answer 'ended', $pid; push @idle, $pid }
-  }
-  if (vec $ready, fileno $woken, 1) {
-    sysread $woken, my $signals, 4096;
-    while ((my $pid = waitpid -1, ${WNOHANG}) > 0) { answer 'ended', $pid; delete $kept{$pid} }
-  }
-  @idle = grep { $kept{$_} } @idle;
-  next unless vec $ready, 0, 1;
-  sysread STDIN, $input, 65536, length $input or exit;
-  while (my $request = take_request) {
-    my ($number) = $request =~ /\\n(\\d+)/;
-    my $pid = hand_on($request) || fork_shim($request);
-    answer $pid ? ('begun', $number, $pid) : ('unable', $number);
-  }
-}
-`
+const PROGRAM = perlConstants({ SHIM_UNITS_COUNT_MAX }) + PERL_SHIM + SCRIPTS['fork-server.pl']

@@ -1,15 +1,7 @@
 import { spawn } from 'node:child_process'
 import { findProgram } from './programs.ts'
+import { SCRIPTS } from './scripts/index.ts'
 
-/** With `-t` it takes no options from an environment that is meant for the program. */
-const BY_PERL = `
-opendir my $open, '/dev/fd' or die "roost: /dev/fd: $!\\n";
-my @inherited = grep { /^\\d+$/ && $_ > 2 } readdir $open;
-closedir $open;
-for (@inherited) { open my $file, '<&=', $_ or next; close $file }
-exec { $ARGV[0] } @ARGV;
-print STDERR "$ARGV[0]: $!\\n";
-exit 127`
 
 /** dash knows no descriptor above 9; the systems that have it for their shell have Perl too. */
 const BY_SHELL = 'for fd in /dev/fd/*; do [ "${fd##*/}" -le 2 ] || eval "exec ${fd##*/}>&-"; done; exec "$@"'
@@ -23,5 +15,5 @@ export const spawnApart = ((program: string, words: readonly string[], options: 
   const perl = findProgram('perl')
   return perl === undefined
     ? spawn('/bin/sh', ['-c', BY_SHELL, 'roost', program, ...words], options)
-    : spawn(perl, ['-t', '-X', '-e', BY_PERL, '--', program, ...words], options)
+    : spawn(perl, ['-t', '-X', '-e', SCRIPTS['close-descriptors.pl'], '--', program, ...words], options)
 }) as typeof spawn

@@ -1,7 +1,8 @@
 import { submittedIdOf, type UnitOrder } from '../../protocol/index.ts'
 import { quoted } from '../programs.ts'
 import { OUTPUT, SCRIPT, type BatchUnit } from './batch-unit.ts'
-import { LEFT, shimArguments, type ShimOptions } from '../shim.ts'
+import { shimArguments, type ShimOptions } from '../shim.ts'
+import { SCRIPTS } from '../scripts/index.ts'
 
 /** Says where the unit runs: host, process, and the id of the batch job where that can be joined. */
 export const HOST = 'host'
@@ -57,33 +58,4 @@ cd "$directory" && exec ./${SCRIPT} >${OUTPUT} 2>&1
 `
 }
 
-/**
- * Does what stands in `wish`, `<number> <what> <signal>`, and writes the number into `heeded`. It leads a session of its own, so that it is
- * there even where a batch system ends the shim alone: then it ends the unit, which nobody would watch any more. So it does where the daemon
- * has said that the unit is `dead`.
- */
-const HEED = `${LEFT}
-dir=$1 own=$2
-members= heeded=
-trap '' HUP INT TERM
-while kill -0 "$own" && [ ! -e "$dir/dead" ]; do
-  if read -r number what signal <"$dir/wish" && [ "$number" != "$heeded" ] && read -r group begun <"$dir/group"; then
-    case $what in
-      signal) kill -s "$signal" -- "-$group" ;;
-      suspend)
-        before=none
-        while left && [ "$pids" != "$before" ]; do
-          kill -s STOP $pids
-          before=$pids
-          sleep 0.1
-        done
-        ;;
-      resume) left && kill -s CONT $pids ;;
-    esac
-    heeded=$number
-    echo "$number" >"$dir/heeded.new" && mv "$dir/heeded.new" "$dir/heeded"
-  fi
-  sleep 1
-done
-read -r group begun <"$dir/group" && left && kill -s KILL $pids
-`
+const HEED = SCRIPTS['reap.sh'] + SCRIPTS['batch-control.sh']

@@ -5,6 +5,7 @@ import type { Confinement } from '../confinement.ts'
 import { enterView, packEnvironment } from '../isolation/index.ts'
 import { findProcesses } from '../unit-processes.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
+import { SCRIPTS } from '../scripts/index.ts'
 
 /** A unit that runs, as far as another program has to know it to run beside its own. */
 export interface RunningUnit {
@@ -31,17 +32,6 @@ export interface Entering {
   readonly env: Readonly<Record<string, string>>
 }
 
-/** Becomes a member of the unit's control groups, in which it is bound and ended with the rest, and then the command. */
-const ENTER = `
-files=$1
-shift
-while read -r file; do
-  [ -z "$file" ] || echo 0 >"$file"
-done <<END
-$files
-END
-exec "$@"
-`
 
 /** The command as a program of the unit: in its sandbox, with its environment, its control group, and what it sees of the machine. */
 export function entering(
@@ -60,7 +50,7 @@ export function entering(
       })
     : unpack
   const before = there?.before({ hasTerminal }) ?? []
-  const argv = [...before, '/bin/sh', '-c', ENTER, 'roost-exec', groupFiles.join('\n'), ...way, ...command]
+  const argv = [...before, '/bin/sh', '-c', SCRIPTS['enter-cgroup.sh'], 'roost-exec', groupFiles.join('\n'), ...way, ...command]
   const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
   return { argv, env: { ...there?.env, ...packed, PATH: outerPath, ROOST_SANDBOX: directory.work } }
 }

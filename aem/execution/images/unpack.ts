@@ -12,6 +12,7 @@ import { unusable } from './image.ts'
 import type { Layers } from './layers.ts'
 import { decompressZstd, isZstd } from './zstd.ts'
 import { spawnApart } from '../spawn-apart.ts'
+import { SCRIPTS } from '../scripts/index.ts'
 
 /**
  * Archives come from anybody, and have been used to write where they should not: by `..`, by links, by devices. So tar(1) unpacks them within the isolation of a unit: it sees the
@@ -29,40 +30,6 @@ export interface Unpacking {
   readonly signal: AbortSignal
 }
 
-/** Removes what a layer hides of those below it (image specification 1.1, layer.md, "Whiteouts"), and directories that it has files in place of. */
-const HIDE = `
-tar --list --quoting-style=escape --file=- | while IFS= read -r path; do
-  # Undo tar's escapes. The final dot protects a trailing newline.
-  case $path in *\\\\*) path=$(printf "./$(printf %s "$path" | sed 's/%/%%/g').") && path=\${path%.} ;; esac
-  name=\${path##*/}
-  directory=./\${path%"$name"}
-  case $name in
-    .wh..wh..opq) [ ! -d "$directory" ] || find "$directory" -mindepth 1 -delete ;;
-    .wh.*) rm -rf "$directory\${name#.wh.}" ;;
-    ?*) [ -h "$path" ] || [ ! -d "$path" ] || rm -rf "./$path" ;;
-  esac
-done
-`
-/** A unit has a `/dev` of its own, and who has no privileges can make no devices. Owners and modes tar would keep where a name space calls it root. */
-const ADD = `
-# As root of a user namespace, tar assumes that it may write to read-only directories, but it has no capabilities here.
-# In a nested namespace it is an ordinary user, and keeps them writable while it fills them.
-as_user=
-[ "$(id -u)" = 0 ] && unshare --user true 2>/dev/null && as_user='unshare --user'
-$as_user tar --extract --file=- --no-same-owner --no-same-permissions --delay-directory-restore --exclude='.wh.*' --anchored --exclude='dev/*' --exclude='./dev/*' || exit
-# tar stops at the end-of-archive marker, but checksums cover the padding too.
-cat >/dev/null
-# The next layer must be able to change read-only directories, such as /usr/bin in Red Hat images.
-find . -type d ! -perm -700 -exec chmod u+rwx {} ';'
-`
-/** Whoever runs it may read it, and we may remove it. Over the last two something is mounted where a unit has the network. */
-const FINISH = `
-chmod -R u+rwX,go+rX . || exit
-[ -e etc ] || [ -h etc ] || mkdir etc
-[ -h etc ] || for file in etc/resolv.conf etc/hosts; do
-  [ -f $file ] && [ ! -h $file ] || { rm -rf $file && true >$file; }
-done
-`
 
 /** What is kept of the words of a program that fails; the last line says most. */
 const SAID_CHARS_MAX = 2_000
@@ -81,14 +48,14 @@ export async function unpack(
   let bytes = 0
   for (const [index, archive] of files.entries()) {
     const bytesLeft = bytesMax - bytes
-    if (index > 0) await run([...wrapper, '/bin/sh', '-c', HIDE], { archive, bytesLeft }, unpacking)
+    if (index > 0) await run([...wrapper, '/bin/sh', '-c', SCRIPTS['apply-whiteouts.sh']], { archive, bytesLeft }, unpacking)
     const [algorithm, expected] = diffIds?.[index]?.split(':') ?? []
     const hash = algorithm === undefined ? undefined : createHash(algorithm)
-    bytes += await run([...wrapper, '/bin/sh', '-c', ADD], { archive, bytesLeft, hash }, unpacking)
+    bytes += await run([...wrapper, '/bin/sh', '-c', SCRIPTS['extract-layer.sh']], { archive, bytesLeft, hash }, unpacking)
     if (hash?.digest('hex') !== expected)
       throw unusable(image, `layer ${index + 1} does not match its checksum in diff_ids; export the image again`)
   }
-  await run([...wrapper, '/bin/sh', '-c', FINISH], undefined, unpacking)
+  await run([...wrapper, '/bin/sh', '-c', SCRIPTS['finish-image.sh']], undefined, unpacking)
   if (bytes === 0) throw unusable(image, 'it is empty')
   return { root, bytes }
 }

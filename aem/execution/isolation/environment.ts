@@ -1,3 +1,5 @@
+import { SCRIPTS } from '../scripts/index.ts'
+
 /**
  * The environment of an isolated unit. A job says what it likes in it, and much of that means something to the very programs that make the view,
  * outside of it and with the daemon's rights: LD_PRELOAD, PATH, PERL5OPT. So they get a plain one, in which the unit's own travels under
@@ -5,19 +7,8 @@
  */
 
 /** Names that no job may give: `ROOST_...` is roost's own. The numbers behind them count from 0. */
-export const PASSED = 'ROOST_PASSED_'
+const PASSED = 'ROOST_PASSED_'
 
-/** `command` makes a name that a shell does not let be set (UID in some) an error like others, and not the end. */
-const UNPACK = `
-${PASSED}LEFT=$1
-shift
-while [ "$${PASSED}LEFT" -gt 0 ]; do
-  ${PASSED}LEFT=$((${PASSED}LEFT - 1))
-  eval "command export \\"\\$${PASSED}$${PASSED}LEFT\\"" 2>/dev/null
-  unset "${PASSED}$${PASSED}LEFT"
-done
-exec "$@"
-`
 
 /** The environment for what is outside, and a program with arguments, before those of the command, that makes `env` of it. */
 export function packEnvironment(env: Readonly<Record<string, string>>): {
@@ -26,5 +17,5 @@ export function packEnvironment(env: Readonly<Record<string, string>>): {
 } {
   const entries = Object.entries(env)
   const packed = Object.fromEntries(entries.map(([name, value], index) => [`${PASSED}${index}`, `${name}=${value}`]))
-  return { packed, unpack: ['/bin/sh', '-c', UNPACK, 'roost-environment', String(entries.length)] }
+  return { packed, unpack: ['/bin/sh', '-c', SCRIPTS['unpack-environment.sh'], 'roost-environment', String(entries.length)] }
 }

@@ -1,0 +1,46 @@
+# Enters an isolated unit, drops privileges and executes the command. Loads nothing after chroot. Only children enter a
+# PID namespace, so it forks and leaves terminal signals to the child.
+#
+# Arguments: the numbers of prctl(2) and setns(2), new root, working directory, user and group id, namespace files (one
+# per line, the user namespace first), command. Root, id and namespaces may be empty.
+
+my ($prctl, $setns, $root, $cwd, $id, $spaces, @command) = @ARGV;
+sub check { $_[0] or die "roost: cannot enter the unit: $_[1]: $!\n" }
+# EINVAL: already in that namespace.
+sub enter { check(syscall($setns, $_[0] + 0, 0) == 0 || $! == 22, "setns") }
+my ($own, @spaces) = map { check(open(my $space, "<", $_), $_); $space } split /\n/, $spaces;
+if ($own) {
+  # NS_GET_USERNS
+  enter(ioctl $spaces[0], 0xb701, 0);
+  enter(fileno $_) for @spaces, $own;
+  my $child = fork;
+  check(defined $child, "fork");
+  if ($child) {
+    $SIG{$_} = "IGNORE" for "INT", "QUIT";
+    waitpid $child, 0;
+    kill $? & 127, $$ if $? & 127;
+    exit $? >> 8;
+  }
+}
+check(chroot $root, "chroot") if $root;
+# PR_CAPBSET_DROP, if permitted.
+syscall $prctl, 24, $_, 0, 0, 0 for 0 .. 63;
+if ($id) {
+  ($(, $)) = ($id, "$id $id");
+  ($<, $>) = ($id, $id);
+  check($> == $id, "setuid");
+}
+check(chdir $cwd, $cwd);
+check(syscall($prctl, 38, 1, 0, 0, 0) == 0, "PR_SET_NO_NEW_PRIVS");
+check(syscall($prctl, 47, 4, 0, 0, 0) == 0, "PR_CAP_AMBIENT_CLEAR_ALL");
+my %own;
+for (my $index = 0; defined $ENV{"ROOST_PASSED_$index"}; $index++) {
+  my ($name, $value) = split /=/, $ENV{"ROOST_PASSED_$index"}, 2;
+  $own{$name} = $value;
+}
+%ENV = %own;
+$SIG{$_} = "DEFAULT" for keys %SIG;
+exec { $command[0] } @command;
+my $status = $! == 2 ? 127 : 126;
+print STDERR "roost: $command[0]: $!\n";
+exit $status;

@@ -1,0 +1,216 @@
+# The Perl shim, with the same files and behaviour as shim.sh. ../shim/perl-shim.ts prepends the SYS_ numbers and
+# ACCOUNT_CHARS. Time limits use the monotonic clock, which neither jumps nor advances while the machine is asleep.
+
+# The same on all 64-bit Linux systems. Loading the POSIX module for them would double Perl's memory.
+sub PR_SET_CHILD_SUBREAPER() { 36 }
+sub RLIMIT_DATA() { 2 }
+sub CLOCK_MONOTONIC() { 1 }
+sub O_WRONLY_CREAT() { 0101 }
+sub O_EXCL() { 0200 }
+sub O_NONBLOCK() { 04000 }
+sub F_SETFL() { 4 }
+sub ENOENT() { 2 }
+sub EINTR() { 4 }
+sub SIGPIPE() { 13 }
+sub SIGCHLD() { 17 }
+sub SIG_BLOCK() { 0 }
+sub SIG_UNBLOCK() { 1 }
+sub WNOHANG() { 1 }
+
+# How long an expired lease can go unnoticed.
+sub LEASE_POLL_S() { 3 }
+# How often to check a unit that is suspended past its time limit.
+sub SUSPENDED_POLL_S() { 0.2 }
+# If the disk is full, the unit blocks and the write is retried at this interval, this many times.
+sub FULL_POLL_S() { 1 }
+sub FULL_TRIES_MAX() { 600 }
+# The size of a pipe. A program can enlarge it 16 times (pipe(7)); all of it is drained after the unit exits.
+sub PIPE_BYTES() { 65536 }
+sub PIPE_READS_MAX() { 17 }
+# How many times leftover processes are killed, 20 ms apart, before the exit status is reported anyway.
+sub REAP_ROUNDS_MAX() { 250 }
+
+sub become_subreaper { syscall(SYS_prctl, PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0 }
+
+sub start_session { syscall SYS_setsid }
+
+# $child_exited becomes readable when a child exits, in this process and its forks (signalfd(2)). A signal handler would
+# not work: Perl defers it, so a select that starts just after the signal would block.
+my $child_exited;
+my $chld = pack 'Q', 1 << (SIGCHLD - 1);
+sub watch_children {
+  syscall SYS_sigprocmask, SIG_BLOCK, $chld, 0, 8;
+  open $child_exited, '<&=', syscall SYS_signalfd, -1, $chld, 8, 0;
+}
+
+sub read_line { open my $file, '<', $_[0] or return; my $line = <$file>; $line }
+
+sub make { sysopen my $file, $_[0], O_WRONLY_CREAT | O_EXCL }
+
+# Overwrites in place with one write, which works on a full disk.
+sub put { sysopen my $file, $_[0], O_WRONLY_CREAT or return; sysseek $file, $_[2], 0 if $_[2]; syswrite $file, $_[1] }
+
+# Perl's exit frees all memory first, which would copy the pages shared with the fork server.
+sub exit_now { syscall SYS_exit, 0 }
+
+sub mark {
+  my ($file) = @_;
+  my $stat = read_line "/proc/$$/stat";
+  my @fields = split / /, substr $stat, 2 + rindex $stat, ')';
+  put $file, "$$ $fields[19]\n";
+}
+
+sub uptime { (split / /, read_line '/proc/uptime')[0] }
+
+sub clock {
+  syscall SYS_clock, CLOCK_MONOTONIC, my $time = pack 'qq';
+  my ($seconds, $nanoseconds) = unpack 'qq', $time;
+  $seconds + $nanoseconds / 1e9;
+}
+
+# The pipe gets the file's owner, so that the unit can reopen it.
+sub open_stream {
+  pipe my $from, my $to and open my $file, '>>', $_[0] or return;
+  chown((stat $file)[4, 5], $to);
+  # The unit can also read the pipe, and empty it between our select and our read.
+  fcntl $from, F_SETFL, O_NONBLOCK;
+  { from => $from, to => $to, file => $file, rest => '' };
+}
+
+# Copies from the pipe to the file. Returns false if not everything could be written.
+sub relay {
+  my ($stream) = @_;
+  length $stream->{rest} or sysread($stream->{from}, $stream->{rest}, PIPE_BYTES) // 1 or delete $stream->{from};
+  substr $stream->{rest}, 0, syswrite($stream->{file}, $stream->{rest}) || return, '' while length $stream->{rest};
+  1;
+}
+
+sub bits_of { my $bits = ''; vec($bits, fileno $_, 1) = 1 for @_; $bits }
+
+# Processes started by `roost exec` are not descendants of the shim, so they are found by their environment.
+sub find_exec_sessions {
+  my $entry = "\0ROOST_SANDBOX=$_[0]/work\0";
+  opendir my $proc, '/proc';
+  local $/;
+  grep { /^\d+$/ && index("\0" . read_line("/proc/$_/environ"), $entry) >= 0 } readdir $proc;
+}
+
+my $account;
+
+# Runs a unit's command until it exits. Returns only if no process of the unit is left; it can then be called again.
+sub supervise {
+  my ($dir, $path, $limit, $memory, $grace, $cgroup, $has_pipes, $ignored, @command) = @_;
+  my (%cgroup, @enter);
+  for (split /\n/, $cgroup) {
+    my ($what, $file) = split / /, $_, 2;
+    $what eq 'enter' ? push @enter, $file : ($cgroup{$what} = $file);
+  }
+  $0 = "roost-shim $dir";
+  $SIG{$_} = sub { } for qw(HUP INT TERM);
+  become_subreaper or exit 1;
+  put "$dir/usage", $account, ACCOUNT_CHARS or exit 1 if $account;
+  mark "$dir/shim" or exit 1;
+  make "$dir/claim" or exit 1;
+  my $is_leased = sub { uptime() < read_line "$dir/lease" };
+  my %due;
+  if (-e "$dir/lease") {
+    $is_leased->() or put("$dir/exit", 'unleased 0 .'), exit;
+    $due{lease} = 0;
+  }
+  $due{limit} = $limit if $limit;
+
+  my %streams = map { $_ => open_stream("$dir/$_") || exit 1 } $has_pipes ? qw(stdout stderr) : ();
+  my ($from, $began) = (uptime, clock);
+  my $unit = fork;
+  if (defined $unit && !$unit) {
+    $SIG{$_} = 'DEFAULT' for qw(HUP INT TERM);
+    syscall SYS_sigprocmask, SIG_UNBLOCK, $chld, 0, 8;
+    $has_pipes ? open STDOUT, '>&', $streams{stdout}{to} : open STDOUT, '>>', "$dir/stdout";
+    $has_pipes ? open STDERR, '>&', $streams{stderr}{to} : open STDERR, '>>', "$dir/stderr";
+    put $_, '0' or exit 126 for @enter;
+    syscall SYS_prlimit, 0, RLIMIT_DATA, pack('QQ', $memory, $memory), 0 if $memory;
+    start_session;
+    mark "$dir/group" or exit 126;
+    exit 126 if -e "$dir/dead";
+    $SIG{$_} = 'IGNORE' for split / /, $ignored;
+    $ENV{PATH} = $path;
+    exec { $command[0] } @command;
+    print STDERR "$command[0]: $!\n";
+    exit($! == ENOENT ? 127 : 126);
+  }
+
+  delete $_->{to} for values %streams;
+  # Until the unit has its own process group, signal the process itself.
+  my $signal = sub { kill $_[0], -$unit or kill $_[0], $unit };
+  my ($now, $status) = (0, defined $unit ? undef : 126 << 8);
+  my $end = sub {
+    make "$dir/$_[0]";
+    $signal->('TERM');
+    delete @due{qw(lease limit)};
+    $due{kill} = $now + $grace;
+  };
+  my %handlers = (
+    lease => sub { $is_leased->() ? $due{lease} = $now + LEASE_POLL_S : $end->('unleased') },
+    limit => sub {
+      return $due{limit} = $now + SUSPENDED_POLL_S if -e "$dir/suspended";
+      my $ends = $limit + (read_line("$dir/paused") || 0) / 1000;
+      $now < $ends ? $due{limit} = $ends : $end->('timeout');
+    },
+    kill => sub { $signal->('KILL'); delete $due{kill} },
+  );
+  for my $name (keys %streams) {
+    my $stream = $streams{$name};
+    $handlers{$name} = sub {
+      delete $due{$name};
+      if (relay $stream) { $stream->{tries} = 0 }
+      elsif (++$stream->{tries} < FULL_TRIES_MAX) { $due{$name} = $now + FULL_POLL_S }
+      else { delete $stream->{from} }
+    };
+  }
+  my $reap = sub { while ((my $pid = waitpid -1, WNOHANG) > 0) { $status = $? if $pid == $unit } };
+  for (;;) {
+    $reap->();
+    last if defined $status;
+    $now = clock() - $began;
+    my ($next) = sort { $due{$a} <=> $due{$b} } keys %due;
+    if (defined $next && $due{$next} <= $now) { $handlers{$next}->(); next }
+    my $wait = defined $next ? $due{$next} - $now : undef;
+    my @readable = grep { $streams{$_}{from} && !exists $due{$_} } keys %streams;
+    select(my $ready = bits_of($child_exited, map { $streams{$_}{from} } @readable), undef, undef, $wait) > 0 or next;
+    sysread $child_exited, my $signals, 4096 if vec $ready, fileno $child_exited, 1;
+    $handlers{$_}->() for grep { vec $ready, fileno $streams{$_}{from}, 1 } @readable;
+  }
+  my $to = uptime;
+
+  kill 'KILL', -$unit if $unit;
+  for (1 .. REAP_ROUNDS_MAX) {
+    $reap->();
+    my $left = '';
+    if (open my $members, '<', $cgroup{members} || "/proc/$$/task/$$/children") { $left = join ' ', <$members> }
+    my @left = (split(' ', $left), -e "$dir/entered" ? find_exec_sessions $dir : ()) or last;
+    put $cgroup{freezer}, 'FROZEN' if $cgroup{freezer};
+    put $cgroup{kill}, '1' if $cgroup{kill} && -e $cgroup{kill};
+    kill 'KILL', @left;
+    put $cgroup{freezer}, 'THAWED' if $cgroup{freezer};
+    select undef, undef, undef, 0.02;
+  }
+
+  for my $stream (values %streams) {
+    for (1 .. PIPE_READS_MAX) {
+      $stream->{from} or last;
+      select undef, undef, undef, FULL_POLL_S until relay $stream or ++$stream->{tries} >= FULL_TRIES_MAX;
+    }
+  }
+
+  $account = sprintf "0m%.2fs 0m%.2fs\n0m%.2fs 0m%.2fs\nuptime $from $to\n", times;
+  if (open my $io, '<', "/proc/$$/io") { $account .= join '', <$io> }
+  put "$dir/usage", $account;
+  $status ||= SIGPIPE if grep { length $_->{rest} } values %streams;
+  my $code = $status & 127 ? 128 + ($status & 127) : $status >> 8;
+  my $how = 'exited';
+  if ($code && $cgroup{oom} && open my $events, '<', $cgroup{oom}) { /^oom_kill [1-9]/ and $how = 'oom' while <$events> }
+  for ('timeout', 'unleased') { $how = $_ if -e "$dir/$_" }
+  # $ignored is set if there is a wrapper, which reports death by signal N as status 128 + N.
+  my $itself = $status & 127 || $ignored ? '' : ' itself';
+  put "$dir/exit", "$how $code .$itself\n" and waitpid(-1, WNOHANG) == -1 or exit_now;
+}
