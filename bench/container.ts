@@ -8,9 +8,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findMeans, LocalLauncher } from '../aem/execution/index.ts'
-import { findProgram } from '../aem/execution/programs.ts'
+import { findProgram } from '../aem/execution/system/programs.ts'
 import type { UnitOrder } from '../aem/protocol/index.ts'
-import { makeLittleRoot } from '../test/aem/execution/little-root.ts'
+import { makeLittleRoot } from '../test/aem/execution/minimal-root.ts'
 import { orderOf } from './support/order.ts'
 import { header, quick, row, summary } from './support/report.ts'
 

@@ -5,7 +5,7 @@
 # scripts/cgroup-v2.sh [ARGUMENTS OF VITEST]
 set -euo pipefail
 cd "$(dirname "$0")/.."
-[ $# -gt 0 ] || set -- test/aem/execution/cgroup test/aem/execution/holding.system.test.ts --testNamePattern v2
+[ $# -gt 0 ] || set -- test/aem/execution/cgroup test/aem/execution/limits.system.test.ts --testNamePattern v2
 
 # Each after those that it needs.
 MODULES='virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p overlay'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { isolators } from './aem/execution/isolators.ts'
-import { cgroupsV1, cgroupsV2 } from './aem/execution/means.ts'
+import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'
 
 // Some suites are generated from what the machine offers, so a missing tool leaves no skipped test for CI to notice.
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both isolators can run containers', () => {

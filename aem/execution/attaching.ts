@@ -1,7 +1,7 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { AttachedProcess, UnitId } from '../protocol/index.ts'
 import { readProcesses, readProcessFile, type ProcessRow } from './metering/index.ts'
-import type { ProcessMark } from './process.ts'
+import type { ProcessMark } from './system/index.ts'
 
 /** A process of this machine that can become a job, and the name of its program. */
 export interface AttachableProcess extends AttachedProcess {

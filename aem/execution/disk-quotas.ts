@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
-import { spawnApart } from './spawn-apart.ts'
+import { spawnApart } from './system/index.ts'
 import type { Unit } from './unit.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { findProgram } from './programs.ts'
+import { findProgram } from './system/index.ts'
 
 /**
  * What writes down the processes of a unit, and lets them go on from that elsewhere, for programs that do not know of it. Each is some lines of shell, in which `$dir` is the place for that, below the

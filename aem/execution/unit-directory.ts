@@ -25,10 +25,9 @@ import {
   type UnitUsage,
 } from '../protocol/index.ts'
 import { PeersFiles } from './peers.ts'
-import { readMark, type ProcessMark } from './process.ts'
+import { readMark, type ProcessMark, type Remover } from './system/index.ts'
 import { ACCOUNT_BLANK, parseAccount, parseEarlier } from './metering/index.ts'
-import type { Remover } from './remover.ts'
-import { EXIT_RECORD_BLANK } from './shim.ts'
+import { EXIT_RECORD_BLANK } from './shim/index.ts'
 
 /**
  * What is on disk of one unit: `work` (its sandbox), `tmp`, `stdout`, `stderr`, the `order`, and the files through which

@@ -1,5 +1,5 @@
 import { readProcesses, readProcessFile } from './metering/index.ts'
-import type { ProcessMark } from './process.ts'
+import type { ProcessMark } from './system/index.ts'
 
 /**
  * The processes of a unit, found in /proc (proc(5)) where no control group lists them: those of its first process's group and session, those that

@@ -12,17 +12,16 @@ import {
   fetchRemoteInputs,
   INPUTS_TIMEOUT_MS,
   Staging,
+  unpackSandbox,
   type FetchInput,
   type FetchSaved,
   type SandboxSource,
-} from './inputs.ts'
+} from './staging/index.ts'
 import { packEnvironment, type IsolatedView } from './isolation/index.ts'
-import type { ExecutionMeans } from './means.ts'
-import { beginHere, type Begun } from './nursery.ts'
+import type { ExecutionMeans } from './host-capabilities.ts'
+import { beginHere, type Begun, type ShimOptions } from './shim/index.ts'
 import type { HostOf } from './peers.ts'
 import { savableCommand } from './process-checkpointers.ts'
-import { unpackSandbox } from './sandbox-archive.ts'
-import type { ShimOptions } from './shim.ts'
 import { requireWanted, type Unit } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { findProgram } from '../../aem/execution/programs.ts'
+import { findProgram } from '../../aem/execution/system/programs.ts'
 
 /** A cluster on this machine, run by a real batch system that the test starts and ends. Its programs find it from this process on, and what it starts. */
 export interface TestCluster {

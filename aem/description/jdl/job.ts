@@ -9,7 +9,7 @@ import {
   referencedNames,
   resolvedName,
 } from '../../../overlay/index.ts'
-import { BEYOND_ATTRIBUTE, readBeyond } from '../beyond.ts'
+import { BEYOND_ATTRIBUTE, readBeyond } from '../extension-fields.ts'
 import type { Draft, Origin } from '../draft.ts'
 import { readCommand, readOutputs } from './command.ts'
 import { readData, readDestination } from './data.ts'

@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import { readBeyond } from '../beyond.ts'
+import { readBeyond } from '../extension-fields.ts'
 import { Draft } from '../draft.ts'
 import type { JobText } from '../job-text.ts'
 import { isApplication, readApplication, type Application } from './application.ts'

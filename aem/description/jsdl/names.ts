@@ -1,5 +1,5 @@
 import { nearest } from '../../../overlay/index.ts'
-import { BEYOND_NAMESPACE } from '../beyond.ts'
+import { BEYOND_NAMESPACE } from '../extension-fields.ts'
 import type { Draft } from '../draft.ts'
 import type { Element } from './xml.ts'
 

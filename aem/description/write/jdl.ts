@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { formatExpression, formatValue, parseExpression, RoostError, type Value } from '../../../overlay/index.ts'
 import { RETRIES_DEFAULT, type RemoteFile } from '../../protocol/index.ts'
-import { BEYOND_ATTRIBUTE } from '../beyond.ts'
+import { BEYOND_ATTRIBUTE } from '../extension-fields.ts'
 import type { JobText } from '../job-text.ts'
 import { quote } from '../shell.ts'
 import { fileNameOf } from '../uri.ts'

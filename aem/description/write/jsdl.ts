@@ -1,4 +1,4 @@
-import { BEYOND_NAMESPACE } from '../beyond.ts'
+import { BEYOND_NAMESPACE } from '../extension-fields.ts'
 import { escaped, tag, XML_DECLARATION } from '../../xml/index.ts'
 import type { JobText } from '../job-text.ts'
 import { JSDL, POSIX, SWEEP } from '../jsdl/index.ts'

@@ -5,7 +5,7 @@ import type { UnitOrder } from '../../protocol/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { newUnit, type Unit } from '../unit.ts'
 import type { BatchRequest } from './batch-system.ts'
-import { Wishes } from './wishes.ts'
+import { Wishes } from './control-requests.ts'
 
 /** What its batch job runs (script.ts). */
 export const SCRIPT = 'batch-script'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isExecutable } from '../programs.ts'
+import { isExecutable } from '../system/index.ts'
 import type { BatchSystem } from './batch-system.ts'
 import { BATCH_SYSTEMS } from './systems/index.ts'
 

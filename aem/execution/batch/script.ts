@@ -1,7 +1,7 @@
 import { submittedIdOf, type UnitOrder } from '../../protocol/index.ts'
-import { quoted } from '../programs.ts'
+import { quoted } from '../system/index.ts'
 import { OUTPUT, SCRIPT, type BatchUnit } from './batch-unit.ts'
-import { shimArguments, type ShimOptions } from '../shim.ts'
+import { shimArguments, type ShimOptions } from '../shim/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /** Says where the unit runs: host, process, and the id of the batch job where that can be joined. */

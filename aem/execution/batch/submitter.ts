@@ -6,7 +6,7 @@ import { labelOf, type BatchQueue, type Listing } from './batch-queue.ts'
 import type { BatchRequest } from './batch-system.ts'
 import { nameOf, relabel, requestOf, type BatchUnit } from './batch-unit.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { Gathering } from './gathering.ts'
+import { Gathering } from './batcher.ts'
 import { pause } from './pause.ts'
 import { arrayScript } from './script.ts'
 

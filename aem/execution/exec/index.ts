@@ -1,2 +1,2 @@
-export type { RunningUnit } from './inside.ts'
+export type { RunningUnit } from './command.ts'
 export { ExecSession, type ExecOutput } from './session.ts'

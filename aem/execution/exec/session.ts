@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { constants } from 'node:os'
 import { RoostError } from '../../../overlay/index.ts'
 import type { TerminalSize } from '../../protocol/index.ts'
-import { spawnApart } from '../spawn-apart.ts'
-import { entering, type RunningUnit } from './inside.ts'
+import { spawnApart } from '../system/index.ts'
+import { entering, type RunningUnit } from './command.ts'
 import { onTerminal, resizeTerminal } from './terminal.ts'
 
 /** What comes of a program, one after another; `exitCode` is the last: 128 and the signal's number where one ended it. */

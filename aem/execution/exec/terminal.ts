@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { readFileSync, readlinkSync } from 'node:fs'
 import { RoostError } from '../../../overlay/index.ts'
 import type { TerminalSize } from '../../protocol/index.ts'
-import { findProgram, quoted } from '../programs.ts'
+import { findProgram, quoted } from '../system/index.ts'
 
 /**
  * A terminal for a program: script(1) of util-linux makes one, copies to it and from it, and ends as the program does. So no part of roost has to be

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { diskError, resolveWithin } from '../../disk/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import type { Isolator } from '../isolation/index.ts'
-import { Remover } from '../remover.ts'
+import { Remover } from '../system/index.ts'
 import { unusable, type Image } from './image.ts'
 import { readLayers, readTree, type Layers } from './layers.ts'
-import { Shelf } from './shelf.ts'
+import { Shelf } from './offered-images.ts'
 import { unpack } from './unpack.ts'
 
 export interface ImagesDependencies {

@@ -11,7 +11,7 @@ import { NOBODY, type Isolator } from '../isolation/index.ts'
 import { unusable } from './image.ts'
 import type { Layers } from './layers.ts'
 import { decompressZstd, isZstd } from './zstd.ts'
-import { spawnApart } from '../spawn-apart.ts'
+import { spawnApart } from '../system/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /**
@@ -30,7 +30,6 @@ export interface Unpacking {
   readonly signal: AbortSignal
 }
 
-
 /** What is kept of the words of a program that fails; the last line says most. */
 const SAID_CHARS_MAX = 2_000
 
@@ -48,10 +47,15 @@ export async function unpack(
   let bytes = 0
   for (const [index, archive] of files.entries()) {
     const bytesLeft = bytesMax - bytes
-    if (index > 0) await run([...wrapper, '/bin/sh', '-c', SCRIPTS['apply-whiteouts.sh']], { archive, bytesLeft }, unpacking)
+    if (index > 0)
+      await run([...wrapper, '/bin/sh', '-c', SCRIPTS['apply-whiteouts.sh']], { archive, bytesLeft }, unpacking)
     const [algorithm, expected] = diffIds?.[index]?.split(':') ?? []
     const hash = algorithm === undefined ? undefined : createHash(algorithm)
-    bytes += await run([...wrapper, '/bin/sh', '-c', SCRIPTS['extract-layer.sh']], { archive, bytesLeft, hash }, unpacking)
+    bytes += await run(
+      [...wrapper, '/bin/sh', '-c', SCRIPTS['extract-layer.sh']],
+      { archive, bytesLeft, hash },
+      unpacking,
+    )
     if (hash?.digest('hex') !== expected)
       throw unusable(image, `layer ${index + 1} does not match its checksum in diff_ids; export the image again`)
   }

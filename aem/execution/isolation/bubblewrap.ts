@@ -1,6 +1,6 @@
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator } from './isolator.ts'
-import { CONTAINER_ROOT, stepIn } from './step-in.ts'
+import { CONTAINER_ROOT, stepIn } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 
 /** Isolation by bubblewrap (bwrap(1)), which needs no privileges where the kernel gives user name spaces to everybody. */

@@ -1,6 +1,6 @@
 import { readlinkSync } from 'node:fs'
 import { RoostError } from '../../../overlay/index.ts'
-import { stepIn, type Step } from './step-in.ts'
+import { stepIn, type Step } from './enter-command.ts'
 import { findTools } from './tools.ts'
 
 /** Those of a unit beside that of its users, as they lie under /proc/pid/ns. */

@@ -9,7 +9,6 @@ import { SCRIPTS } from '../scripts/index.ts'
 /** Names that no job may give: `ROOST_...` is roost's own. The numbers behind them count from 0. */
 const PASSED = 'ROOST_PASSED_'
 
-
 /** The environment for what is outside, and a program with arguments, before those of the command, that makes `env` of it. */
 export function packEnvironment(env: Readonly<Record<string, string>>): {
   readonly packed: Record<string, string>
@@ -17,5 +16,8 @@ export function packEnvironment(env: Readonly<Record<string, string>>): {
 } {
   const entries = Object.entries(env)
   const packed = Object.fromEntries(entries.map(([name, value], index) => [`${PASSED}${index}`, `${name}=${value}`]))
-  return { packed, unpack: ['/bin/sh', '-c', SCRIPTS['unpack-environment.sh'], 'roost-environment', String(entries.length)] }
+  return {
+    packed,
+    unpack: ['/bin/sh', '-c', SCRIPTS['unpack-environment.sh'], 'roost-environment', String(entries.length)],
+  }
 }

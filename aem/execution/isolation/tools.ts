@@ -1,5 +1,5 @@
 import { lstatSync, readlinkSync } from 'node:fs'
-import { findProgram } from '../programs.ts'
+import { findProgram } from '../system/index.ts'
 import { NETWORK_PATHS, SYSTEM_PATHS, type IsolatedView, type UnitUser } from './isolator.ts'
 
 /** The programs that isolation is made with, by their paths: a job's PATH must not choose among them. */

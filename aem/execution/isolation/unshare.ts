@@ -1,12 +1,11 @@
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator, UnitUser } from './isolator.ts'
-import { CONTAINER_ROOT, stepIn } from './step-in.ts'
+import { CONTAINER_ROOT, stepIn } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /** Where in the view an image is, from which a container's root is made. */
 const IMAGE_PATH = '/image'
-
 
 /** Isolation by name spaces (unshare(1), pivot_root(8), setpriv(1) of util-linux) where there is no bubblewrap. */
 export class Unshare implements Isolator {

@@ -1,5 +1,5 @@
 import { cpuMsOf, mostOf, type UnitUsage } from '../../protocol/index.ts'
-import type { ProcessMark } from '../process.ts'
+import type { ProcessMark } from '../system/index.ts'
 import { readProcessFile, type ProcessRow } from './process-table.ts'
 
 /** How a unit does at this moment. */

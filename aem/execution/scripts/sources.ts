@@ -1,6 +1,22 @@
 import { readFileSync } from 'node:fs'
 
-const NAMES = ['apply-whiteouts.sh', 'batch-control.sh', 'close-descriptors.pl', 'enter-cgroup.sh', 'enter-unit.pl', 'extract-layer.sh', 'finish-image.sh', 'fork-server.pl', 'isolate.sh', 'mark.sh', 'reap.sh', 'shim.pl', 'shim.sh', 'start-unit.sh', 'unpack-environment.sh'] as const
+const NAMES = [
+  'apply-whiteouts.sh',
+  'batch-control.sh',
+  'close-descriptors.pl',
+  'enter-cgroup.sh',
+  'enter-unit.pl',
+  'extract-layer.sh',
+  'finish-image.sh',
+  'fork-server.pl',
+  'isolate.sh',
+  'mark.sh',
+  'reap.sh',
+  'shim.pl',
+  'shim.sh',
+  'start-unit.sh',
+  'unpack-environment.sh',
+] as const
 
 /**
  * The text of each script in this folder, without comment lines. Scripts are passed to `sh -c` and `perl -e`, because

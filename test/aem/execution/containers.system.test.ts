@@ -28,7 +28,7 @@ import {
 } from './fixture.ts'
 import { isolators } from './isolators.ts'
 import { tarOf } from './layout.ts'
-import { makeLittleRoot } from './little-root.ts'
+import { makeLittleRoot } from './minimal-root.ts'
 import { until } from './processes.ts'
 
 for (const { containersLack } of isolators)

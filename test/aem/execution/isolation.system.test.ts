@@ -9,7 +9,7 @@ import { findIsolation, type Isolator } from '../../../aem/execution/isolation/i
 import type { UnitExit, UnitOrder } from '../../../aem/protocol/index.ts'
 import { beside, expectToPause, NODE, orderFor, run, startLauncher, temporaryDirectory, text } from './fixture.ts'
 import { isolators } from './isolators.ts'
-import { cgroupsV1, cgroupsV2, nursery } from './means.ts'
+import { cgroupsV1, cgroupsV2, nursery } from './host-capabilities.ts'
 import { stateOf, until } from './processes.ts'
 
 describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {

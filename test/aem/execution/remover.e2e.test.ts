@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { Remover } from '../../../aem/execution/remover.ts'
+import { Remover } from '../../../aem/execution/system/remover.ts'
 import { temporaryDirectory } from './fixture.ts'
 
 const NOBODY = 65_534
@@ -31,7 +31,7 @@ test('what a unit has locked goes too, and nothing that its links lead to', () =
   const isRoot = process.getuid!() === 0
   if (isRoot) execFileSync('chown', ['-hR', String(NOBODY), root])
   const script = `
-    const { Remover } = await import('${import.meta.resolve('../../../aem/execution/remover.ts')}')
+    const { Remover } = await import('${import.meta.resolve('../../../aem/execution/system/remover.ts')}')
     if (${isRoot}) process.setuid(${NOBODY})
     await new Remover().remove('${sandbox}')`
   execFileSync(process.execPath, ['--input-type=module', '-e', script], { cwd: '/' })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { readOutput } from '../../../aem/execution/index.ts'
-import { rotate } from '../../../aem/execution/rotation.ts'
+import { rotate } from '../../../aem/execution/output-rotation.ts'
 
 test('rotation frees the disk, keeps offsets, and gives a reader whom it overtakes an error and no zeros', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'roost-rotation-'))

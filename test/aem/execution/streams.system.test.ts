@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
-import { Nursery } from '../../../aem/execution/nursery.ts'
+import { Nursery } from '../../../aem/execution/shim/fork-server.ts'
 import { canMount } from '../../support/mount.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 

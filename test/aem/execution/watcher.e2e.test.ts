@@ -2,10 +2,10 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { beginHere, type Begun } from '../../../aem/execution/nursery.ts'
-import { EXIT_RECORD_BLANK } from '../../../aem/execution/shim.ts'
+import { beginHere, type Begun } from '../../../aem/execution/shim/fork-server.ts'
+import { EXIT_RECORD_BLANK } from '../../../aem/execution/shim/shim.ts'
 import { temporaryDirectory } from './fixture.ts'
-import { nursery } from './means.ts'
+import { nursery } from './host-capabilities.ts'
 
 /** Longer than the test timeout, so a shim that waits for its time limit hangs the test. */
 const LIMIT_MS = 600_000

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import { Machine, until } from '../../support/machine.ts'
-import { makeLittleRoot } from '../../aem/execution/little-root.ts'
+import { makeLittleRoot } from '../../aem/execution/minimal-root.ts'
 
 /** What a member's units are on the machine of another member whose daemon is root, with and without a container. */
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { BATCH_SYSTEMS, BatchQueue } from '../../../../aem/execution/index.ts'
-import { quoted } from '../../../../aem/execution/programs.ts'
+import { quoted } from '../../../../aem/execution/system/programs.ts'
 import { providePrograms } from './fixture.ts'
 
 /**

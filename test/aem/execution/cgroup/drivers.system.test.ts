@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { reopen, type Cgroup, type CgroupDriver } from '../../../../aem/execution/cgroup/index.ts'
 import { membersOf, readGroupFile } from '../../../../aem/execution/cgroup/group-file.ts'
-import { cgroupsV1, cgroupsV2 } from '../means.ts'
+import { cgroupsV1, cgroupsV2 } from '../host-capabilities.ts'
 import { stateOf, until } from '../processes.ts'
 import { OPTIONAL } from '../../../support/optional.ts'
 

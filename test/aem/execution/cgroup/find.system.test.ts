@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { findCgroups, treesOf } from '../../../../aem/execution/cgroup/find.ts'
-import { cgroupsV2 } from '../means.ts'
+import { cgroupsV2 } from '../host-capabilities.ts'
 
 describe('where the group of a process lies', () => {
   test('in the one tree of v2', () => {

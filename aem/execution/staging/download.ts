@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { open, rm, type FileHandle } from 'node:fs/promises'
-import { download, DownloadError, HttpClient, RETRY_OPTIONS, type Get, type RetryOptions } from '../../http/index.ts'
-import { RoostError } from '../../overlay/index.ts'
-import { diskError } from '../disk/index.ts'
-import type { RemoteFile } from '../protocol/index.ts'
+import { download, DownloadError, HttpClient, RETRY_OPTIONS, type Get, type RetryOptions } from '../../../http/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { diskError } from '../../disk/index.ts'
+import type { RemoteFile } from '../../protocol/index.ts'
 
 interface DownloadOptions extends RetryOptions {
   /** Maximum file size, so that a download cannot fill the node's disk without limit. */

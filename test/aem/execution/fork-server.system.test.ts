@@ -1,11 +1,11 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Nursery, SHIM_UNITS_COUNT_MAX, type Begun } from '../../../aem/execution/nursery.ts'
+import { Nursery, SHIM_UNITS_COUNT_MAX, type Begun } from '../../../aem/execution/shim/fork-server.ts'
 import { send } from '../../../aem/execution/unit-processes.ts'
 import type { UnitOrder } from '../../../aem/protocol/index.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
-import { nursery } from './means.ts'
+import { nursery } from './host-capabilities.ts'
 
 /** Has it run a command in a new directory. */
 async function beginIn(one: Nursery, run: string | readonly string[], env = {}): Promise<Begun & { work: string }> {

@@ -5,10 +5,10 @@ import { createWriteStream } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { Transform } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { RoostError } from '../../overlay/index.ts'
-import { diskError } from '../disk/index.ts'
-import type { UnitUser } from './isolation/index.ts'
-import { spawnApart } from './spawn-apart.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { diskError } from '../../disk/index.ts'
+import type { UnitUser } from '../isolation/index.ts'
+import { spawnApart } from '../system/index.ts'
 
 /** The longest sandbox that is saved: as long as the longest file that a node fetches. */
 export const SANDBOX_BYTES_MAX = 64 * 1024 ** 3

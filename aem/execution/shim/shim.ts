@@ -1,5 +1,5 @@
-import type { ShimLine } from './cgroup/index.ts'
-import { SCRIPTS } from './scripts/index.ts'
+import type { ShimLine } from '../cgroup/index.ts'
+import { SCRIPTS } from '../scripts/index.ts'
 
 /**
  * The shim: a POSIX shell that stands between the daemon and a unit, so that the unit and its exit code survive the
@@ -35,7 +35,6 @@ import { SCRIPTS } from './scripts/index.ts'
  *
  * Where there is a Perl, another one does the same with less (perl-shim.ts).
  */
-
 
 const UNIT = SCRIPTS['mark.sh'] + SCRIPTS['start-unit.sh']
 

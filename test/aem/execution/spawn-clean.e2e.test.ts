@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { Level } from 'level'
 import { expect, onTestFinished, test } from 'vitest'
 import { findIsolation } from '../../../aem/execution/isolation/index.ts'
-import { Nursery } from '../../../aem/execution/nursery.ts'
+import { Nursery } from '../../../aem/execution/shim/fork-server.ts'
 import { beside, orderFor, startLauncher, temporaryDirectory, text } from './fixture.ts'
 import { until } from './processes.ts'
 

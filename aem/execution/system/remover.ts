@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { Mutex, RoostError } from '../../overlay/index.ts'
-import { spawnApart } from './spawn-apart.ts'
+import { Mutex, RoostError } from '../../../overlay/index.ts'
+import { spawnApart } from './spawn-clean.ts'
 
 /** Paths that one process is given. */
 const PATHS_COUNT_MAX = 200

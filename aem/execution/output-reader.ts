@@ -1,7 +1,7 @@
 import { watch } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { diskError } from '../disk/index.ts'
-import { requireKept } from './rotation.ts'
+import { requireKept } from './output-rotation.ts'
 
 export interface ReadOutputOptions {
   /** The first byte wanted, from 0. One beyond the end waits for it, or ends at once. */

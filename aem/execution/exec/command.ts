@@ -32,7 +32,6 @@ export interface Entering {
   readonly env: Readonly<Record<string, string>>
 }
 
-
 /** The command as a program of the unit: in its sandbox, with its environment, its control group, and what it sees of the machine. */
 export function entering(
   unit: RunningUnit,
@@ -50,7 +49,16 @@ export function entering(
       })
     : unpack
   const before = there?.before({ hasTerminal }) ?? []
-  const argv = [...before, '/bin/sh', '-c', SCRIPTS['enter-cgroup.sh'], 'roost-exec', groupFiles.join('\n'), ...way, ...command]
+  const argv = [
+    ...before,
+    '/bin/sh',
+    '-c',
+    SCRIPTS['enter-cgroup.sh'],
+    'roost-exec',
+    groupFiles.join('\n'),
+    ...way,
+    ...command,
+  ]
   const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
   return { argv, env: { ...there?.env, ...packed, PATH: outerPath, ROOST_SANDBOX: directory.work } }
 }

@@ -1,5 +1,5 @@
 import type { UnitId, UnitOrder } from '../protocol/index.ts'
-import type { Remover } from './remover.ts'
+import type { Remover } from './system/index.ts'
 import { nothingLeft } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import type { Holder } from './user-ids.ts'

@@ -1,8 +1,7 @@
 import { once } from 'node:events'
 import { readFile, rename, stat, writeFile } from 'node:fs/promises'
 import { RoostError } from '../../overlay/index.ts'
-import { findProgram } from './programs.ts'
-import { spawnApart } from './spawn-apart.ts'
+import { findProgram, spawnApart } from './system/index.ts'
 
 /**
  * Output is rotated in place: its beginning becomes a hole (fallocate(2)). The unit writes on to the file that it has open, no byte is lost

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { findCgroups } from '../../../aem/execution/cgroup/find.ts'
 import type { ExecutionMeans } from '../../../aem/execution/index.ts'
-import { Nursery } from '../../../aem/execution/nursery.ts'
+import { Nursery } from '../../../aem/execution/shim/fork-server.ts'
 
 /** What this machine has to hold units with, each for itself. */
 

@@ -1,9 +1,9 @@
 import { mkdir } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { HttpResponse } from '../../http/index.ts'
-import type { BorrowedVolume, GridFiles } from '../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { Backoff, isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../protocol/index.ts'
+import type { HttpResponse } from '../../../http/index.ts'
+import type { BorrowedVolume, GridFiles } from '../../../overlay/contract/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { Backoff, isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../../protocol/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
 /** Files of one directory that a unit begins with. */

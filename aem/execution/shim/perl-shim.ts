@@ -1,7 +1,7 @@
-import { ACCOUNT_CHARS } from './metering/index.ts'
+import { ACCOUNT_CHARS } from '../metering/index.ts'
 import { cgroupLines, commandOf, type ShimOptions } from './shim.ts'
-import { systemCall } from './system-calls.ts'
-import { SCRIPTS } from './scripts/index.ts'
+import { systemCall } from '../system/index.ts'
+import { SCRIPTS } from '../scripts/index.ts'
 
 /**
  * The shim once more (shim.ts), with the same files and the same meaning, for units that the nursery begins: it is one process where the shell
@@ -43,5 +43,7 @@ export const PERL_SHIM = perlConstants({ ...CALLS, ACCOUNT_CHARS }) + SCRIPTS['s
 
 /** Returns Perl source that defines these constants. */
 export function perlConstants(constants: Readonly<Record<string, number | undefined>>): string {
-  return Object.entries(constants).map(([name, value]) => `sub ${name}() { ${value} }\n`).join('')
+  return Object.entries(constants)
+    .map(([name, value]) => `sub ${name}() { ${value} }\n`)
+    .join('')
 }

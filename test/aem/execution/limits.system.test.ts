@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { UnitDirectory } from '../../../aem/execution/index.ts'
 import { cpuMsOf, type UnitOrder } from '../../../aem/protocol/index.ts'
 import { orderFor, run, startLauncher, temporaryDirectory, type Started } from './fixture.ts'
-import { allMeans } from './means.ts'
+import { allMeans } from './host-capabilities.ts'
 import { stateOf, until } from './processes.ts'
 
 const MIB = 1024 * 1024

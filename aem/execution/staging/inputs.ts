@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { mkdir, open, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { RoostError } from '../../overlay/index.ts'
-import type { GridFiles } from '../../overlay/contract/index.ts'
-import { isSafeName } from '../disk/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import type { GridFiles } from '../../../overlay/contract/index.ts'
+import { isSafeName } from '../../disk/index.ts'
 import {
   sandboxFileOf,
   volumePathOf,
@@ -11,7 +11,7 @@ import {
   type RemoteFile,
   type UnitOrder,
   type UnitWait,
-} from '../protocol/index.ts'
+} from '../../protocol/index.ts'
 import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
 

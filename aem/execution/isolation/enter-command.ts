@@ -1,4 +1,4 @@
-import { systemCall } from '../system-calls.ts'
+import { systemCall } from '../system/index.ts'
 import type { UnitUser } from './isolator.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
@@ -15,7 +15,6 @@ import { SCRIPTS } from '../scripts/index.ts'
 /** Where in the view the container's root is. */
 export const CONTAINER_ROOT = '/container'
 
-
 export interface Step {
   readonly isContainer: boolean
   readonly cwd: string
@@ -28,5 +27,15 @@ export interface Step {
 export function stepIn(perl: string, { isContainer, cwd, user, nameSpaces = [] }: Step): string[] {
   const numbers = [systemCall('prctl'), systemCall('setns')].map(String)
   const root = isContainer ? CONTAINER_ROOT : ''
-  return [perl, '-e', SCRIPTS['enter-unit.pl'], '--', ...numbers, root, cwd, String(user?.uid ?? ''), nameSpaces.join('\n')]
+  return [
+    perl,
+    '-e',
+    SCRIPTS['enter-unit.pl'],
+    '--',
+    ...numbers,
+    root,
+    cwd,
+    String(user?.uid ?? ''),
+    nameSpaces.join('\n'),
+  ]
 }

@@ -3,7 +3,7 @@ import type { Log, PluginCheck } from '../../overlay/contract/index.ts'
 import { findCgroups, type CgroupDriver } from './cgroup/index.ts'
 import { Images } from './images/index.ts'
 import { findIsolation, type Isolator } from './isolation/index.ts'
-import { Nursery } from './nursery.ts'
+import { Nursery } from './shim/index.ts'
 import { findProcessCheckpointers } from './process-checkpointers.ts'
 import type { UserIds } from './user-ids.ts'
 

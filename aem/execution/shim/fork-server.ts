@@ -1,11 +1,11 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { RoostError } from '../../overlay/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import { attendedWords, CAN_ATTEND, PERL_SHIM, perlConstants } from './perl-shim.ts'
 import { shimArguments, type ShimOptions } from './shim.ts'
-import { spawnApart } from './spawn-apart.ts'
-import { SCRIPTS } from './scripts/index.ts'
+import { spawnApart } from '../system/index.ts'
+import { SCRIPTS } from '../scripts/index.ts'
 
 /** A shim that is to run a unit. */
 export interface Beginning {

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { opendir } from 'node:fs/promises'
-import { isGlob, matchesGlob } from '../../overlay/index.ts'
-import { isSafeName, NAME_CHARS_MAX, resolveWithin } from '../disk/index.ts'
+import { isGlob, matchesGlob } from '../../../overlay/index.ts'
+import { isSafeName, NAME_CHARS_MAX, resolveWithin } from '../../disk/index.ts'
 
 /**
  * Patterns of files in a sandbox: those of a shell in each part, `**` for any directories, and `{a,b}`. Node's own become regular expressions, with which

@@ -1,8 +1,8 @@
 import { constants } from 'node:fs'
 import { access, lstat, open, readlink, stat, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
-import { RoostError } from '../../overlay/index.ts'
-import { diskError, resolveWithin } from '../disk/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { diskError, resolveWithin } from '../../disk/index.ts'
 import { Patterns } from './patterns.ts'
 
 /** Waits for nobody, where it is a pipe. */

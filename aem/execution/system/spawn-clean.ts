@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process'
 import { findProgram } from './programs.ts'
-import { SCRIPTS } from './scripts/index.ts'
-
+import { SCRIPTS } from '../scripts/index.ts'
 
 /** dash knows no descriptor above 9; the systems that have it for their shell have Perl too. */
 const BY_SHELL = 'for fd in /dev/fd/*; do [ "${fd##*/}" -le 2 ] || eval "exec ${fd##*/}>&-"; done; exec "$@"'

@@ -1,0 +1,14 @@
+export { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
+export {
+  fetchInputs,
+  fetchRemoteInputs,
+  INPUTS_TIMEOUT_MS,
+  Staging,
+  type FetchInput,
+  type FetchSaved,
+  type SandboxSource,
+} from './inputs.ts'
+export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX, type OutputFile } from './outputs.ts'
+export { Patterns, patternsFault } from './patterns.ts'
+export { packSandbox, unpackSandbox } from './sandbox-archive.ts'
+export { borrowFor } from './volume-inputs.ts'
