@@ -1,6 +1,6 @@
 import type { Plugin } from '../overlay/contract/index.ts'
 
-/** Files. What it runs on and what its commands do are loaded when they are asked for. */
+/** The file plugin. Its service and its commands are loaded on demand. */
 export const plugin: Plugin = {
   name: 'xfs',
   version: '1',
@@ -8,7 +8,7 @@ export const plugin: Plugin = {
   provides: ['files'],
   settings: ['http', 'port', 'store'],
   commands: {
-    words: { fs: 'keep files on the grid: make volumes, put, get, list, copy, move and remove' },
+    words: { fs: 'store and manage files in volumes' },
     load: async () => (await import('./commands/index.ts')).commands,
   },
   start: async (host) => (await import('./service/index.ts')).startFiles(host),
@@ -17,5 +17,5 @@ export const plugin: Plugin = {
 export type { FileApp } from './service/index.ts'
 export type { FileBytes } from './commands/index.ts'
 
-/** For the typed client. */
+/** Loads the file methods of the client library. */
 export const loadForPrograms = async () => (await import('./commands/index.ts')).forPrograms

@@ -12,7 +12,7 @@ export interface AccessOptions {
 
 type Change = Extract<FileChange, { type: 'set-access' }>['changes'][number]
 
-/** `roost fs acl`: shows access lists as `getfacl` does, or changes them by words that `setfacl -m` and `-x` take. */
+/** Implements `roost fs acl`: prints ACLs like `getfacl`, or changes them using the entry syntax of `setfacl`. */
 export async function access(
   context: CommandContext,
   path: string,
@@ -37,7 +37,7 @@ export async function access(
   for (const file of files) for (const line of [`# file: ${file.path}`, ...file.entries]) output.line(line)
 }
 
-/** The lines of `getfacl`. */
+/** Formats an ACL as the lines that `getfacl` prints. */
 export function accessText({
   mode,
   members = {},
@@ -63,17 +63,17 @@ const TAGS = { u: 'member', g: 'group', m: 'mask', o: 'other' } as const
 const WORD =
   /^(-?)(d(?:efault)?:)?(u(?:ser)?|g(?:roup)?|m(?:ask)?|o(?:ther)?):(?:(12D3Koo\w{45})?(?::([rwx-]{1,3}|[0-7]))?)$/
 
-/** `user:ID:rw-`, `default:mask::rx`, `-u:ID`. */
+/** Parses an ACL entry such as `user:ID:rw-`, `default:mask::rx` or `-u:ID`. */
 export function changeOf(word: string): Change {
   const [, minus, isDefault, tag, member, rights] = WORD.exec(word) ?? []
   const of = tag === undefined ? undefined : TAGS[tag[0] as keyof typeof TAGS]
   const isOwner = of === 'member' && member === undefined
   const isValid = (minus === '') === (rights !== undefined) && (of === 'member' || member === undefined)
   if (of === undefined || !isValid || (minus !== '' && member === undefined))
-    throw new RoostError('USAGE', `${JSON.stringify(word)} is no entry of an access list`, {
+    throw new RoostError('USAGE', `invalid ACL entry ${JSON.stringify(word)}`, {
       hint: /^-?(d\w*:)?g/.test(word)
-        ? 'a file has one group, which `roost fs chgrp` gives it: write group::rw'
-        : 'write user:ID:rw, mask::r, other::-, default: before what is for new files, and -user:ID to take one away',
+        ? 'named group entries are not supported; set the group with `roost fs chgrp` and use group::rw'
+        : 'use user:ID:rw, mask::r or other::-; prefix default: for new files; -user:ID removes an entry',
     })
   return {
     of: isOwner ? 'owner' : of,

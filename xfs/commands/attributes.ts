@@ -5,7 +5,7 @@ import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
 import { textOf } from './grid-path.ts'
 
-/** `roost fs attr`: shows attributes, or sets some and takes others away. */
+/** Implements `roost fs attr`: shows, sets or removes attributes. */
 export async function attributes(context: CommandContext, path: string, changes: readonly string[]): Promise<void> {
   const { output } = context
   const grid = new GridFiles(context)
@@ -29,10 +29,11 @@ function changesOf(words: readonly string[]): { readonly given: Record<string, s
   for (const word of words) {
     const [, minus, name = '', value] = /^(-?)([^=]*)(?:=(.*))?$/s.exec(word) ?? []
     if (!isAttributeName(name) || (minus === '') === (value === undefined))
-      throw new RoostError('ATTRIBUTE_INVALID', `${JSON.stringify(word)} is no attribute`, {
-        hint: 'write run=7 to set it, -run to take it away; names have letters, digits, `_` and `.`',
+      throw new RoostError('ATTRIBUTE_INVALID', `invalid attribute ${JSON.stringify(word)}`, {
+        hint: 'use run=7 to set an attribute and -run to remove it; names may contain letters, digits, `_` and `.`',
       })
-    if (isFieldName(name)) throw new RoostError('ATTRIBUTE_INVALID', `every file has a ${name} of its own`)
+    if (isFieldName(name))
+      throw new RoostError('ATTRIBUTE_INVALID', `attribute name ${name} is reserved for a built-in field`)
     if (value === undefined) gone.push(name)
     else given[name] = value
   }

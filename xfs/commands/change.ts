@@ -7,7 +7,7 @@ import { GridFiles } from './grid-files.ts'
 import { gridPath, isNameless, nameOf, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
 
-/** `roost fs mkdir`: directories; with `--parents` those above them too, and none is an error that is there. */
+/** Implements `roost fs mkdir`. With `--parents`, creates missing parents and accepts existing directories. */
 export async function makeDirectories(
   context: CommandContext,
   paths: readonly string[],
@@ -22,13 +22,13 @@ export async function makeDirectories(
         await grid.change(volume, { type: 'make-directory', path: one })
       } catch (thrown) {
         if (!parents || asRoostError(thrown).code !== 'EEXIST') throw thrown
-        // What is on the way and no directory fails with the next name.
+        // Only the last component needs this check: if a parent is not a directory, the next step fails.
         if (one === wanted.at(-1) && (await grid.find({ volume, path: one }))?.type !== 'directory') throw thrown
       }
   }
 }
 
-/** `roost fs rm`: files, and with `-r` directories with all that is in them. */
+/** Implements `roost fs rm`. */
 export async function remove(
   context: CommandContext,
   paths: readonly string[],
@@ -45,15 +45,17 @@ export async function remove(
     line.say(() => `${removedCount} removed so far`)
   }
   const places = await expand(grid, paths, { keepsUnmatched: force === true })
-  // The catalog would refuse it too, when all that is in it has gone.
+  // The catalog would reject such a path too, but only after its contents had been deleted.
   const nameless = places.find(isNameless)
   if (nameless) {
-    const what = nameOf(nameless) === '' ? 'is the volume itself' : 'ends in dots'
-    throw new RoostError('EINVAL', `${textOf(nameless)} ${what}`, { hint: 'name what is to go' })
+    const what = nameOf(nameless) === '' ? 'is the root of the volume' : 'ends in "." or ".."'
+    throw new RoostError('EINVAL', `${textOf(nameless)} ${what}`, {
+      hint: 'give the name of the file or directory to remove',
+    })
   }
   for (const place of places)
     try {
-      // With its slash a link would be taken for the directory that it leads to.
+      // With a trailing slash, a link would be resolved to the directory that it points to.
       const name = { ...place, path: withoutSlash(place.path) }
       const isDirectory = (await grid.look(name, { isLink: true })).type === 'directory'
       await grid.changeAll(place.volume, removals(place, isDirectory && recursive === true))
@@ -62,14 +64,14 @@ export async function remove(
     }
 }
 
-/** `roost fs rmdir`: empty directories. */
+/** Implements `roost fs rmdir`. */
 export async function removeDirectories(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
   for (const { volume, path } of await expand(grid, paths))
     await grid.change(volume, { type: 'remove', path, isDirectory: true })
 }
 
-/** `roost fs ln`: another name for a file; with `-s` a symbolic link, which may lead anywhere. */
+/** Implements `roost fs ln`. The target of a symbolic link is not checked. */
 export async function link(
   context: CommandContext,
   target: string,
@@ -87,7 +89,7 @@ export async function link(
   await grid.change(to.volume, { type: 'link', from: from.path, to: to.path })
 }
 
-/** `roost fs touch`: an empty file, or one that was changed just now. */
+/** Implements `roost fs touch`: creates empty files or updates modification times. */
 export async function touch(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
   for (const place of await expand(grid, paths, { keepsUnmatched: true }))
@@ -98,5 +100,5 @@ export async function touch(context: CommandContext, paths: readonly string[]): 
 
 function requireSameVolume(one: GridPath, other: GridPath): void {
   if (one.volume !== other.volume)
-    throw new RoostError('EXDEV', `${textOf(one)} and ${textOf(other)} are in two volumes`)
+    throw new RoostError('EXDEV', `${textOf(one)} and ${textOf(other)} are in different volumes`)
 }

@@ -25,13 +25,13 @@ import { treeOf } from './tree.ts'
 import { volumeDestination } from './volume-destination.ts'
 
 export interface CopyOptions {
-  /** Directories too, with all that is in them. */
+  /** Copies directories with their contents. */
   readonly recursive?: true
   /** Lets a file replace a directory that is not empty. `get` needs it to replace any local entry. */
   readonly force?: true
 }
 
-/** `roost fs put LOCAL... VOLUME:/PATH`: into a directory that is there, or under that name. */
+/** Implements `roost fs put`. Copies into the target if it is a directory, and otherwise to that name. */
 export async function put(
   context: CommandContext,
   sources: readonly string[],
@@ -52,7 +52,7 @@ export async function put(
   undecodable.requireNone()
 }
 
-/** `roost fs get VOLUME:/PATH... LOCAL`. */
+/** Implements `roost fs get`. */
 export async function get(
   context: CommandContext,
   sources: readonly string[],
@@ -63,10 +63,10 @@ export async function get(
   const tally = new Tally(context.output)
   const found = await stat(target).catch(() => undefined)
   const isDirectory = found?.isDirectory() ?? target.endsWith('/')
-  // What is fetched takes the place of what is there, be that /dev/null.
+  // A download is renamed over its target, which would destroy a device such as /dev/null.
   if (target === STDIN || (found && !found.isFile() && !isDirectory))
     throw new RoostError('USAGE', `${target} is neither a file nor a directory`, {
-      hint: '`roost fs cat` prints files',
+      hint: 'use `roost fs cat` to write a file to standard output',
     })
   const things = await expand(grid, sources)
   if (things.length > 1 && !isDirectory) throw notDirectory(target)
@@ -80,11 +80,14 @@ export async function get(
 }
 
 export interface TransferOptions extends CopyOptions {
-  /** Does not wait for what the daemon copies. */
+  /** Returns without waiting for the daemon's transfers to finish. */
   readonly async?: true
 }
 
-/** `roost fs cp`: within a volume no bytes move; all else the daemon copies, also from and to places outside the grid. */
+/**
+ * Implements `roost fs cp`. A copy within a volume only changes metadata. Any other copy is a transfer run by the
+ * daemon.
+ */
 export function copy(
   context: CommandContext,
   sources: readonly string[],
@@ -94,7 +97,10 @@ export function copy(
   return carry(context, sources, target, { ...options, isMove: false })
 }
 
-/** `roost fs mv`: within a volume at once; else as `cp`, and each file goes where it was once its copy is whole. */
+/**
+ * Implements `roost fs mv`. A move within a volume is an atomic rename. Any other move removes each file once it has
+ * been copied.
+ */
 export function move(
   context: CommandContext,
   sources: readonly string[],
@@ -170,26 +176,36 @@ function newTreeWriter(grid: GridFiles, { volume, path }: GridPath, { force }: C
   })
 }
 
-/** As `cp` has it: of what ends in dots the content goes into a directory, which `..` would lead out of. */
+/**
+ * Returns the name that a source gets in the target directory. As in `cp`, `..` becomes `.` so that it stays inside.
+ */
 function copiedName(source: GridPath): string {
   return nameOf(source) === '..' ? '.' : nameOf(source)
 }
 
-/** Where things of these names go: into the target where that is a directory, and else there itself, if it is one thing. */
+/**
+ * Returns a function that maps a source's name to its destination: a path inside the target if that is a directory, or
+ * the target itself if there is only one source.
+ */
 function placing(grid: GridFiles, target: GridPath, count: number): (name: string | undefined) => Promise<GridPath> {
   const found = grid.find(target)
   found.catch(() => {})
   return async (name) => {
     if ((await found)?.type === 'directory') {
       if (name !== undefined) return within(target, name)
-      throw new RoostError('EISDIR', `${textOf(target)} is a directory`, { hint: 'give what is piped in a name there' })
+      throw new RoostError('EISDIR', `${textOf(target)} is a directory`, {
+        hint: 'add a file name to the destination when reading from standard input',
+      })
     }
     if (count > 1 || target.path.endsWith('/')) throw notDirectory(textOf(target))
     return target
   }
 }
 
-/** A tree of this machine goes to the grid: its directories are made on the way, the rest several at a time. Only a link that is named is followed. */
+/**
+ * Uploads a local tree. Creates directories during the walk and uploads files concurrently. Follows a symbolic link
+ * only if it is the source itself.
+ */
 async function putTree(copying: Upload, source: string, target: GridPath): Promise<void> {
   const { tally, options, writer, undecodable } = copying
   const walk = async function* (from: string, to: GridPath): AsyncGenerator<() => Promise<void>, void, void> {
@@ -209,7 +225,7 @@ async function putTree(copying: Upload, source: string, target: GridPath): Promi
   await several(walk(source, target), PUT_AT_ONCE_COUNT)
 }
 
-/** More than of files that are read, each of which is read ahead: small ones go to their stores together. */
+/** Concurrent uploads. Higher than for downloads, which each read ahead, so that small files can be sent in batches. */
 const PUT_AT_ONCE_COUNT = 64
 
 async function putFile(
@@ -275,7 +291,7 @@ async function getFile(copying: Copying, source: GridPath, entry: FileEntry, tar
   const found = await lstat(target).catch(() => undefined)
   const replacesDirectory = found?.isDirectory() === true
   if (found && !options.force) {
-    // What an earlier try has brought.
+    // Accept an entry that an earlier attempt has already downloaded.
     const isSame = found.isSymbolicLink()
       ? (await readlink(target)) === leadsTo
       : entry.type === 'file' &&
@@ -296,12 +312,12 @@ async function moveWithin({ grid, tally }: Copying, source: GridPath, target: Gr
   tally.file()
 }
 
-/** From one path of a volume to another. */
+/** Copies a file or tree within one volume. */
 async function copyWithin(copying: VolumeCopy, source: GridPath, target: GridPath): Promise<void> {
   const { grid } = copying
   const entry = await grid.look(source)
   if (entry.type === 'directory') requireRecursive(copying.options, textOf(source))
-  // What is in a snapshot has the numbers that it has here.
+  // A snapshot shares its inode numbers with the live tree, so the check below would wrongly reject a restore.
   const isPast = source.path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
   if (entry.type === 'directory' && !isPast && (await isBelow(grid, target, entry.inode)))
     throw new RoostError('EINVAL', `${textOf(source)} cannot be copied into itself`)
@@ -315,7 +331,10 @@ async function copyWithin(copying: VolumeCopy, source: GridPath, target: GridPat
   await several(walk())
 }
 
-/** Whether a path, which may not be there yet, is a directory or below it: dots and links give each many names. */
+/**
+ * Reports whether a path, which need not exist, is the given directory or lies inside it. Compares inodes, because `..`
+ * and links give a directory many paths.
+ */
 async function isBelow(grid: GridFiles, place: GridPath, directory: number): Promise<boolean> {
   let at = (await grid.find(place)) ? place : { ...place, path: posix.dirname(place.path) }
   for (let below: number | undefined; ; at = within(at, '..')) {
@@ -338,7 +357,7 @@ async function copyFile(
 }
 
 function alreadyExists(path: string): RoostError {
-  return new RoostError('CONFLICT', `${path} is there already`, { hint: 'use --force to replace it' })
+  return new RoostError('CONFLICT', `${path} already exists`, { hint: 'use --force to replace it' })
 }
 
 function requireRecursive({ recursive }: CopyOptions, path: string): void {
@@ -346,5 +365,5 @@ function requireRecursive({ recursive }: CopyOptions, path: string): void {
 }
 
 function notDirectory(path: string): RoostError {
-  return new RoostError('ENOTDIR', `${path} is no directory, and several things are to go there`)
+  return new RoostError('ENOTDIR', `destination ${path} is not a directory`)
 }

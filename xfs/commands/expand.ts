@@ -4,8 +4,9 @@ import type { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, within, type GridPath } from './grid-path.ts'
 
 /**
- * What paths mean, each of which may be a pattern: a shell knows nothing of the grid and gives them on as they are, quoted or not. A name that is there
- * exactly so is meant itself. A pattern that ends in a slash matches directories alone. One that matches nothing is `ENOENT`, or with `keepsUnmatched` a name like any other.
+ * Expands glob patterns in volume paths, which the shell passes through unchanged. An existing name takes precedence
+ * over its meaning as a pattern. A pattern with a trailing slash matches only directories. A pattern without matches
+ * throws `ENOENT`, or is returned as a literal path if `keepsUnmatched` is set.
  */
 export async function expand(
   grid: GridFiles,
@@ -17,22 +18,22 @@ export async function expand(
     const isLiteral = !isGlob(place.path) || (await typeOf(grid, place, { isLink: true })) !== undefined
     const places = isLiteral ? [place] : await matching(grid, place)
     if (places.length === 0 && !keepsUnmatched)
-      throw new RoostError('ENOENT', `${textOf(place)}: nothing matches this`, {
-        hint: 'a backslash before *, ? or [ has it mean itself',
+      throw new RoostError('ENOENT', `no files match ${textOf(place)}`, {
+        hint: 'to match *, ? or [ literally, put a backslash before it',
       })
     for (const one of places.length > 0 ? places : [place]) expanded.push(one)
   }
   return expanded
 }
 
-/** The same where one thing alone will do. */
+/** Expands a pattern that must match exactly one path. */
 export async function expandOne(grid: GridFiles, path: string): Promise<GridPath> {
   const [first, ...others] = await expand(grid, [path])
   if (others.length === 0) return first!
-  throw new RoostError('USAGE', `${others.length + 1} things match ${path}, and this command takes one`)
+  throw new RoostError('USAGE', `${others.length + 1} paths match ${path}, but this command takes only one`)
 }
 
-/** Name by name: only directories in which a pattern is to match are listed. */
+/** Matches a pattern one component at a time. Lists a directory only if the next component is a glob. */
 async function matching(grid: GridFiles, pattern: GridPath): Promise<readonly GridPath[]> {
   let places: GridPath[] = [{ volume: pattern.volume, path: '/' }]
   for (const name of pattern.path.split('/').filter((part) => part !== '')) {
@@ -52,7 +53,7 @@ async function matching(grid: GridFiles, pattern: GridPath): Promise<readonly Gr
   return there
 }
 
-/** Undefined where a path leads to nothing, as it does for a shell. */
+/** Returns the type of an entry, or undefined if the path cannot be resolved. A shell ignores the same errors. */
 async function typeOf(
   grid: GridFiles,
   place: GridPath,

@@ -10,7 +10,7 @@ import { textOf, type GridPath } from './grid-path.ts'
 import { unwritten } from './local-file.ts'
 import type { Tally } from './tally.ts'
 
-/** From here on the daemon is asked to write a file itself; and so often it is looked how far it is. */
+/** Files of at least this size are written by the daemon directly, and their downloads can be resumed. */
 const DELIVERED_BYTES_MIN = 8 * 1_048_576
 const LOOK_MS = 200
 
@@ -22,8 +22,8 @@ interface Fetching {
 }
 
 /**
- * One file of the grid onto this machine, under another name until it is whole: half a file looks like a whole one. Where much of it has come when it breaks
- * off, that is left for the next try, under a name that stands for these very bytes.
+ * Downloads one file under a temporary name, so that a partial file is never mistaken for a complete one. If a large
+ * download is interrupted, the partial file is kept for the next attempt, under a name that identifies this version.
  */
 export async function fetchFile(fetching: Fetching, source: GridPath, entry: FileEntry, target: string): Promise<void> {
   const { sizeBytes, mode, version, modifiedMs } = entry
@@ -56,21 +56,21 @@ export async function fetchFile(fetching: Fetching, source: GridPath, entry: Fil
     )
       throw new RoostError(thrown.code, thrown.message, {
         cause: thrown,
-        hint: `${thrown.hint === undefined ? '' : `${thrown.hint}; `}the same command goes on with what is in ${left}`,
+        hint: `${thrown.hint === undefined ? '' : `${thrown.hint}; `}run the same command again to resume from ${left}`,
       })
-    // Where it could not be made it cannot be looked for either.
+    // If the file could not be created, removing it fails too.
     await rm(part).catch(() => {})
     throw thrown instanceof RoostError ? thrown : unwritten(target, thrown)
   }
 }
 
-/** Short, whatever the name of the file. */
+/** Returns the path for a resumable partial download. Hashing keeps it short however long the file's name is. */
 function leftPathOf(source: GridPath, { inode, version, modifiedMs }: FileEntry, target: string): string {
   const digest = hash('sha256', JSON.stringify([textOf(source), inode, version, modifiedMs, basename(target)]))
   return resolve(dirname(target), `.roost-${digest.slice(0, 16)}.part`)
 }
 
-/** False where it is not worth it. What gets that name is on the disk. */
+/** Syncs a partial download and renames it for a later attempt. Returns false if it is too small or cannot be kept. */
 async function leave(part: string, left: string): Promise<boolean> {
   try {
     await using file = await open(part, 'r+')
@@ -83,10 +83,13 @@ async function leave(part: string, left: string): Promise<boolean> {
   }
 }
 
-/** How many bytes an earlier try has left. Its last piece may have gaps: the daemon writes the parts of one at once. */
+/**
+ * Takes over a partial download and returns the offset to resume from. Discards the last chunk, which may have gaps
+ * because the daemon writes the parts of a chunk concurrently.
+ */
 async function takeUp(left: string, part: string): Promise<number> {
   const found = await lstat(left).catch(() => undefined)
-  // In a directory that all may write to anybody could have put it there.
+  // In a world-writable directory, another user could have planted the file.
   if (!found?.isFile() || found.uid !== process.getuid?.()) return 0
   await rename(left, part)
   const wholeBytes = Math.max(0, Math.floor(found.size / OBJECT_BYTES_MAX) - 1) * OBJECT_BYTES_MAX
@@ -96,13 +99,13 @@ async function takeUp(left: string, part: string): Promise<number> {
 
 async function byCommand({ tally }: Fetching, { body }: Response, fd: number): Promise<void> {
   for await (const bytes of tally.counting(body ?? [])) {
-    // A command has nothing else to do, and another thread would take longer to wake than this to write.
+    // The command has no other work, and waking a worker thread would take longer than the write itself.
     writeFileSync(fd, bytes)
     free(bytes)
   }
 }
 
-/** False where it cannot, or finds another version. */
+/** Asks the daemon to write the file directly. Returns false if it cannot, or if the file's version has changed. */
 async function byDaemon(
   { grid, tally }: Fetching,
   { volume, path, version }: GridPath & Pick<FileEntry, 'version'>,
@@ -122,7 +125,7 @@ async function byDaemon(
     return (await grid.send<{ isDelivered: boolean }>(volume, 'POST', `/volumes/${volume}/deliveries`, asked))
       .isDelivered
   } catch (thrown) {
-    // A daemon of an earlier version.
+    // Older daemons do not have this route.
     if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return false
     throw thrown
   } finally {

@@ -7,11 +7,14 @@ import { parseGridPath, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from './progress-line.ts'
 import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
-/** `roost fs find`: paths below directories, or in all volumes, for which an expression holds, as they are found. With `--json` a record for each. */
+/**
+ * Implements `roost fs find`: prints matching paths as they are found, as one record each with `--json`. Searches all
+ * volumes if no directory is given.
+ */
 export async function find(context: CommandContext, paths: readonly string[], where: string): Promise<void> {
   if (parseGridPath(where))
-    throw new RoostError('USAGE', `say what is to be found in ${where}`, {
-      hint: "such as 'size > 1GiB', or true for all",
+    throw new RoostError('USAGE', `missing search expression after ${where}`, {
+      hint: "add an expression such as 'size > 1GiB', or true to match everything",
     })
   const { output } = context
   const grid = new GridFiles(context)
@@ -34,14 +37,12 @@ export async function find(context: CommandContext, paths: readonly string[], wh
   const listing = paths.length === 0 ? await grid.volumes() : { volumes: [] }
   for (const volume of reachableVolumes(listing))
     await search({ volume, path: '/' }).catch((thrown: unknown) => {
-      // By the mode of its root, or by the policy.
+      // Skip a volume if its root directory's mode or the grid's policy denies access.
       if (!['EACCES', 'DENIED'].includes(asRoostError(thrown).code)) throw thrown
       closedCount++
     })
   line.end()
   if (closedCount > 0)
-    output.progress(
-      `${countText(closedCount, 'directory was', 'directories were')} passed by, which this member may not list`,
-    )
+    output.progress(`skipped ${countText(closedCount, 'directory', 'directories')}: permission denied`)
   reportUnreachable(output, listing)
 }

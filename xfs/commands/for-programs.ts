@@ -3,23 +3,26 @@ import type { FileEntry } from '../service/index.ts'
 import { GridFiles, type FilesContext, type Part } from './grid-files.ts'
 import { gridPath } from './grid-path.ts'
 
-/** The bytes of files, by paths such as `home:/a.csv`. Failures are thrown `RoostError`s, with the codes of POSIX. */
+/** Reads and writes files by paths such as `home:/a.csv`. Failures throw a `RoostError` with a POSIX error code. */
 export interface FileBytes {
-  /** A file, or its bytes from an offset on and up to another; as it was when this resolved. */
+  /** Reads a file or a byte range of it. The body has the contents that the file had when the promise resolved. */
   read(path: string, range?: Part): Promise<Response>
-  /** All of it at once: it is on its stores when this resolves. `ifVersion` is the one that it must have now, 0 where it must not be there. */
+  /**
+   * Replaces a file atomically, and resolves once the data is stored. With `ifVersion`, the write succeeds only if the
+   * file has that version; 0 means that it must not exist.
+   */
   write(
     path: string,
     bytes: Bytes,
     options?: { readonly mode?: number; readonly ifVersion?: number },
   ): Promise<FileEntry>
-  /** At its end, whoever else writes there. */
+  /** Appends to a file atomically, even if there are concurrent writers. */
   append(path: string, bytes: Bytes): Promise<FileEntry>
 }
 
 type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
 
-/** What commands do with files, for programs; and a `fetch` that signs what is asked of a volume. */
+/** Creates the file methods of the client library, and a `fetch` that signs requests for volumes. */
 export function forPrograms(context: FilesContext): FileBytes & { readonly fetch: Fetch } {
   const grid = new GridFiles(context)
   return {
@@ -40,7 +43,7 @@ export function forPrograms(context: FilesContext): FileBytes & { readonly fetch
   }
 }
 
-/** One that is to be made stands in the body. */
+/** Returns the volume that a request refers to. A request to create a volume has the name in its body. */
 function volumeOf(path: string, body: RequestInit['body']): string | undefined {
   if (path === '/xfs/volumes' && typeof body === 'string') return (JSON.parse(body) as { name: string }).name
   return /^\/xfs\/volumes\/([^/]+)/.exec(path)?.[1]

@@ -1,6 +1,6 @@
 import type { FileEntry } from '../service/index.ts'
 
-/** `1.4 GiB`, `512 B`. */
+/** Formats a size: `1.4 GiB`, `512 B`. */
 export function sizeText(bytes: number): string {
   const power = Math.min(SIZES.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
   const count = bytes / 1_024 ** power
@@ -9,17 +9,17 @@ export function sizeText(bytes: number): string {
 
 const SIZES = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 
-/** `1 copy`, `3 copies`. */
+/** Formats a count with a singular or plural noun: `1 copy`, `3 copies`. */
 export function countText(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`
 }
 
-/** How many files have been copied to their ends. */
+/** Formats the number of files that have been copied completely. */
 export function wholeText(filesCount: number): string {
-  return `${countText(filesCount, 'file')} whole`
+  return `${countText(filesCount, 'file')} complete`
 }
 
-/** `14 s`, `3 min`, `26 h`, `30 d`. */
+/** Formats a duration: `14 s`, `3 min`, `26 h`, `30 d`. */
 export function durationText(lengthMs: number): string {
   const seconds = Math.ceil(lengthMs / 1_000)
   if (seconds < 100) return `${seconds} s`
@@ -27,18 +27,18 @@ export function durationText(lengthMs: number): string {
   return seconds < 360_000 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} d`
 }
 
-/** What people see of a node's or member's id: what peer ids of ed25519 keys all begin with, and six more. */
+/** Shortens a node or member id to the prefix that all Ed25519 peer ids share, plus six characters. */
 export function shortId(id: string): string {
   return id.slice(0, 14)
 }
 
-/** `drwxr-xr-x`, as `ls -l` has it. */
+/** Formats a mode like `ls -l`: `drwxr-xr-x`. */
 export function modeText({ type, mode }: Pick<FileEntry, 'type' | 'mode'>): string {
   const bits = Array.from('rwxrwxrwx', (letter, at) => ((mode >> (8 - at)) & 1 ? letter : '-'))
   return `${{ file: '-', directory: 'd', link: 'l' }[type]}${bits.join('')}${(mode & 0o1000) !== 0 ? 't' : ''}`
 }
 
-/** `2026-12-20 17:04`, in this machine's time. */
+/** Formats a timestamp in local time: `2026-12-20 17:04`. */
 export function timeText(atMs: number): string {
   const date = new Date(atMs)
   const two = (value: number): string => String(value).padStart(2, '0')

@@ -15,25 +15,27 @@ import { BATCH_COUNT_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../sealing/index.ts'
 import type { GridPath, PhysicalName } from './grid-path.ts'
 
-/** How long a signature is used again: well below the five minutes that nodes take it for. */
+/** How long a signature is reused. This is well below the 5 minutes for which nodes accept it. */
 const SIGNED_MS = 180_000
-/** A batch is sent once its JSON is so long: with one more of the longest paths it fits into a commit. */
+/**
+ * A batch is sent once its JSON reaches this size. It then still fits in one commit if the last paths are very long.
+ */
 const BATCH_BYTES = 32_768
-/** Of a file that is made, where nobody says another. */
+/** The default mode of a new file. */
 const NEW_MODE = 0o644
 
 type Headers = Readonly<Record<string, string>>
 
-/** Of a file: its bytes from an offset on, up to another or to its end. */
+/** A byte range of a file. `until` is exclusive and defaults to the end of the file. */
 export interface Part {
   readonly from: number
   readonly until?: number
 }
 
-/** The way to a daemon, and its user. */
+/** The connection to the daemon and the user's credentials. */
 export type FilesContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
 
-/** The daemon's routes of files, for a command or a program: signed for its user, once in a while for each volume. */
+/** A client for the daemon's file routes. Signs requests as the user, and caches one signature per volume. */
 export class GridFiles {
   readonly #context: FilesContext
   readonly #signed = new Map<string, { readonly headers: Promise<Headers>; readonly atMs: number }>()
@@ -51,7 +53,7 @@ export class GridFiles {
     return this.#json(volume, `/volumes/${volume}/entry?${new URLSearchParams({ path, isLink: String(isLink) })}`)
   }
 
-  /** The same; undefined for what is not there. */
+  /** Returns an entry's metadata, or undefined if the path does not exist. */
   async find(place: GridPath, options?: { readonly isLink: boolean }): Promise<FileEntry | undefined> {
     try {
       return await this.look(place, options)
@@ -61,7 +63,7 @@ export class GridFiles {
     }
   }
 
-  /** What is in a directory, in the order of names. */
+  /** Yields the entries of a directory, sorted by name. */
   async *list({ volume, path }: GridPath): AsyncGenerator<FileEntries['entries'][number], void, void> {
     for (let after = ''; ;) {
       const query = new URLSearchParams({ path, after })
@@ -72,7 +74,7 @@ export class GridFiles {
     }
   }
 
-  /** The names alone, a page at a time. */
+  /** Yields the names in a directory, one page at a time. */
   async *names({ volume, path }: GridPath): AsyncGenerator<readonly string[], void, void> {
     for (let after = ''; ;) {
       const query = new URLSearchParams({ path, after })
@@ -83,7 +85,9 @@ export class GridFiles {
     }
   }
 
-  /** What is below a directory and fits an expression; pages that are empty, too, so that one hears how it goes. */
+  /**
+   * Yields pages of the entries below a directory that match an expression. Empty pages let the caller show progress.
+   */
   async *search({ volume, path }: GridPath, where: string): AsyncGenerator<FoundFiles, void, void> {
     for (let after: string | undefined = ''; after !== undefined;) {
       const query = new URLSearchParams({ path, where, after })
@@ -102,7 +106,7 @@ export class GridFiles {
     return (await this.send<{ entry?: FileEntry }>(volume, 'POST', path, change)).entry
   }
 
-  /** In their order, many in a commit; it ends with the first that fails. */
+  /** Applies changes in order, batching many into each commit. Stops at the first failure. */
   async changeAll(volume: string, changes: AsyncIterable<NameChange>): Promise<void> {
     const batch: NameChange[] = []
     const send = (): Promise<unknown> =>
@@ -117,12 +121,14 @@ export class GridFiles {
     if (batch.length > 0) await send()
   }
 
-  /** Its bytes, or those of a `Range`. */
+  /** Reads a file, or the part selected by a `Range` header. */
   read(place: GridPath, headers: Headers = {}): Promise<Response> {
     return this.#fetch(place.volume, urlOf(place), { headers })
   }
 
-  /** As much as it has of a part. HTTP has no word for one that is empty, and refuses one behind the end. */
+  /**
+   * Reads as much of a range as exists. Also handles empty ranges and ranges past the end, which HTTP does not allow.
+   */
   async readPart(place: GridPath, { from, until = Infinity }: Part): Promise<Response> {
     if (until <= from) return this.look(place).then(() => new Response())
     try {
@@ -158,12 +164,12 @@ export class GridFiles {
     return (await (await this.#fetch(place.volume, url, init as RequestInit)).json()) as FileEntry
   }
 
-  /** JSON of any of the routes. */
+  /** Sends an unsigned GET request and returns the JSON reply. */
   async ask<Reply>(path: string): Promise<Reply> {
     return (await (await this.#context.fetch(`http://roost/xfs${path}`)).json()) as Reply
   }
 
-  /** Signed, and with JSON where there is a body. */
+  /** Sends a signed request with an optional JSON body, and returns the JSON reply. */
   async send<Reply>(
     volume: string,
     method: string,
@@ -187,14 +193,14 @@ export class GridFiles {
     return this.#context.fetch(`http://roost/xfs${path}`, { ...init, headers })
   }
 
-  /** What a request for a volume is signed with. */
+  /** Returns the headers that authenticate requests for a volume. */
   headers(volume: string): Promise<Headers> {
     const nowMs = performance.now()
     const before = this.#signed.get(volume)
     if (before && nowMs - before.atMs < SIGNED_MS) return before.headers
     const headers = this.#sign(volume)
     this.#signed.set(volume, { headers, atMs: nowMs })
-    // What failed once may do better the next time.
+    // Do not cache a failure.
     headers.catch(() => this.#signed.delete(volume))
     return headers
   }
@@ -213,7 +219,10 @@ export class GridFiles {
   }
 }
 
-/** In a URL dots would be taken off the text, with what stands before them: a link that leads elsewhere, or the volume. So they get no slash that it knows. */
+/**
+ * Returns the route of a file. URL parsing would collapse `.` and `..` without regard to links or the volume's root, so
+ * a path that contains them is encoded as a single segment.
+ */
 function urlOf({ volume, path }: GridPath): string {
   const hasDots = /\/\.\.?(\/|$)/.test(path)
   return `/files/${volume}/${hasDots ? encodeURIComponent(path) : path.slice(1).split('/').map(encodeURIComponent).join('/')}`

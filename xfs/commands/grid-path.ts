@@ -1,16 +1,19 @@
 import { RoostError } from '../../overlay/index.ts'
 import { below } from '../protocol/index.ts'
 
-/** `volume:/path`, as people name what is on the grid. */
+/** A parsed `volume:/path`. */
 export interface GridPath {
   readonly volume: string
-  /** From the root of the volume. */
+  /** The absolute path within the volume. */
   readonly path: string
 }
 
 const FORM = /^([a-z0-9][a-z0-9-]*):(.*)$/s
 
-/** A logical file name has the volume first: `lfn:/home/a` is `home:/a`. Undefined for what is a path of this machine: `./a:b` is one too. */
+/**
+ * Parses `home:/a` or the equivalent logical file name `lfn:/home/a`. Returns undefined for a local path such as
+ * `./a:b`.
+ */
 export function parseGridPath(text: string): GridPath | undefined {
   const [, volume, path] = FORM.exec(text.replace(/^lfn:\/*([^/]+)/, '$1:')) ?? []
   return volume === undefined ? undefined : { volume, path: path!.startsWith('/') ? path! : `/${path}` }
@@ -20,12 +23,12 @@ export function gridPath(text: string): GridPath {
   if (!text.isWellFormed()) throw new RoostError('EINVAL', `${JSON.stringify(text)} is not valid Unicode`)
   const parsed = parseGridPath(text)
   if (parsed) return parsed
-  throw new RoostError('USAGE', `${JSON.stringify(text)} is no path on the grid`, {
-    hint: 'write it as VOLUME:/PATH; `roost fs ls` lists volumes',
+  throw new RoostError('USAGE', `${JSON.stringify(text)} is not a volume path`, {
+    hint: 'use the form VOLUME:/PATH; `roost fs ls` lists volumes',
   })
 }
 
-/** A volume alone: `home`, or `home:`. */
+/** Returns the volume name in `home`, `home:` or `home:/`. */
 export function volumeName(text: string): string {
   return text.replace(/:\/?$/, '')
 }
@@ -34,12 +37,12 @@ export function within({ volume, path }: GridPath, name: string): GridPath {
   return { volume, path: below(path, name) }
 }
 
-/** The last name on a path; empty for a root. */
+/** Returns the last component of a path, or an empty string for the root. */
 export function nameOf({ path }: GridPath): string {
   return path.split('/').findLast((name) => name !== '') ?? ''
 }
 
-/** Whether a path ends without a name of its own: in a root, `.` or `..`. */
+/** Reports whether a path is the root or ends in `.` or `..`. */
 export function isNameless(place: GridPath): boolean {
   return /^\.{0,2}$/.test(nameOf(place))
 }
@@ -48,7 +51,7 @@ export function textOf({ volume, path }: GridPath): string {
   return `${volume}:${path}`
 }
 
-/** One copy of one piece of a file: `pfn:/NODE/VOLUME/OBJECT`. */
+/** Identifies one replica of one chunk: `pfn:/NODE/VOLUME/OBJECT`. */
 export interface PhysicalName {
   readonly store: string
   readonly volume: string

@@ -2,14 +2,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { VolumeHealth, VolumeList, VolumeReport } from '../service/index.ts'
-import { countText, durationText, shortId, sizeText } from './format.ts'
+import { countText, durationText, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
+import { loadNodeNames, type NodeNamer } from './node-names.ts'
 import { ProgressLine } from './progress-line.ts'
 import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 const POLL_MS = 500
 
-/** Routes that have a new round begin. */
+/** The routes that start a repair round. `tend` starts an ordinary one. */
 type Occasion = 'tend' | 'rebalance'
 
 interface Looked {
@@ -17,7 +18,7 @@ interface Looked {
   readonly health: VolumeHealth
 }
 
-/** `roost fs health`: how many copies everything has; with `--now` it is looked anew, and waited for. */
+/** Implements `roost fs health`: shows replica counts. With `--now`, starts a new check and waits for it. */
 export async function health(
   context: CommandContext,
   volume: string | undefined,
@@ -26,20 +27,25 @@ export async function health(
   const { output } = context
   const { listing, healths } = await lookAt(context, volume, now && 'tend')
   output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
-  for (const looked of healths) output.line(healthText(looked))
+  const nodeName = await loadNodeNames(context)
+  for (const looked of healths) output.line(healthText(looked, nodeName))
   reportUnreachable(output, listing)
 }
 
-/** `roost fs repair`: makes copies that are missing now, and not when it is their turn; `roost fs rebalance` those too that had better be elsewhere. */
+/**
+ * Implements `roost fs repair`, which creates missing replicas immediately, and `roost fs rebalance`, which also moves
+ * badly placed ones.
+ */
 export async function repair(context: CommandContext, volume: string | undefined, occasion: Occasion): Promise<void> {
   const { output } = context
   const { listing, healths } = await lookAt(context, volume, occasion)
   output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
+  const nodeName = await loadNodeNames(context)
   for (const looked of healths) {
     const { repairedCount = 0, failedCount = 0 } = looked.health
-    const failed = failedCount === 0 ? '' : `, ${failedCount} could not be`
-    output.line(`${looked.volume.name}: ${countText(repairedCount, 'copy was', 'copies were')} made${failed}`)
-    output.line(healthText(looked))
+    const failed = failedCount === 0 ? '' : `, ${failedCount} failed`
+    output.line(`${looked.volume.name}: created ${countText(repairedCount, 'copy', 'copies')}${failed}`)
+    output.line(healthText(looked, nodeName))
   }
   reportUnreachable(output, listing)
   const incomplete = healths.filter((one) => (one.health.failedCount ?? 0) > 0).map((one) => one.volume.name)
@@ -65,16 +71,17 @@ async function lookAt(
   return { listing, healths }
 }
 
-/** Of a look that began after now. */
+/** Starts a repair round and waits for the result of a round that began after the request. */
 async function newHealth(context: CommandContext, name: string, occasion: Occasion): Promise<VolumeHealth> {
   const grid = new GridFiles(context)
   const line = new ProgressLine(context.output)
   const { atMs } = await grid.send<{ atMs: number }>(name, 'POST', `/volumes/${name}/${occasion}`)
+  const nodeName = await loadNodeNames(context)
   try {
     for (;;) {
       const found = await grid.ask<VolumeHealth>(`/volumes/${name}/health`)
       const { repairing, fromMs = 0 } = found
-      if (repairing) line.say(() => `${name}: ${repairingText(repairing)}`)
+      if (repairing) line.say(() => `${name}: ${repairingText(repairing, nodeName)}`)
       else if (fromMs >= atMs) return found
       await sleep(POLL_MS, undefined, { signal: context.signal })
     }
@@ -83,22 +90,25 @@ async function newHealth(context: CommandContext, name: string, occasion: Occasi
   }
 }
 
-function repairingText({ leftCount, leftBytes, leftMs, replaced }: NonNullable<VolumeHealth['repairing']>): string {
+function repairingText(
+  { leftCount, leftBytes, leftMs, replaced }: NonNullable<VolumeHealth['repairing']>,
+  nodeName: NodeNamer,
+): string {
   const time = leftMs === undefined ? '' : `, about ${durationText(leftMs)}`
-  const whose = replaced.length === 0 ? '' : `, for those of ${replaced.map(shortId).join(' ')}`
-  return `${countText(leftCount, 'copy is', 'copies are')} still to be made (${sizeText(leftBytes)}${time})${whose}`
+  const whose = replaced.length === 0 ? '' : `, replacing those on ${replaced.map(nodeName).join(', ')}`
+  return `${countText(leftCount, 'copy', 'copies')} left to create (${sizeText(leftBytes)}${time})${whose}`
 }
 
-function healthText({ volume: { name, copiesCount }, health: found }: Looked): string {
+function healthText({ volume: { name, copiesCount }, health: found }: Looked, nodeName: NodeNamer): string {
   const { objectsCount, bytes = 0, byCopies = [], leavingCount = 0, atMs } = found
-  if (objectsCount === undefined || atMs === undefined) return `${name}: nobody has looked yet; that takes a minute`
+  if (objectsCount === undefined || atMs === undefined) return `${name}: not checked yet; wait a minute or use --now`
   const fewer = byCopies
     .slice(0, copiesCount)
     .flatMap((count, copies) => (count > 0 ? [`${countText(count, 'has', 'have')} ${copies}`] : []))
   const copies = countText(copiesCount, 'copy', 'copies')
   const state = fewer.length === 0 ? `all have ${copies}` : `${fewer.join(', ')} of ${copies}`
-  const repairing = found.repairing ? `; ${repairingText(found.repairing)}` : ''
-  const leaving = leavingCount === 0 ? '' : `; ${leavingCount} copies are still on nodes that are to give them up`
+  const repairing = found.repairing ? `; ${repairingText(found.repairing, nodeName)}` : ''
+  const leaving = leavingCount === 0 ? '' : `; ${countText(leavingCount, 'copy', 'copies')} still on draining nodes`
   const ageS = Math.max(0, Math.round((Date.now() - atMs) / 1_000))
   return `${name}: ${countText(objectsCount, 'object')}, ${sizeText(bytes)}; ${state}${leaving} (${ageS} s ago)${repairing}`
 }

@@ -3,6 +3,7 @@ import type { CommandContext, CommandModule } from '../../overlay/contract/index
 import { RoostError } from '../../overlay/index.ts'
 import type { AccessOptions } from './access.ts'
 import type { CopyOptions, TransferOptions } from './copy.ts'
+import { addExamples } from './examples.ts'
 import { volumeName } from './grid-path.ts'
 import type { LockCommandOptions } from './lock.ts'
 import type { RightsOptions } from './owners.ts'
@@ -13,17 +14,21 @@ import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
 
 export { forPrograms, type FileBytes } from './for-programs.ts'
 
-/** Words, arguments and options. What a command does is loaded when it is used. */
+/** Declares the `roost fs` commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
   register(program, context) {
-    const fs = program.command('fs').description('keep files on the grid').hook('preAction', requireUtf8Arguments)
-    registerVolumes(fs, context)
+    const fs = program
+      .command('fs')
+      .description('store and manage files in volumes')
+      .hook('preAction', requireUtf8Arguments)
+    registerCopying(fs.commandsGroup('Copy files:'), context)
+    registerReading(fs.commandsGroup('Read files:'), context)
+    registerChanging(fs.commandsGroup('Change files and permissions:'), context)
+    registerVolumes(fs.commandsGroup('Manage volumes:'), context)
     registerSnapshots(fs, context)
-    registerReading(fs, context)
-    registerCopying(fs, context)
-    registerChanging(fs, context)
-    registerLocking(fs, context)
+    registerLocking(fs.commandsGroup('Locks and retention:'), context)
     registerRetention(fs, context)
+    addExamples(fs)
   },
 }
 
@@ -31,77 +36,77 @@ const PATH = 'VOLUME:/PATH'
 
 function registerVolumes(fs: Command, context: CommandContext): void {
   withTuning(fs.command('mk'))
-    .description('make a volume')
-    .argument('<volume>', '1 to 24 of a-z, 0-9 and "-"')
-    .option('--copies <count>', 'stores that are to keep each file; 3 without it, or as many as there are', wholeNumber)
-    .option('--quorum <count>', 'stores that have a file before it counts; more than half without it', wholeNumber)
-    .option('--quota <size>', 'what all its files may have together: 100GiB')
-    .option('--encrypted', 'those who keep its files cannot read them: only who has its key can')
+    .description('create a volume')
+    .argument('<volume>', 'volume name: 1 to 24 characters from a-z, 0-9 and "-"')
+    .option('--copies <count>', 'copies of each file (default: 3, or the number of stores if lower)', wholeNumber)
+    .option('--quorum <count>', 'copies required before a write succeeds (default: a majority)', wholeNumber)
+    .option('--quota <size>', 'limit on the total size of the files, for example 100GiB')
+    .option('--encrypted', 'encrypt file contents, so that only users with the key can read them')
     .action(async (name: string, options: NewVolumeOptions) =>
       (await import('./volumes.ts')).makeVolume(context, volumeName(name), options),
     )
   withTuning(fs.command('policy'))
-    .description('show what a volume promises, or change it: copies are made, or go, after that')
-    .argument('<volume>')
-    .option('--copies <count>', 'stores that are to keep each file', wholeNumber)
-    .option('--quorum <count>', 'stores that have a file before it counts', wholeNumber)
-    .option('--quota <size>', 'what all its files may have together; 0 for no bound')
+    .description("show or change a volume's policy; copies are adjusted in the background")
+    .argument('<volume>', 'volume name')
+    .option('--copies <count>', 'copies of each file', wholeNumber)
+    .option('--quorum <count>', 'copies required before a write succeeds', wholeNumber)
+    .option('--quota <size>', 'limit on the total size of the files; 0 for no limit')
     .action(async (name: string, options: PolicyOptions) =>
       (await import('./volumes.ts')).policy(context, volumeName(name), options),
     )
   fs.command('key')
-    .description('print the key to an encrypted volume, for others who are to read it, or take one')
-    .argument('<volume>')
-    .option('--take', 'takes the key that stands on the standard input')
-    .option('--forget', 'forgets it')
+    .description('print, import or delete the key of an encrypted volume')
+    .argument('<volume>', 'volume name')
+    .option('--take', 'import the key from standard input')
+    .option('--forget', 'delete the key from this machine')
     .action(async (name: string, options: KeyOptions) =>
       (await import('./volume-keys.ts')).key(context, volumeName(name), options),
     )
   fs.command('revoke')
-    .description('after rights were taken away: have all nodes ask anew whether they may use a volume')
-    .argument('<volume>')
+    .description('revoke cached access to a volume, so that all nodes check permissions again')
+    .argument('<volume>', 'volume name')
     .action(async (name: string) => (await import('./volumes.ts')).revoke(context, volumeName(name)))
   fs.command('rm-volume')
-    .description('remove a volume with all that is in it')
-    .argument('<volume>')
-    .option('--yes', 'without being asked')
+    .description('delete a volume and all its files')
+    .argument('<volume>', 'volume name')
+    .option('--yes', 'do not ask for confirmation')
     .action(async (name: string, options: { yes?: true }) =>
       (await import('./volumes.ts')).removeVolume(context, volumeName(name), options),
     )
   fs.command('df')
-    .description('show volumes with what is in them, and the room that nodes have')
+    .description('show volume usage and the free space on each node')
     .action(async () => (await import('./list.ts')).room(context))
   fs.command('health')
-    .description('show how many copies everything has')
-    .argument('[volume]', 'this one alone')
-    .option('--now', 'looks anew, and not up to a minute ago')
+    .description('show the replication status of volumes')
+    .argument('[volume]', 'volume to show (default: all)')
+    .option('--now', 'check now instead of showing a result that is up to a minute old')
     .action(async (volume: string | undefined, options: { now?: true }) =>
       (await import('./health.ts')).health(context, volume && volumeName(volume), options),
     )
   fs.command('repair')
-    .description('make copies that are missing now, and say how it went')
-    .argument('[volume]', 'this one alone')
+    .description('create missing copies now and report the result')
+    .argument('[volume]', 'volume to repair (default: all)')
     .action(async (volume?: string) =>
       (await import('./health.ts')).repair(context, volume && volumeName(volume), 'tend'),
     )
   fs.command('rebalance')
-    .description('spread the copies of a volume anew, by the room and the zones that nodes have now')
-    .argument('<volume>')
+    .description("redistribute a volume's copies according to the nodes' free space and zones")
+    .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('./health.ts')).repair(context, volumeName(volume), 'rebalance'))
   fs.command('scrub')
-    .description('have all nodes read what they keep of a volume, to find what their disks have changed')
-    .argument('<volume>')
+    .description("verify a volume's data on every node to detect disk corruption")
+    .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('./scrub.ts')).scrub(context, volumeName(volume)))
-  const replica = fs.command('replica').description('say that a node is to keep files too, or no longer')
+  const replica = fs.command('replica').description('add or remove copies of files on a specific node')
   for (const [word, action] of [
     ['add', 'add'],
     ['rm', 'remove'],
   ] as const)
     replica
       .command(word)
-      .description(word === 'add' ? 'have a node keep files too' : 'have a node keep files no longer')
+      .description(word === 'add' ? 'store an extra copy of files on a node' : "remove a node's copy of files")
       .argument('<path>', PATH)
-      .argument('<node>', 'an id, the beginning of one, or a name')
+      .argument('<node>', 'node name, id or id prefix')
       .action(async (path: string, node: string) =>
         (await import('./replica.ts')).changeReplica(context, action, path, node),
       )
@@ -109,31 +114,34 @@ function registerVolumes(fs: Command, context: CommandContext): void {
 
 function withTuning(command: Command): Command {
   return command
-    .option('--consistency <kind>', 'close-to-open; strict: each write is seen at once; sealed: files never change')
-    .option('--stripe <count>', 'stores over which one copy of a file is spread; 0 for all', wholeNumber)
-    .option('--spare <count>', 'more copies that a file may get at nodes where jobs wait for it', wholeNumber)
+    .option(
+      '--consistency <kind>',
+      'close-to-open (default), strict (writes are visible immediately) or sealed (files are immutable)',
+    )
+    .option('--stripe <count>', 'number of stores to stripe each copy of a file across; 0 for all', wholeNumber)
+    .option('--spare <count>', 'extra copies allowed on nodes where queued jobs need the file', wholeNumber)
 }
 
 function registerSnapshots(fs: Command, context: CommandContext): void {
-  const snap = fs.command('snap').description('keep all that is in a volume as it is now, to be read later')
+  const snap = fs.command('snap').description('manage read-only snapshots of a volume')
   snap
     .command('make')
-    .description('make a snapshot: what was there is read below VOLUME:/.snap/NAME')
-    .argument('<volume>')
-    .argument('<name>', 'such as monday, or 2026-12-21')
+    .description('create a snapshot, readable at VOLUME:/.snap/NAME')
+    .argument('<volume>', 'volume name')
+    .argument('<name>', 'snapshot name, for example monday or 2026-12-21')
     .action(async (volume: string, name: string) =>
       (await import('./snapshots.ts')).makeSnapshot(context, volumeName(volume), name),
     )
   snap
     .command('ls')
     .description('list the snapshots of a volume')
-    .argument('<volume>')
+    .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('./snapshots.ts')).listSnapshots(context, volumeName(volume)))
   snap
     .command('rm')
-    .description('remove a snapshot, with what only it has')
-    .argument('<volume>')
-    .argument('<name>')
+    .description('delete a snapshot and any data that only it refers to')
+    .argument('<volume>', 'volume name')
+    .argument('<name>', 'snapshot name')
     .action(async (volume: string, name: string) =>
       (await import('./snapshots.ts')).removeSnapshot(context, volumeName(volume), name),
     )
@@ -141,36 +149,33 @@ function registerSnapshots(fs: Command, context: CommandContext): void {
 
 function registerReading(fs: Command, context: CommandContext): void {
   fs.command('ls')
-    .description('list a directory; without one, volumes')
+    .description('list a directory, or list all volumes if no path is given')
     .argument('[path]', PATH)
-    .option('-l, --long', 'with mode, owner, size and time')
+    .option('-l, --long', 'show mode, owner, size and modification time')
     .action(async (path: string | undefined, options: { long?: true }) =>
       (await import('./list.ts')).list(context, path, options),
     )
   fs.command('stat')
-    .description('show all that is known of a file, a directory or a symbolic link')
+    .description('show the metadata of a file, directory or symbolic link')
     .argument('<path>', PATH)
     .action(async (path: string) => (await import('./list.ts')).show(context, path))
   fs.command('du')
-    .description('sum up what is in a directory and below it')
+    .description('show the total size of a directory tree')
     .argument('<path>', PATH)
     .action(async (path: string) => (await import('./list.ts')).usage(context, path))
   fs.command('find')
-    .description('find files by what they are: size, name, times, attributes')
-    .argument(
-      '<words...>',
-      `directories (${PATH}; all volumes without any), then what is wanted: 'size > 1GiB && run == 7'`,
-    )
+    .description('find files by size, name, time or attributes')
+    .argument('<words...>', `directories to search (${PATH}; default: all volumes), followed by an expression`)
     .action(async (words: string[]) => (await import('./find.ts')).find(context, words.slice(0, -1), words.at(-1)!))
   fs.command('where')
-    .description('show which nodes have the bytes of a file')
+    .description('show which nodes store a file')
     .argument('<path>', PATH)
-    .option('--pfn', 'the physical name of each copy of each piece, which `roost fs cat` takes')
+    .option('--pfn', 'print the physical name of each copy of each chunk, for use with `roost fs cat`')
     .action(async (path: string, options: { pfn?: true }) => (await import('./list.ts')).where(context, path, options))
   fs.command('url')
-    .description('print addresses at which whoever has them reads files by HTTP, for a time')
+    .description('create temporary HTTP URLs that let anyone who has them download files')
     .argument('<paths...>', PATH)
-    .option('--for <duration>', 'up to a day', '1h')
+    .option('--for <duration>', 'how long the URLs are valid, at most 1 day', '1h')
     .action(async (paths: string[], options: { for: string }) =>
       (await import('./url.ts')).url(context, paths, options),
     )
@@ -183,24 +188,28 @@ function registerReading(fs: Command, context: CommandContext): void {
       .command(word)
       .description(`print the ${which} lines of a file`)
       .argument('<path>', PATH)
-      .option('-n, --lines <count>', 'so many', wholeNumber, 10)
-      .option('-c, --bytes <count>', 'so many bytes instead', wholeNumber)
+      .option('-n, --lines <count>', 'number of lines to print', wholeNumber, 10)
+      .option('-c, --bytes <count>', 'print this many bytes instead of lines', wholeNumber)
       .action(async (path: string, options: EndOptions) => (await import('./read.ts'))[word](context, path, options))
   end('head', 'first')
-  end('tail', 'last').option('-f, --follow', 'and what is written behind them, until ctrl-c')
+  end('tail', 'last').option('-f, --follow', 'keep printing appended data until interrupted')
 }
 
 function registerCopying(fs: Command, context: CommandContext): void {
   fs.command('put')
-    .description('copy files from this machine to the grid')
+    .description('upload local files to a volume')
     .argument(
       '<files...>',
-      'files and directories of this machine, "-" for what is piped in, and where they go: VOLUME:/PATH',
+      'local files or directories ("-" for standard input), followed by the destination VOLUME:/PATH',
     )
-    .option('-r, --recursive', 'directories too, with all that is in them')
+    .option('-r, --recursive', 'copy directories recursively')
     .option('--force', 'let a file or link replace a directory that is not empty')
-    .option('--append', 'at the end of a file that is there, or of a new one')
-    .option('--at <offset>', 'over what a file has there, from this byte on, counted from 0', wholeNumber)
+    .option('--append', 'append to the destination file, creating it if necessary')
+    .option(
+      '--at <offset>',
+      'overwrite part of the destination file, starting at this byte offset (from 0)',
+      wholeNumber,
+    )
     .action(async (paths: string[], options: CopyOptions & { append?: true; at?: number }) => {
       const [sources, target] = lastApart(paths)
       if (options.append) await (await import('./put-part.ts')).append(context, sources, target)
@@ -208,26 +217,29 @@ function registerCopying(fs: Command, context: CommandContext): void {
       else await (await import('./put-part.ts')).overwrite(context, sources, { target, offset: options.at })
     })
   fs.command('get')
-    .description('copy files from the grid to this machine')
-    .argument('<paths...>', 'VOLUME:/PATH, and where they go on this machine; here without that')
-    .option('-r, --recursive', 'directories too, with all that is in them')
+    .description('download files from a volume')
+    .argument('<paths...>', 'one or more VOLUME:/PATH, followed by the local destination (default: current directory)')
+    .option('-r, --recursive', 'copy directories recursively')
     .option('--force', 'replace existing files, and directories that are in the way of a file')
     .action(async (paths: string[], options: CopyOptions) =>
       (await import('./copy.ts')).get(context, ...lastApart(paths, '.'), options),
     )
   fs.command('cp')
-    .description('copy files on the grid, and between it and other places, which the daemon does')
-    .argument('<paths...>', 'VOLUME:/PATH, https://..., sftp://USER@HOST/PATH or file:///PATH, and where they go')
-    .option('-r, --recursive', 'directories too, with all that is in them')
+    .description('copy files within or between volumes, or have the daemon copy to or from a URL')
+    .argument(
+      '<paths...>',
+      'sources, then the destination: VOLUME:/PATH, https://..., sftp://USER@HOST/PATH or file:///PATH',
+    )
+    .option('-r, --recursive', 'copy directories recursively')
     .option('--force', 'let a file or link replace a directory that is not empty')
-    .option('--async', 'give the ids of transfers, and do not wait for them')
+    .option('--async', 'print the transfer ids and return without waiting')
     .action(async (paths: string[], options: TransferOptions) =>
       (await import('./copy.ts')).copy(context, ...lastApart(paths), options),
     )
   fs.command('transfers')
-    .description('show what the daemon copies and has copied')
-    .argument('[id]', 'this one alone, with all that is known of it')
-    .option('--cancel', 'end it; nothing is left of it that is not whole')
+    .description("list the daemon's current and past transfers")
+    .argument('[id]', 'show the details of this transfer')
+    .option('--cancel', 'cancel the transfer and remove partially copied files')
     .action(async (id: string | undefined, options: { cancel?: true }) =>
       (await import('./transfers.ts')).transfers(context, id, options),
     )
@@ -235,17 +247,17 @@ function registerCopying(fs: Command, context: CommandContext): void {
 
 function registerChanging(fs: Command, context: CommandContext): void {
   fs.command('mkdir')
-    .description('make directories')
+    .description('create directories')
     .argument('<paths...>', PATH)
-    .option('-p, --parents', 'those above them too, and none is an error that is there')
+    .option('-p, --parents', 'create parent directories as needed, and accept existing directories')
     .action(async (paths: string[], options: { parents?: true }) =>
       (await import('./change.ts')).makeDirectories(context, paths, options),
     )
   fs.command('rm')
     .description('remove files')
     .argument('<paths...>', PATH)
-    .option('-r, --recursive', 'directories too, with all that is in them')
-    .option('-f, --force', 'what is not there is no error')
+    .option('-r, --recursive', 'remove directories and their contents')
+    .option('-f, --force', 'ignore files that do not exist')
     .action(async (paths: string[], options: { recursive?: true; force?: true }) =>
       (await import('./change.ts')).remove(context, paths, options),
     )
@@ -254,71 +266,71 @@ function registerChanging(fs: Command, context: CommandContext): void {
     .argument('<paths...>', PATH)
     .action(async (paths: string[]) => (await import('./change.ts')).removeDirectories(context, paths))
   fs.command('mv')
-    .description('move files and directories: within a volume at once, else as cp copies them')
-    .argument('<paths...>', 'as those of cp, and where they go')
+    .description('move files and directories: atomically within a volume, otherwise by copying')
+    .argument('<paths...>', 'sources, then the destination, in the same forms as for cp')
     .option('--force', 'when copying, let a file or link replace a directory that is not empty')
-    .option('--async', 'give the ids of transfers, and do not wait for them')
+    .option('--async', 'print the transfer ids and return without waiting')
     .action(async (paths: string[], options: TransferOptions) =>
       (await import('./copy.ts')).move(context, ...lastApart(paths), options),
     )
   fs.command('ln')
-    .description('give a file another name')
-    .argument('<target>', 'a file; with -s any text that leads somewhere')
+    .description('create a hard or symbolic link')
+    .argument('<target>', 'existing file to link to; with -s, any path')
     .argument('<path>', PATH)
-    .option('-s, --symbolic', 'a symbolic link')
+    .option('-s, --symbolic', 'create a symbolic link')
     .action(async (target: string, path: string, options: { symbolic?: true }) =>
       (await import('./change.ts')).link(context, target, path, options),
     )
   fs.command('touch')
-    .description('make empty files, or say that files were changed just now')
+    .description('create empty files or update modification times')
     .argument('<paths...>', PATH)
     .action(async (paths: string[]) => (await import('./change.ts')).touch(context, paths))
   fs.command('chmod')
-    .description('say who may read and write')
-    .argument('<mode>', '640 lets its owner write, its group read, and others nothing; g+w lets its group write too')
+    .description('change file permissions')
+    .argument('<mode>', 'octal mode such as 640, or symbolic mode such as g+w')
     .argument('<paths...>', PATH)
-    .option('-R, --recursive', 'all that is below directories too')
+    .option('-R, --recursive', 'change directories recursively')
     .action(async (mode: string, paths: string[], options: RightsOptions) =>
       (await import('./owners.ts')).changeMode(context, mode, paths, options),
     )
   fs.command('chown')
-    .description('give files to another member; only who made the volume may')
-    .argument('<member>', 'the id of a member')
+    .description('change the owner of files (volume owner only)')
+    .argument('<member>', 'member id of the new owner')
     .argument('<paths...>', PATH)
-    .option('-R, --recursive', 'all that is below directories too')
+    .option('-R, --recursive', 'change directories recursively')
     .action(async (owner: string, paths: string[], options: RightsOptions) =>
       (await import('./owners.ts')).changeOwner(context, owner, paths, options),
     )
   fs.command('chgrp')
-    .description('give files to a group, which may then do what the middle digit of their mode says')
-    .argument('<group>', 'one of the volume that you are in; "" for none')
+    .description('change the group of files')
+    .argument('<group>', 'a group of the volume that you belong to, or "" for no group')
     .argument('<paths...>', PATH)
-    .option('-R, --recursive', 'all that is below directories too')
+    .option('-R, --recursive', 'change directories recursively')
     .action(async (name: string, paths: string[], options: RightsOptions) =>
       (await import('./owners.ts')).changeGroup(context, name, paths, options),
     )
   fs.command('group')
-    .description('list the groups of a volume, show who is in one, or change that; only who made the volume may')
-    .argument('<volume>')
-    .argument('[words...]', 'the name of a group, then ids of members who come into it, and -ID of those who leave')
+    .description("list a volume's groups or their members; the volume owner can also change them")
+    .argument('<volume>', 'volume name')
+    .argument('[words...]', 'group name, followed by member ids to add (ID) or remove (-ID)')
     .allowUnknownOption()
     .action(async (volume: string, words: string[]) =>
       (await import('./owners.ts')).group(context, volumeName(volume), words),
     )
   fs.command('acl')
-    .description('show what single members may do with files, or change it: in the words of getfacl and setfacl')
+    .description('show or change access control lists, using getfacl and setfacl syntax')
     .argument('<path>', PATH)
-    .argument('[entries...]', 'such as user:ID:rw, default:user:ID:rwx, mask::r, or -user:ID to take one away')
-    .option('--remove-all', 'nobody is named any more')
-    .option('--remove-default', 'what is new in a directory begins with nothing of it')
+    .argument('[entries...]', 'entries to set (user:ID:rw, default:user:ID:rwx, mask::r) or remove (-user:ID)')
+    .option('--remove-all', 'remove all entries for individual members')
+    .option('--remove-default', "remove a directory's default ACL")
     .allowUnknownOption()
     .action(async (path: string, entries: string[], options: AccessOptions) =>
       (await import('./access.ts')).access(context, path, entries, options),
     )
   fs.command('attr')
-    .description('show the attributes of files, set some (name=value) or take some away (-name)')
+    .description('show, set or remove file attributes')
     .argument('<path>', PATH)
-    .argument('[changes...]', 'such as run=7 -draft')
+    .argument('[changes...]', 'NAME=VALUE to set an attribute, -NAME to remove one')
     .allowUnknownOption()
     .action(async (path: string, changes: string[]) =>
       (await import('./attributes.ts')).attributes(context, path, changes),
@@ -327,67 +339,73 @@ function registerChanging(fs: Command, context: CommandContext): void {
 
 function registerLocking(fs: Command, context: CommandContext): void {
   fs.command('lock')
-    .description('run a command of this machine while nobody else on the grid has a lock')
-    .argument('<path>', `${PATH}, of any file; one that is not there is made`)
-    .argument('<command...>', 'a program and its arguments, behind --')
-    .option('-s, --shared', 'others may have such a lock too')
-    .option('-w, --wait <seconds>', 'gives up after so long; 0 does not wait', wholeNumber)
+    .description('run a local command while holding a grid-wide file lock')
+    .argument('<path>', `file to lock (${PATH}); created if it does not exist`)
+    .argument('<command...>', 'program and arguments, after --')
+    .option('-s, --shared', 'take a shared lock instead of an exclusive one')
+    .option(
+      '-w, --wait <seconds>',
+      'fail if the lock is not acquired within this time; 0 to fail immediately',
+      wholeNumber,
+    )
     .action(async (path: string, command: string[], options: LockCommandOptions) =>
       (await import('./lock.ts')).lock(context, path, command, options),
     )
   fs.command('locks')
-    .description('show who has locked a file, or parts of it')
+    .description('list the locks on a file')
     .argument('<path>', PATH)
     .action(async (path: string) => (await import('./lock.ts')).listLocks(context, path))
 }
 
 function registerRetention(fs: Command, context: CommandContext): void {
   fs.command('pin')
-    .description('have files stay as they are, with all their copies, for a time')
+    .description('temporarily protect files and all their copies from changes and deletion')
     .argument('<paths...>', PATH)
-    .requiredOption('--for <duration>', 'such as 12h or 30d')
+    .requiredOption('--for <duration>', 'how long the pin lasts, for example 12h or 30d')
     .action(async (paths: string[], options: { for: string }) =>
       (await import('./retention.ts')).pin(context, paths, options),
     )
   fs.command('unpin')
-    .description('end your pins of files')
+    .description('remove your pins from files')
     .argument('<paths...>', PATH)
-    .option('--all', "everybody's, of files that you own")
+    .option('--all', "remove all members' pins (file owner only)")
     .action(async (paths: string[], options: { all?: true }) =>
       (await import('./retention.ts')).unpin(context, paths, options),
     )
   fs.command('expire')
-    .description('have files go by themselves')
+    .description('delete files automatically after a given time')
     .argument('<paths...>', PATH)
-    .requiredOption('--in <duration>', 'such as 12h or 30d; `never` takes it back')
+    .requiredOption('--in <duration>', 'time until deletion, for example 12h or 30d; `never` cancels it')
     .action(async (paths: string[], options: { in: string }) =>
       (await import('./retention.ts')).expire(context, paths, options),
     )
   fs.command('reserve')
-    .description("keep some of a volume's quota for what you are going to write")
-    .argument('<directory>', `${PATH}, of any in which you may write`)
-    .argument('<size>', 'such as 50GiB')
-    .requiredOption('--for <duration>', 'such as 12h or 30d')
+    .description("reserve part of a volume's quota for your own writes")
+    .argument('<directory>', `any directory that you can write to (${PATH})`)
+    .argument('<size>', 'space to reserve, for example 50GiB')
+    .requiredOption('--for <duration>', 'how long the reservation lasts, for example 12h or 30d')
     .action(async (path: string, size: string, options: { for: string }) =>
       (await import('./retention.ts')).reserve(context, path, size, options),
     )
   fs.command('unreserve')
-    .description('give back what is left of your reservation')
-    .argument('<volume>')
-    .option('--all', "everybody's, in a volume that you own")
+    .description('release the unused part of your reservation')
+    .argument('<volume>', 'volume name')
+    .option('--all', "release all members' reservations (volume owner only)")
     .action(async (volume: string, options: { all?: true }) =>
       (await import('./retention.ts')).unreserve(context, volumeName(volume), options),
     )
 }
 
-/** What is copied or moved, and where to. */
+/** Splits arguments into the sources and the destination, which comes last. */
 function lastApart(paths: readonly string[], otherwise?: string): [sources: readonly string[], target: string] {
   if (paths.length === 1 && otherwise !== undefined) return [paths, otherwise]
   if (paths.length > 1) return [paths.slice(0, -1), paths.at(-1)!]
-  throw new RoostError('USAGE', 'say where it is to go, too')
+  throw new RoostError('USAGE', 'missing destination')
 }
 
-/** `NaN` where it is none: the command says so, naming the option. */
+/**
+ * Parses a non-negative integer. Returns `NaN` for invalid input, so that the command can name the option in its error.
+ */
 function wholeNumber(value: string): number {
   return /^\d{1,15}$/.test(value) ? Number(value) : NaN
 }

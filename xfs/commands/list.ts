@@ -6,13 +6,14 @@ import { expand, expandOne } from './expand.ts'
 import { countText, durationText, modeText, shortId, sizeText, timeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
+import { loadNodeNames } from './node-names.ts'
 import { ProgressLine } from './progress-line.ts'
 import { treeOf } from './tree.ts'
 import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 type Named = FileEntry & { readonly name: string }
 
-/** `roost fs ls`: what is in a directory; without a path, volumes. */
+/** Implements `roost fs ls`: lists a directory, or all volumes if no path is given. */
 export async function list(
   context: CommandContext,
   path: string | undefined,
@@ -26,14 +27,14 @@ export async function list(
     output.document(listing)
     for (const name of listing.volumes) output.line(reachable.includes(name) ? `${name}:` : `${name}: (unreachable)`)
     reportUnreachable(output, listing)
-    if (listing.volumes.length === 0) output.progress('there are no volumes yet; `roost fs mk NAME` makes one')
+    if (listing.volumes.length === 0) output.progress('there are no volumes yet; create one with `roost fs mk NAME`')
     return
   }
   const places = await expand(grid, [path])
-  // Of several, where each is: they may lie in different directories.
+  // Multiple matches may be in different directories, so show their paths from the root.
   const place = places.length === 1 ? places[0]! : { ...places[0]!, path: '/' }
   const found = await grid.look(place).catch((thrown: unknown) => {
-    // A link that leads nowhere is there all the same.
+    // A dangling or circular link is still listed.
     if (!['ENOENT', 'ELOOP'].includes(asRoostError(thrown).code)) throw thrown
     return grid.look(place, { isLink: true })
   })
@@ -66,14 +67,14 @@ async function row(grid: GridFiles, directory: GridPath, entry: Named): Promise<
   }
 }
 
-/** `roost fs stat`: all that is known of one thing; of a symbolic link, of itself. */
+/** Implements `roost fs stat`. Does not follow a final symbolic link. */
 export async function show(context: CommandContext, path: string): Promise<void> {
   const grid = new GridFiles(context)
   const place = await expandOne(grid, path)
   const entry = await grid.look(place, { isLink: true })
   const { output } = context
   output.document(entry)
-  output.line(`${textOf(place)}: ${entry.type}${entry.target === undefined ? '' : `, leads to ${entry.target}`}`)
+  output.line(`${textOf(place)}: ${entry.type}${entry.target === undefined ? '' : ` to ${entry.target}`}`)
   output.line(`size      ${entry.sizeBytes} (${sizeText(entry.sizeBytes)})`)
   output.line(`mode      ${(entry.mode & 0o7777).toString(8).padStart(4, '0')} ${modeText(entry)}`)
   output.line(`owner     ${entry.owner}`)
@@ -87,7 +88,7 @@ export async function show(context: CommandContext, path: string): Promise<void>
   for (const [name, value] of Object.entries(entry.attributes ?? {})) output.line(`${name}=${value}`)
 }
 
-/** `roost fs du`: how much is in a directory, and in all below it. */
+/** Implements `roost fs du`. */
 export async function usage(context: CommandContext, path: string): Promise<void> {
   const grid = new GridFiles(context)
   using line = new ProgressLine(context.output)
@@ -104,7 +105,7 @@ export async function usage(context: CommandContext, path: string): Promise<void
   context.output.line(`${sizeText(bytes)} in ${countText(filesCount, 'file')}`)
 }
 
-/** `roost fs df`: volumes with what is in them, and the room that nodes have. */
+/** Implements `roost fs df`: shows volume usage, reservations and the free space of each store. */
 export async function room(context: CommandContext): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
@@ -116,7 +117,7 @@ export async function room(context: CommandContext): Promise<void> {
     used: sizeText(usedBytes),
     quota: quotaBytes === undefined ? '' : sizeText(quotaBytes),
     files: inodesCount,
-    copies: `${copiesCount}, ${quorumCount} at once`,
+    copies: `${copiesCount} (quorum ${quorumCount})`,
   }))
   if (volumes.length > 0) output.table(volumeRows, ['volume', 'used', 'quota', 'files', 'copies'])
   const reserved = volumes.flatMap(({ name: volume, reservations = [] }) =>
@@ -128,14 +129,15 @@ export async function room(context: CommandContext): Promise<void> {
     })),
   )
   if (reserved.length > 0) output.table(reserved, ['volume', 'reserved', 'by', 'for'])
+  const nodeName = await loadNodeNames(context)
   output.table(
-    stores.map(({ id, freeBytes, zone = '' }) => ({ store: shortId(id), free: sizeText(freeBytes), zone })),
+    stores.map(({ id, freeBytes, zone = '' }) => ({ store: nodeName(id), free: sizeText(freeBytes), zone })),
     ['store', 'free', 'zone'],
   )
   reportUnreachable(output, listing)
 }
 
-/** `roost fs where`: which nodes have the bytes of a file. */
+/** Implements `roost fs where`: shows which nodes store each chunk of a file. */
 export async function where(
   context: CommandContext,
   path: string,
@@ -147,7 +149,8 @@ export async function where(
   const names =
     pfn && pieces.flatMap(({ hash, stores }) => stores.map((store) => physicalTextOf({ ...place, store, hash })))
   context.output.document({ pieces, names })
-  if (pieces.length === 0) context.output.progress('the file is empty, and nowhere')
+  const nodeName = await loadNodeNames(context)
+  if (pieces.length === 0) context.output.progress('the file is empty, so no node stores data for it')
   else if (names) for (const name of names) context.output.line(name)
   else
     context.output.table(
@@ -155,7 +158,7 @@ export async function where(
         from,
         bytes,
         object: hash === '' ? 'zeros' : hash.slice(0, 12),
-        stores: stores.map(shortId).join(' '),
+        stores: stores.map(nodeName).join(' '),
       })),
       ['from', 'bytes', 'object', 'stores'],
     )

@@ -4,23 +4,26 @@ import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
 import { diskFault, RoostError } from '../../overlay/index.ts'
 
-/** What commands read and write on this machine. */
+/** Access to local files for the `roost fs` commands. */
 
-/** What stands for a pipe. */
+/** The argument that stands for standard input. */
 export const STDIN = '-'
-/** What is read at once. */
+/** The size of each read from a local file. */
 export const READ_BYTES = 1_048_576
 
-/** Does something with a path; `FILE_UNREADABLE` where that fails. */
+/** Runs a read operation on a local path, and converts any failure to `FILE_UNREADABLE`. */
 export async function reading<Result>(path: string, read: (path: string) => Result | Promise<Result>): Promise<Result> {
   try {
     return await read(path)
   } catch (cause) {
-    throw new RoostError('FILE_UNREADABLE', `${path} cannot be read: ${diskFault(cause).words}`, { cause })
+    throw new RoostError('FILE_UNREADABLE', `cannot read ${path}: ${diskFault(cause).words}`, { cause })
   }
 }
 
-/** Opened first: a stream that fails before anybody reads it would end the process. */
+/**
+ * Returns a stream of a local file. Opens the file first, because an error on a stream without a reader would crash the
+ * process.
+ */
 export async function bytesIn(path: string): Promise<Readable> {
   return (await reading(path, open)).createReadStream({ highWaterMark: READ_BYTES })
 }
@@ -33,19 +36,22 @@ export function openStandardInput(): Readable {
   return stats.isBlockDevice() ? createReadStream('', { fd: 0, highWaterMark: READ_BYTES }) : process.stdin
 }
 
-/** What the system has said of a path that was to be written. */
+/** Converts a system error from writing a local path to a `RoostError`. */
 export function unwritten(path: string, cause: unknown): RoostError {
   const { code = 'DIRECTORY_UNWRITABLE', words } = diskFault(cause)
-  const hint = code === 'DISK_FULL' ? 'make room there, or name another place' : 'name a place where you may write'
-  return new RoostError(code, `${path} could not be written: ${words}`, { cause, hint })
+  const hint =
+    code === 'DISK_FULL'
+      ? 'free some disk space or choose another destination'
+      : 'choose a destination that you can write to'
+  return new RoostError(code, `cannot write ${path}: ${words}`, { cause, hint })
 }
 
-/** With those above it; one that is there is as good. Node's own recursive way never returns in such places as /proc. */
+/** Creates a directory and its parents unless they exist. Node's recursive `mkdir` hangs in places such as /proc. */
 export async function makeLocalDirectory(path: string, mode?: number): Promise<void> {
   if (await isDirectory(path)) return
   if (dirname(path) !== path) await makeLocalDirectory(dirname(path))
   await mkdir(path, { mode }).catch(async (thrown: unknown) => {
-    // Another command may have made it meanwhile.
+    // Another process may have created it in the meantime.
     if (!(await isDirectory(path))) throw unwritten(path, thrown)
   })
 }

@@ -8,21 +8,22 @@ import type { HeldLocks, LockedFile } from '../service/index.ts'
 import { shortId } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, type GridPath } from './grid-path.ts'
+import { loadNodeNames } from './node-names.ts'
 
 export interface LockCommandOptions {
   readonly shared?: true
-  /** Seconds. */
+  /** How long to wait for the lock, in seconds. */
   readonly wait?: number
 }
 
-/** How long the daemon waits for one request. */
+/** How long the daemon waits for the lock during one request. */
 const WAIT_MS = 20_000
-/** How long it is tried to give a lock up: it ends by itself soon after that. */
+/** How long to try releasing a lock. It expires soon afterwards anyway. */
 const UNLOCK_MS = 5_000
-/** What a shell adds to the number of the signal that has ended a program. */
+/** Shells report a process killed by a signal as this number plus the signal's number. */
 const SIGNAL_STATUS = 128
 
-/** `roost fs lock`: runs a program of this machine while nobody else on the grid has the lock, and exits as it does. */
+/** Implements `roost fs lock`: runs a local program while holding a lock, and exits with the program's status. */
 export async function lock(
   context: CommandContext,
   path: string,
@@ -40,11 +41,11 @@ export async function lock(
     child.kill()
     throw thrown
   })
-  // It is heard of once the command has ended.
+  // The error is reported after the program has exited.
   lost.catch(() => {})
   try {
     const [status, signal] = await ended.catch((thrown: unknown) => {
-      throw new RoostError('USAGE', `${command[0]} cannot be run: ${(thrown as Error).message}`, { cause: thrown })
+      throw new RoostError('USAGE', `cannot run ${command[0]}: ${(thrown as Error).message}`, { cause: thrown })
     })
     over.abort()
     await lost
@@ -55,14 +56,15 @@ export async function lock(
   }
 }
 
-/** `roost fs locks`: who has locked what of a file. */
+/** Implements `roost fs locks`. */
 export async function listLocks(context: CommandContext, path: string): Promise<void> {
   const { volume, path: file } = gridPath(path)
   const query = new URLSearchParams({ path: file })
   const { locks } = await new GridFiles(context).send<HeldLocks>(volume, 'GET', `/volumes/${volume}/locks?${query}`)
   context.output.document({ locks })
+  const nodeName = await loadNodeNames(context)
   const rows = locks.map(({ node, member, from, until, isExclusive }) => ({
-    node: shortId(node),
+    node: nodeName(node),
     member: shortId(member),
     bytes: `${from}-${until === undefined ? '' : until - 1}`,
     kind: isExclusive ? 'exclusive' : 'shared',
@@ -70,9 +72,9 @@ export async function listLocks(context: CommandContext, path: string): Promise<
   context.output.table(rows, ['node', 'member', 'bytes', 'kind'])
 }
 
-/** A file that is not there is made, so that there is something to lock. */
+/** Waits for the lock and acquires it. Creates the file if it does not exist. */
 async function waited(grid: GridFiles, place: GridPath, { shared, wait }: LockCommandOptions): Promise<LockedFile> {
-  if (Number.isNaN(wait)) throw new RoostError('USAGE', '--wait takes whole seconds')
+  if (Number.isNaN(wait)) throw new RoostError('USAGE', '--wait must be a whole number of seconds')
   const untilMs = performance.now() + (wait ?? Infinity) * 1_000
   for (;;) {
     const waitMs = Math.floor(Math.max(0, Math.min(WAIT_MS, untilMs - performance.now())))
@@ -100,12 +102,15 @@ interface Keeping {
   readonly signal: AbortSignal
 }
 
-/** Says that this command is still there, until it is over. Rejects where the lock was lost: then others may be at work already. */
+/**
+ * Renews the lock until the signal aborts. Rejects if the lock was lost, in which case another client may already hold
+ * it.
+ */
 async function keep(grid: GridFiles, place: GridPath, { address, renewMs, signal }: Keeping): Promise<void> {
   while (await sleep(renewMs, true, { signal }).catch(() => false))
     await grid.send(place.volume, 'PUT', address).catch((thrown: unknown) => {
       if (asRoostError(thrown).code !== 'ENOLCK') return
-      throw new RoostError('ENOLCK', `the lock of ${textOf(place)} was lost, and the command was ended`, {
+      throw new RoostError('ENOLCK', `lost the lock on ${textOf(place)}; the command was terminated`, {
         cause: thrown,
       })
     })

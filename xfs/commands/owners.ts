@@ -9,13 +9,13 @@ import { ProgressLine } from './progress-line.ts'
 import { treeOf } from './tree.ts'
 
 export interface RightsOptions {
-  /** All that is below a directory too, but for symbolic links. */
+  /** Also changes everything below a directory, except symbolic links. */
   readonly recursive?: true
 }
 
 type Rights = { readonly mode: number } | { readonly owner: string } | { readonly group: string }
 
-/** `roost fs chmod`. */
+/** Implements `roost fs chmod`. */
 export function changeMode(
   context: CommandContext,
   mode: string,
@@ -26,7 +26,7 @@ export function changeMode(
   return give(context, paths, (entry) => ({ mode: change(entry) }), options)
 }
 
-/** `roost fs chown`: files become another member's. */
+/** Implements `roost fs chown`. */
 export function changeOwner(
   context: CommandContext,
   owner: string,
@@ -37,7 +37,7 @@ export function changeOwner(
   return give(context, paths, () => rights, options)
 }
 
-/** `roost fs chgrp`: files belong to a group of their volume; with an empty name to none. */
+/** Implements `roost fs chgrp`. An empty name removes the group. */
 export function changeGroup(
   context: CommandContext,
   name: string,
@@ -47,7 +47,7 @@ export function changeGroup(
   return give(context, paths, () => ({ group: name }), options)
 }
 
-/** `roost fs group`: the groups of a volume; who is in one; or who comes into it (`ID`) and who leaves (`-ID`). */
+/** Implements `roost fs group`: lists groups, lists a group's members, or adds (`ID`) and removes (`-ID`) members. */
 export async function group(
   context: CommandContext,
   volume: string,
@@ -83,7 +83,7 @@ async function give(
           changedCount++
           line.say(() => `${changedCount} changed so far`)
         }
-        // A directory before it is listed, which the change may allow.
+        // Change a directory before listing it, because the change may be what allows the listing.
         if (entry.type === 'directory') await change()
         else if (entry.type === 'file') yield change
         if (!recursive) break
@@ -94,7 +94,7 @@ async function give(
 
 function memberOf(word: string): string {
   if (/^12D3Koo\w{45}$/.test(word)) return word
-  throw new RoostError('USAGE', `${JSON.stringify(word)} is no id of a member`, {
-    hint: 'it begins with 12D3Koo; `roost fs stat` shows it of who owns a file',
+  throw new RoostError('USAGE', `invalid member id ${JSON.stringify(word)}`, {
+    hint: "member ids start with 12D3Koo; `roost fs stat` shows the id of a file's owner",
   })
 }

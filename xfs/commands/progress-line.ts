@@ -1,16 +1,19 @@
 import type { Output } from '../../overlay/contract/index.ts'
 import { durationText, sizeText } from './format.ts'
 
-/** How long a command is silent before it says how far it is; then twice as long, up to this. */
+/** The delay before the first progress report. Without a terminal, the interval then doubles up to `SILENT_MS_MAX`. */
 const SILENT_MS = 1_000
 const SILENT_MS_MAX = 30_000
-/** On a terminal, where one line says it all. */
+/** How often the line is redrawn on a terminal. */
 const REDRAW_MS = 200
 const BAR_CHARS = 24
-/** Of a terminal that does not say. */
+/** The width assumed if the terminal does not report one. */
 const COLUMNS = 80
 
-/** Says how far a command is where it takes long: on a terminal in a line that changes, elsewhere in lines that become rarer. */
+/**
+ * Reports the progress of a slow command. Redraws one line on a terminal, and otherwise prints lines at growing
+ * intervals.
+ */
 export class ProgressLine {
   readonly #output: Output
   readonly #isTerminal: boolean
@@ -24,7 +27,7 @@ export class ProgressLine {
     this.#isTerminal = process.stderr.isTTY && !output.json
   }
 
-  /** How long the command has been at it. */
+  /** The time since the command started. */
   get tookMs(): number {
     return performance.now() - this.#startMs
   }
@@ -44,7 +47,7 @@ export class ProgressLine {
     this.#output.progress(text())
   }
 
-  /** Other things are said from now on. */
+  /** Clears the line to make way for other output. */
   end(): void {
     if (this.#isDrawn) process.stderr.write('\r\u001B[K')
     this.#isDrawn = false
@@ -55,7 +58,7 @@ export class ProgressLine {
   }
 }
 
-/** `[######------]  48%  1.2 GiB of 2.5 GiB, 95 MiB/s, 14 s left`. */
+/** Formats a progress bar: `[######------]  48%  1.2 GiB of 2.5 GiB, 95 MiB/s, 14 s left`. */
 export function barText(bytes: number, sizeBytes: number, tookMs: number): string {
   const part = sizeBytes === 0 ? 1 : Math.min(1, bytes / sizeBytes)
   const doneCount = Math.floor(part * BAR_CHARS)

@@ -7,7 +7,7 @@ import { gridPath } from './grid-path.ts'
 import { bytesIn, openStandardInput, reading, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 
-/** `roost fs put --append`: files one after another, each at the end of a file on the grid, whoever else writes there. */
+/** Implements `roost fs put --append`. Appends each source atomically, even if there are concurrent writers. */
 export async function append(context: CommandContext, sources: readonly string[], target: string): Promise<void> {
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
@@ -19,7 +19,7 @@ export async function append(context: CommandContext, sources: readonly string[]
   tally.end()
 }
 
-/** `roost fs put --at OFFSET`: over what a file on the grid has there. */
+/** Implements `roost fs put --at`: overwrites part of a file. */
 export async function overwrite(
   context: CommandContext,
   sources: readonly string[],
@@ -27,7 +27,7 @@ export async function overwrite(
 ): Promise<void> {
   const [source] = sources
   if (sources.length !== 1 || source === undefined || source === STDIN || !Number.isSafeInteger(offset))
-    throw new RoostError('USAGE', '--at takes the number of the first byte, and one file to write there')
+    throw new RoostError('USAGE', '--at needs a byte offset and exactly one local file')
   const stats = await reading(source, () => stat(source))
   if (!stats.isFile() && !stats.isDirectory())
     throw new RoostError('USAGE', `--at needs a regular file, but ${source} is a socket, pipe or device`, {
@@ -47,6 +47,7 @@ export async function overwrite(
 
 async function opened(path: string): Promise<{ readonly bytes: Readable; readonly sizeBytes: number }> {
   const found = await reading(path, () => stat(path))
-  if (found.isDirectory()) throw new RoostError('EISDIR', `${path} is a directory`, { hint: 'a part of a file is one' })
+  if (found.isDirectory())
+    throw new RoostError('EISDIR', `${path} is a directory`, { hint: '--append and --at only accept files' })
   return { bytes: await bytesIn(path), sizeBytes: found.size }
 }

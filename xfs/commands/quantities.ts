@@ -2,18 +2,20 @@ import { parseBytes, parseDurationMs, RoostError } from '../../overlay/index.ts'
 import { RETENTION_MS_MAX } from '../protocol/index.ts'
 import { durationText } from './format.ts'
 
-/** `USAGE`, with what it was given for, where it is no size. */
+/** Parses a size. Throws `USAGE` if it is invalid; `what` names the option in the error. */
 export function bytesOf(text: string, what: string): number {
   const bytes = parseBytes(text)
   if (bytes !== undefined) return bytes
-  throw new RoostError('USAGE', `${what} ${text}: no size`, { hint: 'write it as 500MB or 100GiB' })
+  throw new RoostError('USAGE', `${what}: invalid size ${text}`, { hint: 'use a size such as 500MB or 100GiB' })
 }
 
-/** The same of how long something is to last. It needs its unit: who means days must not lose a file after seconds. */
+/**
+ * Parses a retention period. The unit is required, so that a user who means days does not lose a file after seconds.
+ */
 export function lastingMsOf(text: string, what: string): number {
   const lastingMs = /[a-z]/i.test(text) ? parseDurationMs(text) : undefined
   if (lastingMs && lastingMs <= RETENTION_MS_MAX) return lastingMs
-  throw new RoostError('USAGE', `${what} ${text}: no duration of up to ${durationText(RETENTION_MS_MAX)}`, {
-    hint: 'write it as 90min, 12h or 30d',
+  throw new RoostError('USAGE', `${what}: ${text} is not a duration of at most ${durationText(RETENTION_MS_MAX)}`, {
+    hint: 'use a number with a unit, such as 90min, 12h or 30d',
   })
 }

@@ -11,13 +11,13 @@ export interface EndOptions {
   readonly bytes?: number
 }
 
-/** What `tail` reads at first; twice as much where that has too few lines. */
+/** How much `tail` reads at first. The amount doubles until it contains enough lines. */
 const TAIL_BYTES = 65_536
-/** How often `tail --follow` looks whether there is more. */
+/** How often `tail --follow` polls for new data. */
 const FOLLOW_MS = 1_000
 const NEWLINE = 0x0a
 
-/** `roost fs cat`: files one after another, as they are; or single copies of pieces. */
+/** Implements `roost fs cat`: prints files, or individual chunk replicas given by physical name. */
 export async function cat(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
   for (const text of paths) {
@@ -27,7 +27,7 @@ export async function cat(context: CommandContext, paths: readonly string[]): Pr
   }
 }
 
-/** `roost fs head`: the first lines, or bytes. */
+/** Implements `roost fs head`. */
 export async function head(context: CommandContext, path: string, { lines, bytes }: EndOptions): Promise<void> {
   requireCounts({ lines, bytes })
   const grid = new GridFiles(context)
@@ -36,7 +36,7 @@ export async function head(context: CommandContext, path: string, { lines, bytes
   await write(context, firstLines((await grid.read(place)).body, lines))
 }
 
-/** `roost fs tail`: the last ones. Nothing before them is read. */
+/** Implements `roost fs tail`. Reads only the end of the file. */
 export async function tail(
   context: CommandContext,
   path: string,
@@ -56,7 +56,7 @@ interface Seen {
   readonly sizeBytes: number
 }
 
-/** What is written behind what was seen, until the command is ended. A file that has become shorter is another one, and read from its beginning. */
+/** Prints appended data until the command is interrupted. If the file shrinks, prints it again from the start. */
 async function followFile(
   context: CommandContext,
   { grid, place, sizeBytes, version }: Seen & { readonly version: number },
@@ -67,7 +67,7 @@ async function followFile(
     await sleep(FOLLOW_MS, undefined, { signal })
     const found = await grid.find(place)
     if (!found || found.version === seen.version) continue
-    if (found.sizeBytes < seen.sizeBytes) output.progress(`${textOf(place)} has become shorter: all of it follows`)
+    if (found.sizeBytes < seen.sizeBytes) output.progress(`${textOf(place)} was truncated; printing it from the start`)
     const from = found.sizeBytes < seen.sizeBytes ? 0 : seen.sizeBytes
     if (found.sizeBytes > from)
       await write(context, (await grid.readPart(place, { from, until: found.sizeBytes })).body, from)
@@ -91,14 +91,14 @@ async function lastLines(
 ): Promise<Uint8Array> {
   for (let length = TAIL_BYTES; ; length *= 2) {
     const end = new Uint8Array(await (await grid.readPart(place, lastOf(sizeBytes, length))).arrayBuffer())
-    // A newline at the very end ends the last line.
+    // A trailing newline belongs to the last line and does not start a new one.
     let at = end.length - 1
     for (let left = lines; left > 0 && at >= 0; left--) at = at === 0 ? -1 : end.lastIndexOf(NEWLINE, at - 1)
     if (at >= 0 || length >= sizeBytes) return end.subarray(at + 1)
   }
 }
 
-/** Of the file as long as it was seen: what is written behind that meanwhile is for who follows it. */
+/** Returns the last `count` bytes of a file of the given size as a range. Data appended since is left to `--follow`. */
 function lastOf(sizeBytes: number, count: number): Part {
   return { from: Math.max(0, sizeBytes - count), until: sizeBytes }
 }
@@ -122,7 +122,7 @@ async function* firstLines(
     }
 }
 
-/** As fast as whoever reads takes it. With `--json` in pieces, each a record `{ offset, base64 }`. */
+/** Writes to standard output with backpressure. With `--json`, writes a series of `{ offset, base64 }` records. */
 async function write(
   { output }: CommandContext,
   bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | null,
@@ -138,5 +138,5 @@ async function write(
 }
 
 function requireCounts({ lines, bytes = 0 }: { lines: number; bytes?: number | undefined }): void {
-  if (Number.isNaN(lines) || Number.isNaN(bytes)) throw new RoostError('USAGE', '-n and -c take whole numbers')
+  if (Number.isNaN(lines) || Number.isNaN(bytes)) throw new RoostError('USAGE', '-n and -c must be whole numbers')
 }

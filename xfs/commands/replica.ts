@@ -4,7 +4,7 @@ import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { textOf } from './grid-path.ts'
 
-/** `roost fs replica add|rm`: has a node keep files too, or no longer. */
+/** Implements `roost fs replica add` and `roost fs replica rm`. */
 export async function changeReplica(
   context: CommandContext,
   action: 'add' | 'remove',
@@ -24,8 +24,8 @@ export async function changeReplica(
       body,
     )
     files.push({ path: textOf(place), piecesCount })
-    const done = action === 'add' ? `${name} has it too` : `${name} need not keep it any more`
-    context.output.line(`${textOf(place)}: ${done} (${countText(piecesCount, 'piece')})`)
+    const done = action === 'add' ? `added a copy on ${name}` : `released the copy on ${name}`
+    context.output.line(`${textOf(place)}: ${done} (${countText(piecesCount, 'chunk')})`)
   }
   context.output.document({ store, files })
 }

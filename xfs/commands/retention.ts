@@ -6,7 +6,7 @@ import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf } from './grid-path.ts'
 import { bytesOf, lastingMsOf } from './quantities.ts'
 
-/** `roost fs pin`: files stay as they are. */
+/** Implements `roost fs pin`. */
 export function pin(
   context: CommandContext,
   paths: readonly string[],
@@ -16,7 +16,7 @@ export function pin(
   return changeEach(context, paths, (path) => ({ type: 'pin', path, forMs }))
 }
 
-/** `roost fs unpin`. */
+/** Implements `roost fs unpin`. */
 export function unpin(
   context: CommandContext,
   paths: readonly string[],
@@ -25,7 +25,7 @@ export function unpin(
   return changeEach(context, paths, (path) => ({ type: 'unpin', path, isAll: all === true }))
 }
 
-/** `roost fs expire`: files go by themselves. */
+/** Implements `roost fs expire`. */
 export function expire(
   context: CommandContext,
   paths: readonly string[],
@@ -35,7 +35,7 @@ export function expire(
   return changeEach(context, paths, (path) => ({ type: 'set-lifetime', path, ...lifetime }))
 }
 
-/** `roost fs reserve`: some of a quota is kept for this user. */
+/** Implements `roost fs reserve`. */
 export async function reserve(
   context: CommandContext,
   directory: string,
@@ -46,10 +46,10 @@ export async function reserve(
   const [bytes, forMs] = [bytesOf(size, 'reserve'), lastingMsOf(options.for, '--for')]
   await new GridFiles(context).change(volume, { type: 'reserve', path, bytes, forMs })
   context.output.document({ volume, bytes, forMs })
-  context.output.line(`${volume}: ${sizeText(bytes)} are yours for ${durationText(forMs)}`)
+  context.output.line(`${volume}: reserved ${sizeText(bytes)} for ${durationText(forMs)}`)
 }
 
-/** `roost fs unreserve`. */
+/** Implements `roost fs unreserve`. */
 export async function unreserve(
   context: CommandContext,
   volume: string,
@@ -57,7 +57,7 @@ export async function unreserve(
 ): Promise<void> {
   await new GridFiles(context).change(volume, { type: 'unreserve', path: '/', isAll: all === true })
   context.output.document({ volume })
-  context.output.line(`${volume}: nothing is reserved${all ? '' : ' for you'} any more`)
+  context.output.line(`${volume}: released ${all ? 'all reservations' : 'your reservation'}`)
 }
 
 async function changeEach(

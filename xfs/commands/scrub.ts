@@ -4,17 +4,13 @@ import type { Scrubbed, VolumeReport } from '../service/index.ts'
 import { several } from '../protocol/index.ts'
 import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
+import { listNodes, type KnownNode } from './node-names.ts'
 
-/** Nodes that keep files, be it that they have no room for more. */
+/** The query for all nodes that have a store, including full ones. */
 const STORES = { where: 'FreeStore =!= undefined', count: 1_000 }
 
-interface NamedNode {
-  readonly id: string
-  readonly name: string
-}
-
 interface FoundStores {
-  readonly nodes: readonly NamedNode[]
+  readonly nodes: readonly Pick<KnownNode, 'id' | 'name'>[]
   readonly rejected: { readonly silent: number }
 }
 
@@ -26,7 +22,7 @@ interface Read {
   error?: string
 }
 
-/** `roost fs scrub`: every node reads what it has of a volume, and what is damaged is mended. */
+/** Implements `roost fs scrub`: every store verifies its objects of a volume, and damaged ones are repaired. */
 export async function scrub(context: CommandContext, name: string): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
@@ -69,7 +65,7 @@ export async function scrub(context: CommandContext, name: string): Promise<void
     ['node', 'objects', 'damaged', 'error'],
   )
   if (stores.some(({ damagedCount }) => damagedCount > 0))
-    output.progress('what is damaged is fetched from other nodes')
+    output.progress('damaged objects will be restored from other nodes')
   const missed = stores.filter(({ error }) => error !== undefined).map(({ node }) => node)
   if (missed.length === 0 && rejected.silent === 0) return
   const which = missed.join(', ') || `${countText(rejected.silent, 'node')} that did not answer`
@@ -78,8 +74,8 @@ export async function scrub(context: CommandContext, name: string): Promise<void
   })
 }
 
-async function listFailedNodes({ fetch }: CommandContext): Promise<readonly NamedNode[]> {
-  const { nodes } = (await (await fetch('http://roost/nodes')).json()) as { nodes: (NamedNode & { state: string })[] }
+async function listFailedNodes(context: CommandContext): Promise<readonly KnownNode[]> {
+  const nodes = await listNodes(context)
   return nodes.filter(({ state }) => state === 'dead' || state === 'suspect')
 }
 

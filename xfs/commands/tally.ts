@@ -3,7 +3,7 @@ import type { TransferReport } from '../service/index.ts'
 import { sizeText, wholeText } from './format.ts'
 import { barText, ProgressLine } from './progress-line.ts'
 
-/** What a command has copied so far, said on stderr where it takes long. */
+/** Counts the files and bytes that a command copies, and shows progress on stderr. */
 export class Tally {
   readonly #output: Output
   readonly #line: ProgressLine
@@ -17,12 +17,12 @@ export class Tally {
     this.#line = new ProgressLine(output)
   }
 
-  /** A file of this size begins: until the first is whole there is a bar. */
+  /** Adds a file's size to the expected total. A progress bar is shown until the first file is complete. */
   expect(sizeBytes: number): void {
     this.#expectedBytes += sizeBytes
   }
 
-  /** Bytes on their way through here are counted. */
+  /** Passes a stream through and counts its bytes. */
   async *counting(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
     for await (const bytes of body) {
       this.bytes(bytes.length)
@@ -35,13 +35,13 @@ export class Tally {
     this.#say()
   }
 
-  /** One more is whole. */
+  /** Counts one completed file. */
   file(): void {
     this.#filesCount++
     this.#say()
   }
 
-  /** What the daemon has copied, and whoever waited has said. */
+  /** Adds the totals of a finished transfer, whose progress has already been shown. */
   add({ filesCount, bytes, passed }: TransferReport): void {
     this.#skippedCount += passed?.count ?? 0
     this.#filesCount += filesCount
@@ -52,10 +52,10 @@ export class Tally {
   skip(path: string): void {
     this.#skippedCount++
     this.#line.end()
-    this.#output.progress(`${path} is passed by: it is a socket, a pipe or a device`)
+    this.#output.progress(`skipped ${path}: it is a socket, pipe or device`)
   }
 
-  /** The command is over. */
+  /** Clears the progress line and prints the totals if `--json` is set. */
   end(): void {
     this.#line.end()
     this.#output.document({

@@ -7,44 +7,44 @@ import { GridFiles } from './grid-files.ts'
 import { parseGridPath, textOf } from './grid-path.ts'
 import { barText, ProgressLine } from './progress-line.ts'
 
-/** How often a transfer is looked at that is waited for: small ones are over soon. */
+/** The first interval for polling a transfer. It is short because small transfers finish quickly. */
 const LOOK_MS = 20
 const LOOK_MS_MAX = 500
-/** How long a cancelled one is waited for after ctrl-c. */
+/** How long to wait for a transfer to be cancelled after Ctrl-C. */
 const CANCEL_MS = 10_000
 
-/** What `roost fs cp` takes: a path on the grid, or the address of a file elsewhere. */
+/** Parses an argument of `roost fs cp`: a volume path or a URL. */
 export function placeOf(text: string): TransferPlace {
-  // `file:` has no host, and is written with one slash, too (RFC 8089).
+  // A `file:` URL may also be written with a single slash (RFC 8089).
   if (/^([a-z]+:\/|file:)\//i.test(text)) return { url: text }
   const place = parseGridPath(text)
   if (place) return place
-  throw new RoostError('USAGE', `${JSON.stringify(text)} is neither VOLUME:/PATH nor an address`, {
-    hint: '`roost fs put` copies from this machine, `roost fs get` to it',
+  throw new RoostError('USAGE', `${JSON.stringify(text)} is neither VOLUME:/PATH nor a URL`, {
+    hint: 'for local files, use `roost fs put` or `roost fs get`',
   })
 }
 
-/** The same, as what several things go into. */
+/** Marks a destination as a directory by giving its path a trailing slash. */
 export function asDirectory(place: TransferPlace): TransferPlace {
   if ('volume' in place) return { ...place, path: `${place.path.replace(/\/+$/, '')}/` }
   const [, path, query] = /^([^?#]*?)\/*([?#].*)?$/s.exec(place.url)!
   return { url: `${path}/${query ?? ''}` }
 }
 
-/** Has the daemon copy something, and does not wait for it. */
+/** Starts a transfer in the daemon without waiting for it. */
 export async function startTransfer(grid: GridFiles, transfer: NewTransfer): Promise<TransferReport> {
   const volumes = [transfer.to, transfer.from].filter((place) => 'volume' in place)
-  // The daemon then has the word of who asks for both.
+  // A signed request to each volume authorises the daemon to act for the user there.
   for (const place of volumes) await grid.find(place)
   const [volume] = volumes
   if (!volume)
-    throw new RoostError('USAGE', 'neither of the two is on the grid', {
-      hint: 'one end of a copy is VOLUME:/PATH; `roost fs ls` lists volumes',
+    throw new RoostError('USAGE', 'neither the source nor the destination is in a volume', {
+      hint: 'at least one of them must be VOLUME:/PATH; `roost fs ls` lists volumes',
     })
   return grid.send(volume.volume, 'POST', '/transfers', transfer)
 }
 
-/** Waits until it is over, and says how far it is where that takes long. Ctrl-c cancels it. */
+/** Waits for a transfer to finish and shows its progress. Ctrl-C cancels the transfer. */
 export async function waitForTransfer(
   { output, signal, fetch }: CommandContext,
   grid: GridFiles,
@@ -58,7 +58,7 @@ export async function waitForTransfer(
       const { again } = transfer
       transfer = await grid.ask(`/transfers/${transfer.id}`)
       line.say(() => howFar(transfer, line.tookMs))
-      if (transfer.again !== again) output.progress(`it begins anew: ${transfer.again}`)
+      if (transfer.again !== again) output.progress(`retrying the transfer: ${transfer.again}`)
     }
   } catch (thrown) {
     if (signal.aborted) await fetch(urlOf(transfer.id), { method: 'DELETE', signal: AbortSignal.timeout(CANCEL_MS) })
@@ -66,19 +66,21 @@ export async function waitForTransfer(
   } finally {
     line.end()
   }
-  if (transfer.passed) output.progress(`passed by: ${passedText(transfer.passed)}`)
+  if (transfer.passed) output.progress(`skipped ${passedText(transfer.passed)}`)
   if (transfer.state === 'done') return transfer
-  throw transfer.error ? errorFromRecord(transfer.error) : new RoostError('CANCELLED', `${transfer.id} was cancelled`)
+  throw transfer.error
+    ? errorFromRecord(transfer.error)
+    : new RoostError('CANCELLED', `transfer ${transfer.id} was cancelled`)
 }
 
-/** What is copied while nobody waits. */
+/** Prints the ids of transfers that continue in the background. */
 export function sayStarted(output: Output, started: readonly TransferReport[]): void {
   output.document({ transfers: started })
   for (const { id } of started) output.line(id)
-  if (started.length > 0) output.progress('`roost fs transfers` shows how far it is')
+  if (started.length > 0) output.progress('check progress with `roost fs transfers`')
 }
 
-/** `roost fs transfers`: all that this daemon knows, or one of them, which can be cancelled. */
+/** Implements `roost fs transfers`: lists this daemon's transfers, or shows or cancels one. */
 export async function transfers(
   context: CommandContext,
   id: string | undefined,
@@ -86,7 +88,7 @@ export async function transfers(
 ): Promise<void> {
   const { output, fetch } = context
   if (id === undefined) {
-    if (cancel) throw new RoostError('USAGE', 'say which transfer is to be cancelled')
+    if (cancel) throw new RoostError('USAGE', '--cancel needs a transfer id')
     const found = await new GridFiles(context).ask<{ transfers: TransferReport[] }>('/transfers')
     output.document(found)
     output.table(found.transfers.map(rowOf), ['id', 'state', 'copied', 'from', 'to', 'since'])
@@ -106,7 +108,7 @@ function isUnderWay({ state }: TransferReport): boolean {
 }
 
 function howFar({ state, bytes, sizeBytes, filesCount }: TransferReport, tookMs: number): string {
-  if (state === 'waiting') return 'others are copied first'
+  if (state === 'waiting') return 'waiting for other transfers to finish'
   if (sizeBytes !== undefined) return barText(bytes, sizeBytes, tookMs)
   return `${sizeText(bytes)} so far, ${wholeText(filesCount)}`
 }
@@ -126,18 +128,18 @@ function detailsOf(transfer: TransferReport): Record<string, string> {
     from,
     to,
     copied: `${copied}, ${wholeText(filesCount)}`,
-    ...(passed && { 'passed by': passedText(passed) }),
-    asked: since,
+    ...(passed && { skipped: passedText(passed) }),
+    created: since,
     ...(startedMs !== undefined && { started: timeText(startedMs) }),
     ...(endedMs !== undefined && { ended: timeText(endedMs) }),
-    ...(again !== undefined && { anew: `begun ${beginningsCount} times, the last time after: ${again}` }),
+    ...(again !== undefined && { attempts: `${beginningsCount}; last retried because: ${again}` }),
     ...(error && { error: `${error.message} (${error.code})`, hint: error.hint }),
   }
 }
 
 function passedText({ count, firstPath }: NonNullable<TransferReport['passed']>): string {
   return count === 1
-    ? `${firstPath}, a socket, a pipe or a device`
+    ? `${firstPath}: it is a socket, pipe or device`
     : `${firstPath} and ${count - 1} more: sockets, pipes or devices`
 }
 

@@ -6,11 +6,11 @@ import { within, type GridPath } from './grid-path.ts'
 export interface Met {
   readonly place: GridPath
   readonly entry: FileEntry
-  /** That lead to it from where the walk began; none of them leads anywhere else on a disk. */
+  /** The path components from the start of the walk. They are validated, so they are safe to append to a local path. */
   readonly names: readonly string[]
 }
 
-/** A thing and, where it is a directory, all that is below it. A directory is listed when it has been given; links are not followed. */
+/** Yields an entry and everything below it, without following links. A directory is yielded before it is listed. */
 export async function* treeOf(
   grid: GridFiles,
   place: GridPath,

@@ -3,7 +3,7 @@ import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
 import { lastingMsOf } from './quantities.ts'
 
-/** `roost fs url`: transport names of files, one a line. */
+/** Implements `roost fs url`: prints one temporary URL per file. */
 export async function url(
   context: CommandContext,
   paths: readonly string[],

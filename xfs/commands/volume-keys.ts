@@ -10,7 +10,7 @@ export interface KeyOptions {
   readonly forget?: true
 }
 
-/** `roost fs key`: the key to an encrypted volume goes from one member to another by their own hands. */
+/** Implements `roost fs key`. Members exchange the keys of encrypted volumes themselves, outside the grid. */
 export async function key(
   context: CommandContext,
   volume: string,
@@ -20,28 +20,31 @@ export async function key(
   if (forget) return context.keys.remove(volume)
   if (take) return takeKey(context, volume, keyOfText((await text(input)).trim()))
   const known = await context.keys.get(volume)
-  if (!known) throw new RoostError('KEY_REQUIRED', `no key to ${volume} is known here`)
+  if (!known) throw new RoostError('KEY_REQUIRED', `you have no key for volume ${volume} on this machine`)
   context.output.document({ volume, key: textOfKey(known) })
   context.output.line(textOfKey(known))
 }
 
 async function takeKey(context: CommandContext, volume: string, given: Uint8Array): Promise<void> {
   const { keyId } = await new GridFiles(context).ask<VolumeReport>(`/volumes/${volume}`)
-  if (keyId === undefined) throw new RoostError('USAGE', `${volume} is not encrypted`)
-  if (keyId !== idOf(given)) throw new RoostError('KEY_REQUIRED', `that is not the key to ${volume}`)
+  if (keyId === undefined) throw new RoostError('USAGE', `volume ${volume} is not encrypted`)
+  if (keyId !== idOf(given)) throw new RoostError('KEY_REQUIRED', `the key does not match volume ${volume}`)
   await requireNoKey(context, volume)
   await context.keys.add(volume, given)
 }
 
-/** Whoever has a key to a volume never writes plain text into one of its name. */
+/**
+ * Throws `CONFLICT` if the user has a key under this volume name. A client that has one refuses to write plaintext
+ * there.
+ */
 export async function requireNoKey({ keys }: Pick<CommandContext, 'keys'>, volume: string): Promise<void> {
   if (await keys.get(volume))
-    throw new RoostError('CONFLICT', `a key to a volume named ${volume} is here already`, {
-      hint: `\`roost fs key ${volume} --forget\`, if that volume is gone`,
+    throw new RoostError('CONFLICT', `you already have a key for a volume named ${volume}`, {
+      hint: `if that volume no longer exists, run \`roost fs key ${volume} --forget\``,
     })
 }
 
-/** Keeps a new key before anything is encrypted with it. */
+/** Generates a key and saves it before the volume is created. Deletes it again only if creation definitely failed. */
 export async function withNewKey<Result>(
   { keys }: Pick<CommandContext, 'keys'>,
   volume: string,

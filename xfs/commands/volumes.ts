@@ -23,11 +23,11 @@ export interface NewVolumeOptions extends PolicyOptions {
   readonly encrypted?: true
 }
 
-/** `roost fs mk`: a new volume. */
+/** Implements `roost fs mk`. */
 export async function makeVolume(context: CommandContext, name: string, options: NewVolumeOptions): Promise<void> {
   if (ADDRESSES.has(name))
-    throw new RoostError('USAGE', `a volume cannot be named ${name}: addresses begin like that`, {
-      hint: '`roost fs cp` takes them beside paths of volumes',
+    throw new RoostError('USAGE', `a volume cannot be named ${name}, because ${name}: is a URL scheme`, {
+      hint: 'choose another name; `roost fs cp` could not distinguish its paths from URLs',
     })
   await requireNoKey(context, name)
   const make = (keyId?: string): Promise<VolumeReport> =>
@@ -35,13 +35,16 @@ export async function makeVolume(context: CommandContext, name: string, options:
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
   const { copiesCount } = volume
   context.output.document(volume)
-  context.output.line(`${name}: is there; ${promiseOf(volume)}`)
+  context.output.line(`created volume ${name}: ${promiseOf(volume)}`)
   if (options.encrypted)
-    context.output.progress(`whoever loses its key loses what is in it: keep what \`roost fs key ${name}\` prints`)
-  if (copiesCount === 1) context.output.progress('one copy: what its node loses is lost')
+    context.output.progress(
+      `back up the output of \`roost fs key ${name}\`; without the key, the data cannot be recovered`,
+    )
+  if (copiesCount === 1)
+    context.output.progress('warning: with only one copy, losing a node loses the files stored on it')
 }
 
-/** `roost fs policy`: shows what a volume promises, or has it promise something else. */
+/** Implements `roost fs policy`. */
 export async function policy(context: CommandContext, name: string, options: PolicyOptions): Promise<void> {
   const grid = new GridFiles(context)
   const wanted = policyOf(options)
@@ -51,10 +54,10 @@ export async function policy(context: CommandContext, name: string, options: Pol
     : grid.ask<VolumeReport>(`/volumes/${name}`))
   context.output.document(volume)
   context.output.line(`${name}: ${promiseOf(volume)}`)
-  if (isChanged) context.output.progress('`roost fs health` shows how far copies have come')
+  if (isChanged) context.output.progress('check replication progress with `roost fs health`')
 }
 
-/** `roost fs rm-volume`: who is asked types the name again. */
+/** Implements `roost fs rm-volume`. Without `--yes`, the user confirms by typing the volume's name. */
 export async function removeVolume(
   context: CommandContext,
   name: string,
@@ -63,24 +66,30 @@ export async function removeVolume(
   const grid = new GridFiles(context)
   const { id, usedBytes, inodesCount } = await grid.ask<VolumeReport>(`/volumes/${name}`)
   const content = `${sizeText(usedBytes)} in ${inodesCount - 1} files and directories`
-  if (!yes && (await answerTo(`${name} has ${content}. Its name, to remove it for good: `, context.signal)) !== name)
-    throw new RoostError('CANCELLED', `${name} stays as it is: that was not its name`)
+  if (
+    !yes &&
+    (await answerTo(`Volume ${name} contains ${content}. Type its name to delete it permanently: `, context.signal)) !==
+      name
+  )
+    throw new RoostError('CANCELLED', `the name did not match; volume ${name} was not removed`)
   await grid.send(name, 'DELETE', `/volumes/${name}?${new URLSearchParams({ id })}`)
   await context.keys.remove(name)
   context.output.document({ name, id })
-  context.output.line(`${name}: removed, with ${content}; nodes give up what they have of it within an hour`)
+  context.output.line(`removed volume ${name} (${content}); its space will be freed within an hour`)
 }
 
-/** `roost fs revoke`: who may no more is not left the minutes that a capability has. */
+/** Implements `roost fs revoke`: invalidates capabilities that would otherwise stay valid for several minutes. */
 export async function revoke(context: CommandContext, name: string): Promise<void> {
   await new GridFiles(context).send(name, 'POST', `/volumes/${name}/revocations`)
   context.output.document({ name })
-  context.output.line(`${name}: within a minute only those get at its bytes whom the policy allows now`)
+  context.output.line(`${name}: revoked cached access; all nodes will enforce the current policy within a minute`)
 }
 
 async function answerTo(question: string, signal: AbortSignal): Promise<string> {
   if (!process.stdin.isTTY)
-    throw new RoostError('USAGE', 'nobody can be asked whether the volume is to go', { hint: '--yes says so' })
+    throw new RoostError('USAGE', 'cannot ask for confirmation because standard input is not a terminal', {
+      hint: 'use --yes to remove the volume',
+    })
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   try {
     return (await terminal.question(question, { signal })).trim()
@@ -106,17 +115,17 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyO
 
 function requireWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {
   if (count === undefined || (count >= least && count <= most)) return
-  throw new RoostError('USAGE', `${option} is a whole number from ${least} to ${most}`)
+  throw new RoostError('USAGE', `${option} must be a whole number from ${least} to ${most}`)
 }
 
 function promiseOf({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {
   const parts = [
-    `${countText(copiesCount, 'store keeps', 'stores keep')} each file, ${quorumCount} before it counts`,
-    tuning.spareCount && `up to ${tuning.spareCount} more where jobs wait`,
-    tuning.stripeCount && `each copy on ${tuning.stripeCount}`,
-    quotaBytes !== undefined && `${sizeText(quotaBytes)} at most`,
+    `${countText(copiesCount, 'copy', 'copies')}, write quorum ${quorumCount}`,
+    tuning.spareCount && `up to ${countText(tuning.spareCount, 'spare copy', 'spare copies')} for queued jobs`,
+    tuning.stripeCount && `striped across ${countText(tuning.stripeCount, 'store')}`,
+    quotaBytes !== undefined && `quota ${sizeText(quotaBytes)}`,
     tuning.consistency,
     keyId && 'encrypted',
   ]
-  return parts.filter(Boolean).join('; ')
+  return parts.filter(Boolean).join(', ')
 }

@@ -2,28 +2,31 @@ import { RoostError, shape, type Crypto, type PeerId, type ShapeOf } from '../..
 import type { ObjectName, VolumeId } from './objects.ts'
 
 /**
- * The word of a volume's catalog that a node may use its objects for a while. An object is named by the hash of what it holds, which is as good as a
- * key: only the catalog tells it, and only to those who may read the file. So a capability is of the volume and not of each file, and a node asks
- * for one once in a while.
+ * A token, signed by a volume's catalog, that lets one node access the volume's objects for a limited time. An object
+ * is named by the hash of its contents, and the catalog reveals that hash only to readers of the file, so the name
+ * itself acts as a secret. One capability therefore covers the whole volume, and nodes rarely need a new one.
  */
 export const capabilityShape = shape.record({
   volume: shape.text(64),
   right: shape.oneOf('read', 'write'),
-  /** The node that may. */
+  /** The node that is granted access. */
   holder: shape.peerId,
-  /** Unix time. */
+  /** The expiry, in Unix milliseconds. */
   untilMs: shape.integer(),
-  /** The volume's, which grows when all that were given before are revoked; absent where none ever were. */
+  /** The volume's revocation counter when the capability was issued. Absent if there has been no revocation. */
   epoch: shape.optional(shape.integer(1)),
-  /** The member of the catalog that says so. */
+  /** The catalog replica that issued the capability. */
   signer: shape.peerId,
   signature: shape.bytes(64),
 })
 export type Capability = ShapeOf<typeof capabilityShape>
 
-/** Longer asks the catalog less often, and lets a node that was thrown out go on for longer. */
+/**
+ * The lifetime of a capability. A longer one means fewer catalog requests, but a banned node keeps its access for
+ * longer.
+ */
 export const CAPABILITY_MS = 10 * 60_000
-/** How far clocks may be apart. */
+/** The tolerated clock skew between nodes. */
 export const CLOCKS_APART_MS = 2 * 60_000
 
 const CONTEXT = 'roost/xfs/capability/1'
@@ -38,7 +41,7 @@ export function signCapability(
   return { ...granted, signature: crypto.sign(CONTEXT, granted) }
 }
 
-/** `DENIED` where it does not let this node do that now; whether its signer speaks for the volume is another question. */
+/** Throws `DENIED` unless a capability allows the request now. Does not check that the signer is a catalog replica. */
 export function checkCapability(
   { signature, ...granted }: Capability,
   wanted: { readonly caller: PeerId; readonly name: ObjectName; readonly right: Capability['right'] },
@@ -47,11 +50,11 @@ export function checkCapability(
   const fault = faultOf(granted, wanted, wallMs)
   if (fault !== undefined) throw denied(wanted.name.volume, fault)
   if (!crypto.verify(granted.signer, CONTEXT, granted, signature))
-    throw denied(wanted.name.volume, 'its signature is wrong')
+    throw denied(wanted.name.volume, 'the signature is invalid')
 }
 
 export function denied(volume: VolumeId, fault: string): RoostError {
-  return new RoostError('DENIED', `this capability is not taken for objects of ${volume}: ${fault}`)
+  return new RoostError('DENIED', `capability rejected for volume ${volume}: ${fault}`)
 }
 
 function faultOf(
@@ -60,8 +63,8 @@ function faultOf(
   wallMs: number,
 ): string | undefined {
   if (volume !== wanted.name.volume) return 'it is for another volume'
-  if (holder !== wanted.caller) return 'it was given to another node'
-  if (right === 'read' && wanted.right === 'write') return 'it is for reading'
+  if (holder !== wanted.caller) return 'it was issued to another node'
+  if (right === 'read' && wanted.right === 'write') return 'it is read-only'
   if (untilMs + CLOCKS_APART_MS < wallMs) return 'it has expired'
   return undefined
 }

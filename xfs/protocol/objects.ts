@@ -1,21 +1,28 @@
 import { RoostError, shape, type Crypto, type PeerId, type Shape } from '../../overlay/index.ts'
 
-/** Volumes are directories on the disks of stores: 1 to 64 of `a-z`, `0-9` and `-`, with a letter or digit first. */
+/**
+ * A volume id, safe to use as a directory name: 1 to 64 characters from `a-z`, `0-9` and `-`, not starting with `-`.
+ */
 export type VolumeId = string
 
-/** A piece of a file's bytes, write-once: SHA-256 of what it holds, as 64 hexadecimal digits, within one volume. */
+/** Identifies an immutable chunk of file data within a volume by its SHA-256 hash (64 hexadecimal digits). */
 export interface ObjectName {
   readonly volume: VolumeId
   readonly hash: string
 }
 
-/** What an object has of a file. A longer file is many objects: what is lost or damaged is mended by the piece, and many stores give a file at once. */
+/**
+ * The chunk size. Splitting files lets repair copy only the damaged chunks, and lets reads use many stores in parallel.
+ */
 export const OBJECT_BYTES_MAX = 1_048_576
-/** By how much it is longer where the volume is encrypted. */
+/** The bytes that encryption adds to an object. */
 export const SEAL_BYTES = 48
-/** An object as it lies in stores, and travels. */
+/** The maximum size of an object on disk and on the wire. */
 export const STORED_BYTES_MAX = OBJECT_BYTES_MAX + SEAL_BYTES
-/** One that costs more to send and to keep than its bytes do. Many such are under way at once, and travel together. */
+/**
+ * Up to this size, an object's overhead outweighs its data. Such objects are uploaded in batches, with higher
+ * concurrency.
+ */
 export const SMALL_OBJECT_BYTES_MAX = 16_384
 
 const VOLUME = /^[a-z0-9][a-z0-9-]{0,63}$/
@@ -29,22 +36,25 @@ export function isObjectHash(text: string): boolean {
   return HASH.test(text)
 }
 
-/** What people call a volume: its id without the twelve digits that set it apart from others that had this name. */
+/**
+ * Returns a volume's name: its id without the 12-digit suffix that distinguishes it from earlier volumes with that
+ * name.
+ */
 export function volumeNameOf(id: VolumeId): string {
   return id.replace(/-[0-9a-f]{12}$/, '')
 }
 
-/** The name, if it is one; `USAGE` otherwise. No other text reaches a disk. */
+/** Returns an object name if it is valid, and throws `USAGE` otherwise. Only validated names may reach the disk. */
 export function checkObjectName(name: ObjectName): ObjectName {
   if (isVolumeId(name.volume) && isObjectHash(name.hash)) return name
-  throw new RoostError('USAGE', `not the name of an object: ${`${name.volume}/${name.hash}`.slice(0, 150)}`)
+  throw new RoostError('USAGE', `invalid object name: ${`${name.volume}/${name.hash}`.slice(0, 150)}`)
 }
 
-/** A store's word that it has an object on its disk. */
+/** A store's signed confirmation that it has written an object to disk. */
 export interface Acknowledgement extends ObjectName {
   readonly store: PeerId
   readonly bytesCount: number
-  /** By the store, over all of the above. */
+  /** The store's signature over all other fields. */
   readonly signature: Uint8Array
 }
 
@@ -67,7 +77,7 @@ export function acknowledge(
   return { ...stored, signature: crypto.sign(STORED, stored) }
 }
 
-/** Whether the store that it names has signed it. */
+/** Reports whether an acknowledgement was signed by the store that it names. */
 export function isAcknowledged(
   { volume, hash, store, bytesCount, signature }: Acknowledgement,
   crypto: Pick<Crypto, 'verify'>,

@@ -1,18 +1,20 @@
 import type { PeerId } from '../../overlay/index.ts'
 
-/** A node that has room for objects. */
+/** A store with free space. */
 export interface StoreOffer {
   readonly id: PeerId
   readonly freeBytes: number
-  /** What is lost together: a room, a site. Stores without one are each a zone of their own. */
+  /** The failure domain, such as a room or a site. A store without one counts as its own zone. */
   readonly zone?: string
 }
 
 /**
- * Stores for an object, best first: all of them, so that whoever cannot take it is followed by the next. Each object has an order of its own, in
- * which a store comes early as often as it has room (rendezvous hashing: Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit
- * Rates", 1998; with weights: Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005). The first are of
- * other zones than each other, and than the `zones` of copies that are there already.
+ * Ranks all stores for an object, so that the next one can take over if a store fails. Each object gets its own order,
+ * in which a store comes first with a probability proportional to its free space. The first stores are in different
+ * zones from each other and from the existing replicas in `zones`.
+ *
+ * This is rendezvous hashing (Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998) with
+ * weights (Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005).
  */
 export function placesFor(hash: string, stores: readonly StoreOffer[], zones: readonly string[] = []): PeerId[] {
   const ranked = stores
@@ -24,7 +26,10 @@ export function placesFor(hash: string, stores: readonly StoreOffer[], zones: re
   )
 }
 
-/** Nodes in their order, but of two in one zone the second waits until each of the other zones has had its turn. `zones` have had one each time that they are named. */
+/**
+ * Reorders nodes round-robin by zone, and otherwise keeps their order. Each element of `zones` counts as one turn
+ * already taken.
+ */
 export function zoneByZone(
   nodes: readonly { readonly id: PeerId; readonly zone?: string }[],
   zones: readonly string[],
@@ -42,7 +47,9 @@ export function zoneByZone(
     .map(({ id }) => id)
 }
 
-/** The same for a piece of a file that is to lie on so many stores only, which its path draws; the others stand in for those that fail. */
+/**
+ * Ranks stores for a chunk of a striped file. The path selects `count` preferred stores, and the rest are fallbacks.
+ */
 export function stripedPlacesFor(
   hash: string,
   stores: readonly StoreOffer[],
@@ -53,7 +60,9 @@ export function stripedPlacesFor(
   return [...placesFor(hash, stripe), ...ofFile.slice(count)]
 }
 
-/** A number between 0 and 1 that follows from a text: FNV-1a, stirred as MurmurHash3 does at its end. Nobody's safety rests on it. */
+/**
+ * Hashes a string to a number between 0 and 1, using FNV-1a with MurmurHash3's finaliser. Not for security purposes.
+ */
 function drawn(text: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)

@@ -4,15 +4,16 @@ import { SEAL_BYTES, type Cipher } from '../protocol/index.ts'
 const KEY_ID_BYTES = 16
 const LABEL_BYTES = 32
 const TAG_BYTES = SEAL_BYTES - LABEL_BYTES
-/** The only one: each key that AES gets encrypts one piece. */
+/** A fixed nonce is safe because each AES key encrypts only one chunk. */
 const NONCE = Buffer.alloc(12)
 
 /**
- * AES-256-GCM, with a key of its own for each piece of a file. That key follows from the volume's and from the piece's *label*, which is a MAC of its
- * bytes: so no two pieces ever share key and nonce, and no chance is needed that a copied or restored machine could draw twice (the construction of SIV: Rogaway and
- * Shrimpton, "Deterministic Authenticated-Encryption", Eurocrypt 2006). The price is that equal pieces of a volume look equal.
+ * AES-256-GCM with a separate key for each chunk. The key is derived from the volume key and the chunk's label, which
+ * is a MAC of its contents. Different chunks therefore never share a key and nonce, and no randomness is needed that a
+ * cloned or restored machine could repeat. This is the SIV construction (Rogaway and Shrimpton, "Deterministic
+ * Authenticated-Encryption", Eurocrypt 2006). The cost is that identical chunks in a volume have identical ciphertexts.
  *
- * An object is the label, what was encrypted, and the tag.
+ * An object consists of the label, the ciphertext and the authentication tag.
  */
 export const volumeCipher: Cipher = {
   idOf: (key) => mac(key, 'roost/xfs/key-id/1').subarray(0, KEY_ID_BYTES),
@@ -36,7 +37,7 @@ export const volumeCipher: Cipher = {
   },
 }
 
-/** Of one piece. */
+/** Derives the key for one chunk. */
 function keyOf(key: Uint8Array, label: Uint8Array): Uint8Array {
   return mac(mac(key, 'roost/xfs/piece/1'), label)
 }

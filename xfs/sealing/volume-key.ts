@@ -7,14 +7,14 @@ export function drawKey(): Uint8Array {
   return randomBytes(VOLUME_KEY_BYTES)
 }
 
-/** As people see it, and as it stands in headers. */
+/** Encodes a key for display and for HTTP headers. */
 export function textOfKey(key: Uint8Array): string {
   return Buffer.from(key).toString('base64url')
 }
 
-/** `KEY_REQUIRED` for what is none. */
+/** Decodes a key. Throws `KEY_REQUIRED` if it is malformed. */
 export function keyOfText(text: string): Uint8Array {
   const key = Buffer.from(text, 'base64url')
   if (key.length === VOLUME_KEY_BYTES && textOfKey(key) === text) return key
-  throw new RoostError('KEY_REQUIRED', 'that is no key to a volume: it has 43 letters, digits, "-" and "_"')
+  throw new RoostError('KEY_REQUIRED', 'invalid volume key: expected 43 characters (letters, digits, "-" and "_")')
 }

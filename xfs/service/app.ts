@@ -6,7 +6,7 @@ import type { snapshotRoutes } from './snapshot-routes.ts'
 import type { transferRoutes } from './transfers/index.ts'
 import type { upkeepRoutes } from './upkeep-routes.ts'
 
-/** For the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
+/** The type of all file routes, for the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
 export type FileApp = ReturnType<
   | typeof fileRoutes
   | typeof groupRoutes

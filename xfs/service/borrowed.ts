@@ -27,7 +27,7 @@ export interface BorrowingDependencies {
   readonly copies: Copies
 }
 
-/** What other plugins get of files. */
+/** Creates the file service that other plugins use. */
 export function gridFiles(dependencies: BorrowingDependencies): GridFiles {
   const { host, volumes } = dependencies
   return {
@@ -121,7 +121,7 @@ class Borrowed implements BorrowedVolume {
         )
   }
 
-  /** Among the first. */
+  /** Returns the path of the largest file on the first page of a directory listing. */
   async #largestIn(path: string): Promise<string | undefined> {
     const { entries } = await this.#volume.ask('entries', { type: 'list', place: { path }, after: '' })
     const files = entries.filter(({ entry }) => entry.type === 'file')

@@ -1,14 +1,14 @@
 import { RoostError } from '../../overlay/index.ts'
 
-/** Part of a file: from the first byte on, up to the one before `until`. */
+/** A byte range of a file. `until` is exclusive. */
 export interface ByteRange {
   readonly from: number
   readonly until: number
 }
 
 /**
- * The part that a `Range` header asks for (RFC 9110, section 14): undefined for the whole, as also where it asks for several parts or cannot be
- * read; `unsatisfiable` where the file has nothing there.
+ * Parses a `Range` header (RFC 9110, section 14). Returns undefined, meaning the whole file, if the header is absent,
+ * is malformed or has multiple ranges. Returns `unsatisfiable` if the range is outside the file.
  */
 export function rangeOf(header: string | undefined, sizeBytes: number): ByteRange | 'unsatisfiable' | undefined {
   const [, first, last] = /^bytes=(\d*)-(\d*)$/.exec(header ?? '') ?? []
@@ -19,12 +19,16 @@ export function rangeOf(header: string | undefined, sizeBytes: number): ByteRang
   return from < until ? { from, until } : 'unsatisfiable'
 }
 
-/** The part that a `Content-Range` header says a body is (RFC 9110, section 14.4). How long the file is believed to be does not matter. */
+/** Parses a request's `Content-Range` header (RFC 9110, section 14.4). Ignores the complete length. */
 export function contentRangeOf(header: string | undefined): ByteRange {
   const [, first, last] = /^bytes (\d{1,15})-(\d{1,15})\/(?:\d+|\*)$/.exec(header ?? '') ?? []
   const range = { from: Number(first), until: Number(last) + 1 }
   if (range.from < range.until) return range
-  throw new RoostError('USAGE', `Content-Range: ${header ?? 'it is missing'}, and is to say which bytes these are`, {
-    hint: 'write it as `bytes FIRST-LAST/*`; `POST` writes at the end of a file',
-  })
+  throw new RoostError(
+    'USAGE',
+    header === undefined ? 'missing Content-Range header' : `invalid Content-Range: ${header}`,
+    {
+      hint: 'use `bytes FIRST-LAST/*`, or `POST` to append to the file',
+    },
+  )
 }

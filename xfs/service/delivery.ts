@@ -3,23 +3,23 @@ import { diskFault, free, RoostError } from '../../overlay/index.ts'
 import type { OpenFile } from '../protocol/index.ts'
 
 /**
- * Linux gives a write pages as large as it is. In a virtual machine large ones are mostly those that its host has taken back, and to get them
- * takes three times as long as all else.
+ * Linux sizes page cache allocations to match each write. In a VM, large free pages have usually been reclaimed by the
+ * host, and faulting them in takes three times as long as the rest of the write.
  */
 const WRITE_BYTES_MAX = 262_144
 
-/** An empty file of this machine, as the command that made it sees it. */
+/** An empty local file that a command has created for the daemon to fill. */
 export interface Target {
   readonly file: string
-  /** `DEVICE:INODE`. */
+  /** The file's `DEVICE:INODE`, as the command sees it. */
   readonly identity: string
-  /** The version that it is for, where no other will do. */
+  /** If set, only this version of the source is delivered. */
   readonly ifVersion?: number | undefined
 }
 
 /**
- * Writes a file of the grid into one that a command has made for it: to pass it through that command takes half as long again. False, and nothing
- * is touched, where this daemon finds another file at that path or may not write it, as in a container of its own.
+ * Writes a volume file directly into a local file; streaming it through the command takes 50% longer. Returns false
+ * without writing if the daemon sees a different file at that path or cannot write to it, for example from a container.
  */
 export async function deliver(
   { entry, read }: OpenFile,
@@ -37,7 +37,7 @@ export async function deliver(
       await writeAt(handle, piece, position)
     } catch (cause) {
       const { code, words } = diskFault(cause)
-      throw new RoostError(code ?? 'DIRECTORY_UNWRITABLE', `${file} could not be written: ${words}`, { cause })
+      throw new RoostError(code ?? 'DIRECTORY_UNWRITABLE', `cannot write ${file}: ${words}`, { cause })
     }
     position += piece.length
     free(piece)
@@ -45,7 +45,7 @@ export async function deliver(
   return true
 }
 
-/** In parts, all given to the system at once: it begins the next when one is done, not when this thread has time to say so. */
+/** Writes a buffer in parts. Submits them all at once, so that the next part does not wait for the event loop. */
 async function writeAt(handle: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
   const writePart = async (from: number): Promise<void> => {
     const until = Math.min(from + WRITE_BYTES_MAX, bytes.length)

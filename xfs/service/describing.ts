@@ -4,13 +4,13 @@ import { USE_ACTION } from '../protocol/index.ts'
 import { STATEMENT_HEADER } from './members.ts'
 import { errorSchema } from './schemas.ts'
 
-/** What all descriptions of routes say. */
+/** The error response that all routes share. */
 
 export const failure = {
-  default: { description: 'What went wrong', content: { 'application/json': { schema: errorSchema } } },
+  default: { description: 'Error', content: { 'application/json': { schema: errorSchema } } },
 }
 
-/** The typed client is told of the answer alone: its `fetch` throws what went wrong. */
+/** Describes a JSON response. The typed client only sees the success case, because its `fetch` throws on errors. */
 export const json = <Schema extends z.ZodType>(schema: Schema, description: string) => ({
   200: { description, content: { 'application/json': { schema } } },
   ...failure,
@@ -23,15 +23,15 @@ export const taken = <Schema extends z.ZodType>(schema: Schema) => ({
   content: { 'application/json': { schema } },
 })
 
-/** Said of every route that acts for a member. */
-export const SIGNED = `For the member who has signed \`${USE_ACTION}\` with the body \`{ volume, node }\`, as CBOR in base64 in the header \`${STATEMENT_HEADER}\`; without it, over the daemon's own socket, for the user of this node.`
+/** The description of every route that acts on behalf of a member. */
+export const SIGNED = `Acts for the member who signed \`${USE_ACTION}\` with the body \`{ volume, node }\`. Send the signed request as base64-encoded CBOR in the \`${STATEMENT_HEADER}\` header. Without the header, a local request acts for this node's user.`
 
-/** A path or query that does not fit its schema becomes `USAGE`, naming the field. */
+/** Converts a request validation failure to a `USAGE` error that names the field. */
 export function refuseInvalid(result: { success: true } | { success: false; error: z.ZodError; target: string }): void {
   if (result.success) return
   const [issue] = result.error.issues
   const where = [result.target, ...(issue?.path ?? []).map(String)].join('.')
   throw new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
-    hint: 'GET /openapi.json says what each route takes',
+    hint: 'see GET /openapi.json for the parameters of each route',
   })
 }

@@ -13,10 +13,10 @@ interface Writers {
   readonly parts: Parts
 }
 
-/** A version as an entity tag: a file with other bytes has another one. */
+/** Formats a file version as an entity tag. */
 const tagOf = (version: number): string => `"${version}"`
 
-/** Answers with a file, or the part of it that is asked for. */
+/** Responds with a file, or with the requested range of it. */
 export function sendFile({ entry, read }: OpenFile, path: string, context: RouteContext): Response {
   const etag = tagOf(entry.version)
   const told = {
@@ -44,7 +44,9 @@ export function sendFile({ entry, read }: OpenFile, path: string, context: Route
   })
 }
 
-/** Takes a whole file, of any length. `If-Match` names the version that it must have now, `If-None-Match: *` says that it must not be there. */
+/**
+ * Writes a whole file of any size. `If-Match` requires a version, and `If-None-Match: *` requires that the file is new.
+ */
 export async function putFile({ files }: Writers, place: FilePlace, context: RouteContext): Promise<Response> {
   const { volume, path, member } = place
   const options = await optionsOf(files, place, context)
@@ -58,8 +60,9 @@ export async function putFile({ files }: Writers, place: FilePlace, context: Rou
 }
 
 /**
- * Takes the part of a file that `Content-Range` names. HTTP knows two ways to say so. `PUT` with this header (RFC 9110, section 14.5) is what `curl -C` does; but who does not know it
- * writes the part in the place of the whole file, as daemons did before there was this. `PATCH` is refused there, so it is what our own commands use.
+ * Writes the range given by `Content-Range`, for `PUT` or `PATCH`. `curl -C` uses a partial `PUT` (RFC 9110, section
+ * 14.5), but a server that does not support it, such as an older daemon, replaces the whole file with the part. Such
+ * servers reject `PATCH`, so our own commands use that.
  */
 export async function putPart({ files, parts }: Writers, place: FilePlace, context: RouteContext): Promise<Response> {
   const range = contentRangeOf(context.req.header('content-range'))
@@ -67,7 +70,7 @@ export async function putPart({ files, parts }: Writers, place: FilePlace, conte
   return context.json(entry, 200, { etag: tagOf(entry.version) })
 }
 
-/** Takes what comes at the end of a file: what `POST` is for, beside other things (RFC 9110, section 9.3.3). */
+/** Appends the request body to a file, which is one of the uses of `POST` (RFC 9110, section 9.3.3). */
 export async function appendPart(
   { files, parts }: Writers,
   place: FilePlace,
@@ -98,13 +101,15 @@ async function versionNow(files: Files, { volume, path, member }: FilePlace): Pr
   try {
     return (await files.look(volume, path, { member, isLink: false })).version
   } catch (thrown) {
-    throw asRoostError(thrown).code === 'ENOENT' ? posixError('ESTALE', path, 'it is not there') : thrown
+    throw asRoostError(thrown).code === 'ENOENT' ? posixError('ESTALE', path, 'the file does not exist') : thrown
   }
 }
 
 function modeOf(text = '644'): number {
   if (/^[0-7]{3,4}$/.test(text)) return Number.parseInt(text, 8)
-  throw new RoostError('USAGE', `query.mode: ${text} is no mode`, { hint: 'three or four octal digits: 640' })
+  throw new RoostError('USAGE', `query.mode: invalid mode ${text}`, {
+    hint: 'use three or four octal digits, such as 640',
+  })
 }
 
 function versionOf(ifMatch: string | undefined, ifNoneMatch: string | undefined): number | undefined {
@@ -112,5 +117,7 @@ function versionOf(ifMatch: string | undefined, ifNoneMatch: string | undefined)
   if (ifMatch === undefined) return undefined
   const [, version] = /^"(\d{1,15})"$/.exec(ifMatch) ?? []
   if (version !== undefined) return Number(version)
-  throw new RoostError('USAGE', `If-Match: ${ifMatch} is no tag of a file`, { hint: 'the `ETag` that `GET` gave' })
+  throw new RoostError('USAGE', `If-Match: invalid entity tag ${ifMatch}`, {
+    hint: 'use the `ETag` from a `GET` response',
+  })
 }

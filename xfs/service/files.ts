@@ -30,7 +30,7 @@ import type {
   VolumeReport,
 } from './schemas.ts'
 
-/** Copies that a volume has where nobody says how many, as far as there are stores. */
+/** The default number of replicas, if there are enough stores. */
 const COPIES_COUNT = 3
 
 export interface FilesDependencies {
@@ -41,7 +41,7 @@ export interface FilesDependencies {
   readonly writer: FileWriter
 }
 
-/** What the routes do: volumes, and the files in them as a member may use them. */
+/** Implements the volume and file operations behind the routes. */
 export class Files {
   readonly #dependencies: FilesDependencies
 
@@ -54,7 +54,8 @@ export class Files {
     const storesCount = (await this.#dependencies.stores.offers()).length
     const copies = copiesCount ?? Math.max(1, Math.min(COPIES_COUNT, storesCount))
     const quorum = quorumCount ?? Math.floor(copies / 2) + 1
-    if (quorum > copies) throw new RoostError('USAGE', `of ${copies} copies ${quorum} cannot be there`)
+    if (quorum > copies)
+      throw new RoostError('USAGE', `write quorum ${quorum} exceeds the number of copies (${copies})`)
     const key = keyId === undefined ? {} : { keyId: Buffer.from(keyId, 'hex') }
     const policy = { copiesCount: copies, quorumCount: quorum, ...rest, ...key }
     return reported(name, await this.#dependencies.volumes.make(name, member, policy))
@@ -92,7 +93,7 @@ export class Files {
       const { names, isWhole } = await this.#use(name, member).ask('names', { type: 'names', place: { path }, after })
       return { names: [...names], isWhole }
     } catch (thrown) {
-      // A catalog of an earlier version does not know the question.
+      // Older catalogs do not support this query.
       if (asRoostError(thrown).code !== 'MESSAGE_MALFORMED') throw thrown
       const { entries, isWhole } = await this.list(name, path, { member, after })
       return { names: entries.map((entry) => entry.name), isWhole }
@@ -117,7 +118,7 @@ export class Files {
     return { found: found.map(({ path: below, entry }) => ({ path: below, ...told(entry) })), ...rest }
   }
 
-  /** Which stores have which pieces of a file. */
+  /** Returns the stores of each chunk of a file. */
   async where(name: string, path: string, member: Member): Promise<FilePieces> {
     const volume = this.#use(name, member)
     const { entry, map, ...first } = await volume.ask('file', { type: 'open', place: { path } })
@@ -138,7 +139,7 @@ export class Files {
     return { pieces }
   }
 
-  /** Gives what it was done to as it is then; what is gone, nothing. */
+  /** Applies a metadata change. Returns the updated entry, or undefined after a removal. */
   async change(name: string, change: FileChange, member: Member): Promise<FileEntry | undefined> {
     const volume = this.#use(name, member)
     if (change.type === 'remove') return void (await volume.tell('done', commandOf(change)))
@@ -153,7 +154,7 @@ export class Files {
     return this.#dependencies.reader.open(this.#use(name, member), path)
   }
 
-  /** One piece, from one store. */
+  /** Fetches one chunk from a specific store. */
   piece(
     name: string,
     { store, hash }: { readonly store: string; readonly hash: string },
@@ -182,7 +183,10 @@ export class Files {
 
 type Command = Parameters<UsedVolume['tell']>[1]
 
-/** Paths as places. What JSON does not say is absent, which its type does not know. */
+/**
+ * Converts an API change to a catalog command. The cast is safe because JSON omits fields rather than setting them to
+ * undefined.
+ */
 function commandOf(change: FileChange): Command {
   if (change.type === 'set-attributes') {
     const given = Object.entries(change.given ?? {}).map(([name, value]) => [name, Buffer.from(value)] as const)
@@ -199,13 +203,13 @@ function commandOf(change: FileChange): Command {
   return { ...mode, ...rest, place: { path } } as Command
 }
 
-/** As the routes have it. */
+/** Converts a catalog entry to its API form. */
 export function told({ attributes = {}, ...entry }: Entry): FileEntry {
   const texts = Object.entries(attributes).map(([name, bytes]) => [name, Buffer.from(bytes).toString()] as const)
   return texts.length === 0 ? entry : { ...entry, attributes: Object.fromEntries(texts) }
 }
 
-/** A volume as people are told of it. */
+/** Converts a catalog's volume information to its API form. */
 export function reported(name: string, { type: _type, epoch: _epoch, keyId, ...info }: VolumeInfo): VolumeReport {
   return { name, ...info, ...(keyId && { keyId: Buffer.from(keyId).toString('hex') }) }
 }

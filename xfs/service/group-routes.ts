@@ -12,24 +12,24 @@ const routes = {
   list: createRoute({
     method: 'get',
     path: '/volumes/{volume}/groups',
-    summary: 'The groups to which files of a volume can belong',
+    summary: 'List the groups of a volume',
     request: { params: volumeParamsSchema },
-    responses: json(z.object({ groups: z.array(z.string()) }), 'Their names'),
+    responses: json(z.object({ groups: z.array(z.string()) }), 'The group names'),
   }),
   show: createRoute({
     method: 'get',
     path: '/volumes/{volume}/groups/{name}',
-    summary: 'Who is in a group',
+    summary: 'List the members of a group',
     request: { params },
-    responses: json(z.object({ members: ids }), 'Their ids'),
+    responses: json(z.object({ members: ids }), 'The member ids'),
   }),
   change: createRoute({
     method: 'patch',
     path: '/volumes/{volume}/groups/{name}',
-    summary: 'Has members come into a group, and others leave it: the first makes it, the last ends it',
+    summary: 'Add (`given`) and remove (`gone`) group members; a group exists while it has members',
     description: SIGNED,
     request: { params, body: taken(z.object({ given: ids.default([]), gone: ids.default([]) })) },
-    responses: json(z.object({}), 'It holds from now on'),
+    responses: json(z.object({}), 'The change is in effect'),
   }),
 }
 
@@ -39,7 +39,7 @@ export interface GroupAnswering {
   readonly members: Members
 }
 
-/** The routes of groups, relative to `/xfs`. */
+/** Creates the group routes, relative to `/xfs`. */
 export function groupRoutes({ host, volumes, members }: GroupAnswering) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.list, async (context) => {

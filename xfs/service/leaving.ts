@@ -1,7 +1,10 @@
 import type { Host } from '../../overlay/contract/index.ts'
 import { LEAVING_ATTRIBUTE, ROOM_ATTRIBUTE, type ObjectStore } from '../protocol/index.ts'
 
-/** Whether this node is to be emptied: its owner gives files no room any more, or has drained it for good and had its jobs go elsewhere. */
+/**
+ * Reports whether this node's store should be emptied: its capacity is 0, or the node is drained indefinitely and its
+ * jobs are moved away.
+ */
 function isLeaving({ maintenance, runtime }: Host, capacityBytes: number): boolean {
   const isDrained = maintenance
     .windows()
@@ -9,7 +12,7 @@ function isLeaving({ maintenance, runtime }: Host, capacityBytes: number): boole
   return isDrained || capacityBytes === 0
 }
 
-/** What this node says of its store. */
+/** Returns the node attributes that advertise this node's store. */
 export function offerOf(
   host: Host,
   store: ObjectStore,

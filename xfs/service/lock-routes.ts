@@ -16,38 +16,38 @@ const routes = {
   lock: createRoute({
     method: 'post',
     path: '/volumes/{volume}/locks',
-    summary: 'Locks a file, or a part of it; `EAGAIN` (status 423) where others keep it for too long',
+    summary: 'Lock a file or a byte range; fails with `EAGAIN` (status 423) if the wait times out',
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(lockRequestSchema) },
-    responses: json(lockedFileSchema, 'It is locked, until it is not renewed'),
+    responses: json(lockedFileSchema, 'The lock, which lasts as long as it is renewed'),
   }),
   list: createRoute({
     method: 'get',
     path: '/volumes/{volume}/locks',
-    summary: 'Who has locked what of a file',
+    summary: 'List the locks on a file',
     description: SIGNED,
     request: { params: volumeParamsSchema, query: lookQuerySchema.pick({ path: true }) },
-    responses: json(heldLocksSchema, 'The first 256'),
+    responses: json(heldLocksSchema, 'The first 256 locks'),
   }),
   renew: createRoute({
     method: 'put',
     path: '/volumes/{volume}/locks/{inode}/{handle}',
-    summary: 'Keeps all locks of a holder; `ENOLCK` (status 409) where they are over',
+    summary: 'Renew all locks of a handle; fails with `ENOLCK` (status 409) if they have expired',
     description: SIGNED,
     request: { params: lockParamsSchema },
-    responses: json(z.object({}), 'They are kept'),
+    responses: json(z.object({}), 'The locks were renewed'),
   }),
   unlock: createRoute({
     method: 'delete',
     path: '/volumes/{volume}/locks/{inode}/{handle}',
-    summary: 'Gives up the locks of a holder, or a part of them',
+    summary: 'Release all locks of a handle, or those in a byte range',
     description: SIGNED,
     request: { params: lockParamsSchema, query: lockRangeSchema },
-    responses: json(z.object({}), 'Others may lock it'),
+    responses: json(z.object({}), 'The locks were released'),
   }),
 }
 
-/** The routes of locks, relative to `/xfs`. */
+/** Creates the lock routes, relative to `/xfs`. */
 export function lockRoutes({ locking, members }: { readonly locking: Locking; readonly members: Members }) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.lock, async (context) => {

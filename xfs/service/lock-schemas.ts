@@ -1,31 +1,26 @@
 import { z } from '@hono/zod-openapi'
 import { volumeParamsSchema } from './schemas.ts'
 
-/** What the routes of locks take and give. */
+/** Request and response schemas of the lock routes. */
 
 const count = z.int().min(0)
 const peer = z.string().max(64)
-const until = count
-  .optional()
-  .openapi({ description: 'The byte behind the last one; without it to the end of the file.' })
+const until = count.optional().openapi({ description: 'Exclusive end offset. Default: the end of the file.' })
 
 export const lockRequestSchema = z.object({
   path: z.string().min(1).max(8_192),
   from: count.optional(),
   until,
-  isExclusive: z
-    .boolean()
-    .optional()
-    .openapi({ description: 'Without it true; others may have locks beside one that is not.' }),
-  waitMs: z.int().min(0).max(30_000).optional().openapi({ description: 'How long it is waited for others.' }),
-  handle: count.optional().openapi({ description: 'Of a lock that one has: this one is then of the same holder.' }),
+  isExclusive: z.boolean().optional().openapi({ description: 'False for a shared lock. Default: true.' }),
+  waitMs: z.int().min(0).max(30_000).optional().openapi({ description: 'How long to wait for conflicting locks.' }),
+  handle: count.optional().openapi({ description: 'An existing handle to add this lock to.' }),
 })
 export const lockedFileSchema = z.object({
   inode: count,
   handle: count,
-  version: count.openapi({ description: 'Of the file, as its `ETag` has it.' }),
+  version: count.openapi({ description: 'The version of the file, as in its `ETag`.' }),
   renewMs: count.openapi({
-    description: 'How often it has to be renewed: three times as long without it ends the lock.',
+    description: 'The renewal interval. The lock expires after three intervals without a renewal.',
   }),
 })
 const number = z

@@ -8,7 +8,7 @@ export interface LockingDependencies {
   readonly volumes: Volumes
 }
 
-/** Locks for programs outside of this daemon. They say themselves that they are still there: it remembers nothing of them. */
+/** Provides locks to API clients. Clients renew their own leases, so the daemon keeps no state for them. */
 export class Locking {
   readonly #dependencies: LockingDependencies
 

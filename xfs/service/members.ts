@@ -12,22 +12,22 @@ import {
 import { USE_ACTION, type Member } from '../protocol/index.ts'
 import { keyOfText } from '../sealing/index.ts'
 
-/** The request header with that SignedStatement, CBOR in base64. */
+/** The header that carries a signed `fs.use` request, as base64-encoded CBOR. */
 export const STATEMENT_HEADER = 'roost-statement'
-/** That with the key to an encrypted volume, in base64url. */
+/** The header that carries the key of an encrypted volume, in base64url. */
 export const KEY_HEADER = 'roost-volume-key'
 const STATEMENT_HEADER_CHARS_MAX = 8_192
 
-/** Statements that are remembered; beyond it the first one is read anew. */
+/** The size of the cache of parsed requests. The oldest entry is evicted first. */
 const READ_COUNT_MAX = 256
 
 const readBody = shape.record({ volume: shape.text(64), node: shape.peerId })
 
-/** Says for which member a request is. */
+/** Authenticates requests and determines the member that each one acts for. */
 export class Members {
   readonly #trust: Trust
   readonly #runtime: Pick<Runtime, 'self' | 'wallMs'>
-  /** Statements as they were read: a command sends one with each of its requests, and what signed it is looked at once. */
+  /** Parsed signed requests. A command sends the same one with every call, so its signer is only verified once. */
   readonly #read = new Map<string, SignedStatement>()
 
   constructor(trust: Trust, runtime: Pick<Runtime, 'self' | 'wallMs'>) {
@@ -35,7 +35,7 @@ export class Members {
     this.#runtime = runtime
   }
 
-  /** Who has signed, or the user of this node, where it comes from a program of his that has not. */
+  /** Returns the member who signed the request, or this node's user for an unsigned local request. */
   memberOf(volume: string, { env, req }: Context<RouteBindings>): Member {
     const statement = req.header(STATEMENT_HEADER)
     const key = req.header(KEY_HEADER)
@@ -46,7 +46,7 @@ export class Members {
   #userFor(volume: string, { via }: Caller): Member {
     const { user } = this.#trust
     if (user !== undefined && via !== 'peer' && via !== 'job') return { id: user }
-    throw new RoostError('SIGNATURE_REQUIRED', `nobody has signed for this request to ${volume}`)
+    throw new RoostError('SIGNATURE_REQUIRED', `requests for volume ${volume} must be signed`)
   }
 
   #signerOf(volume: string, text: string): Member {
@@ -55,10 +55,10 @@ export class Members {
     const { atMs, nonce, body } = signed.statement
     const ageMs = this.#runtime.wallMs - atMs
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
-      throw new RoostError('STATEMENT_STALE', 'this signed request is not taken: it is not of now')
+      throw new RoostError('STATEMENT_STALE', 'the signed request has expired or is dated in the future')
     const use = readBody(body, 'body')
     if (use.volume !== volume || use.node !== this.#runtime.self)
-      throw new RoostError('DENIED', `this was signed for another volume than ${volume}, or for another node`)
+      throw new RoostError('DENIED', `the request was not signed for volume ${volume} on this node`)
     this.#read.set(text, signed)
     if (this.#read.size > READ_COUNT_MAX) this.#read.delete(this.#read.keys().next().value!)
     return { id, word: { ...use, atMs, nonce, signature: signed.signature } }
@@ -70,7 +70,11 @@ function read(text: string): SignedStatement {
     if (text.length <= STATEMENT_HEADER_CHARS_MAX)
       return parseSignedStatement(decode(Buffer.from(text, 'base64'))) as SignedStatement
   } catch (cause) {
-    throw new RoostError('MESSAGE_MALFORMED', `the header ${STATEMENT_HEADER} has no signed statement`, { cause })
+    throw new RoostError(
+      'MESSAGE_MALFORMED',
+      `the ${STATEMENT_HEADER} header does not contain a valid signed request`,
+      { cause },
+    )
   }
-  throw new RoostError('MESSAGE_TOO_LARGE', `the header ${STATEMENT_HEADER} is too long`)
+  throw new RoostError('MESSAGE_TOO_LARGE', `the ${STATEMENT_HEADER} header is too long`)
 }

@@ -10,23 +10,25 @@ const routes = {
   physical: createRoute({
     method: 'get',
     path: '/volumes/{volume}/objects/{store}/{hash}',
-    summary: 'A piece of a file by its physical name: as this very node has it',
+    summary: 'Read one chunk from a specific store, by its physical name',
     description: SIGNED,
     request: { params: volumeParamsSchema.extend({ store: z.string().max(64), hash: z.hash('sha256') }) },
-    responses: { 200: { description: 'Its bytes', content: bytes }, ...failure },
+    responses: { 200: { description: 'The contents of the chunk', content: bytes }, ...failure },
   }),
   transport: createRoute({
     method: 'post',
     path: '/volumes/{volume}/urls',
-    summary: 'A transport name: whoever has it reads this file, as it is now, for a time',
+    summary: 'Create a temporary URL from which anyone can download the current version of a file',
     description: SIGNED,
     request: {
       params: volumeParamsSchema,
       body: taken(
-        lookQuerySchema.pick({ path: true }).extend({ forMs: z.int().min(1).max(TRANSPORT_MS_MAX, 'a day at most') }),
+        lookQuerySchema
+          .pick({ path: true })
+          .extend({ forMs: z.int().min(1).max(TRANSPORT_MS_MAX, 'must be at most one day') }),
       ),
     },
-    responses: json(z.object({ url: z.string() }), 'For `GET`, with a `Range` or without'),
+    responses: json(z.object({ url: z.string() }), 'A URL that supports `GET` and `Range`'),
   }),
 }
 
@@ -36,7 +38,7 @@ export interface NameAnswering {
   readonly members: Members
 }
 
-/** The routes of the names that a file has beside its path, relative to `/xfs`. */
+/** Creates the routes for physical names and temporary URLs, relative to `/xfs`. */
 export function nameRoutes({ files, transportNames, members }: NameAnswering) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.physical, async (context) => {

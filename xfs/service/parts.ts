@@ -11,14 +11,14 @@ export interface PartsDependencies {
   readonly handles: FileHandles
 }
 
-/** A file of a volume, as a request names it. */
+/** The file that a request refers to, and the member that it acts for. */
 export interface FilePlace {
   readonly volume: string
   readonly path: string
   readonly member: Member
 }
 
-/** Writes parts of files for the routes. */
+/** Implements partial writes and appends for the routes. */
 export class Parts {
   readonly #dependencies: PartsDependencies
 
@@ -26,7 +26,7 @@ export class Parts {
     this.#dependencies = dependencies
   }
 
-  /** Nothing is written where the body is longer or shorter than the range. */
+  /** Overwrites a byte range. Writes nothing if the body's length differs from the range's. */
   async write(
     place: FilePlace,
     range: ByteRange,
@@ -58,5 +58,5 @@ async function* exactly(
     if (left < 0) break
     yield bytes
   }
-  if (left !== 0) throw new RoostError('USAGE', `the body has not the ${until - from} bytes that Content-Range says`)
+  if (left !== 0) throw new RoostError('USAGE', `the body length does not match Content-Range (${until - from} bytes)`)
 }

@@ -3,15 +3,18 @@ import type { Publishing } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { posixError, type Entry, type FileWriter, type UsedVolume } from '../protocol/index.ts'
 
-/** The extended attribute of a directory that was published: by whom, and which time. */
+/** The extended attribute that records the attempt number and publisher of a published directory. */
 const PUBLISHED_ATTRIBUTE = 'roost.published'
-/** How often it is tried to take the place of what was there before: only who publishes the same at the same time comes between. */
+/**
+ * The maximum number of attempts to replace the directory. Only a concurrent publisher of the same directory causes
+ * retries.
+ */
 const TRIES_COUNT_MAX = 5
 
 /**
- * Has a directory appear with all its files. They are written aside first, into a hidden directory beside it, which then gets the name: a rename happens
- * at once, and never over a directory that has something in it. So whoever comes later moves away what he may replace, looks once more at what he has
- * moved, and puts it back where it is not his to replace.
+ * Publishes a directory atomically. The files are written to a hidden sibling, which is then renamed. A rename cannot
+ * replace a directory that is not empty, so a later attempt first moves the old one away. It then checks again what it
+ * moved, and moves it back if it was not entitled to replace it.
  */
 export async function publish(volume: UsedVolume, writer: FileWriter, publishing: Publishing): Promise<void> {
   const { directory, by, turn } = publishing
@@ -23,7 +26,7 @@ export async function publish(volume: UsedVolume, writer: FileWriter, publishing
   const prefix = `.${by}.`
   const aside = posix.join(parent, `${prefix}${turn}`)
   try {
-    // What a crash has left.
+    // Remove anything left over from a crash.
     await removeAll(volume, aside)
     await write(volume, writer, { ...publishing, directory: aside })
     await takePlace(volume, aside, publishing)
@@ -35,13 +38,13 @@ export async function publish(volume: UsedVolume, writer: FileWriter, publishing
 }
 
 interface Published {
-  /** Absent of what was not published. */
+  /** The publisher. Absent if the entry was not created by publishing. */
   readonly by?: string
   readonly turn: number
   readonly isEmpty: boolean
 }
 
-/** What is there; undefined where nothing is. */
+/** Returns the publication state of a path, or undefined if the path does not exist. */
 async function published(volume: UsedVolume, path: string): Promise<Published | undefined> {
   const entry = await look(volume, path)
   if (!entry) return undefined
@@ -55,7 +58,7 @@ async function published(volume: UsedVolume, path: string): Promise<Published | 
 function requireReplaceable(there: Published | undefined, { directory, by, turn }: Publishing): void {
   if (!there || (there.isEmpty && there.by === undefined)) return
   if (there.by !== by) throw posixError('EEXIST', directory)
-  if (there.turn > turn) throw posixError('ESTALE', directory, 'it was published again since')
+  if (there.turn > turn) throw posixError('ESTALE', directory, 'a later attempt has already published this directory')
 }
 
 async function write(volume: UsedVolume, writer: FileWriter, publishing: Publishing): Promise<void> {
@@ -97,7 +100,7 @@ async function takePlace(volume: UsedVolume, aside: string, publishing: Publishi
   }
 }
 
-/** What was replaced, and what attempts before this one have left that came to no end. */
+/** Removes the replaced directory and the leftovers of earlier, unfinished attempts. */
 async function removeEarlier(
   volume: UsedVolume,
   parent: string,
@@ -138,7 +141,7 @@ async function makeDirectories(volume: UsedVolume, path: string): Promise<void> 
   await makeDirectory(volume, path)
 }
 
-/** Also where others make the same at the same moment. */
+/** Creates a directory, and tolerates another publisher creating it concurrently. */
 async function makeDirectory(volume: UsedVolume, path: string): Promise<void> {
   await volume.tell('entry', { type: 'make-directory', place: { path }, mode: 0o755 }).catch((thrown: unknown) => {
     if (asRoostError(thrown).code !== 'EEXIST') throw thrown

@@ -32,41 +32,41 @@ const routes = {
   volumes: createRoute({
     method: 'get',
     path: '/volumes',
-    summary: 'Names of the volumes of the grid',
-    responses: json(volumesSchema, 'Those that could be found'),
+    summary: 'List volumes',
+    responses: json(volumesSchema, 'The known volumes, and which of them are unreachable'),
   }),
   make: createRoute({
     method: 'post',
     path: '/volumes',
-    summary: 'Makes a volume',
+    summary: 'Create a volume',
     description: SIGNED,
     request: { body: taken(newVolumeSchema) },
-    responses: json(volumeSchema, 'It is there'),
+    responses: json(volumeSchema, 'The new volume'),
   }),
   volume: createRoute({
     method: 'get',
     path: '/volumes/{volume}',
-    summary: 'A volume: its policy, and how much is in it',
+    summary: 'Get the policy and usage of a volume',
     request: { params: volumeParamsSchema },
     responses: json(volumeSchema, 'The volume'),
   }),
   health: createRoute({
     method: 'get',
     path: '/volumes/{volume}/health',
-    summary: 'How many copies the files of a volume have',
+    summary: 'Get the replication status of a volume',
     request: { params: volumeParamsSchema },
-    responses: json(healthSchema, 'As it was last looked at'),
+    responses: json(healthSchema, 'The result of the latest check'),
   }),
   stores: createRoute({
     method: 'get',
     path: '/stores',
-    summary: 'Nodes that have room for files',
-    responses: json(storesSchema, 'With what each has left'),
+    summary: 'List the stores that have free space',
+    responses: json(storesSchema, 'The stores and their free space'),
   }),
   look: createRoute({
     method: 'get',
     path: '/volumes/{volume}/entry',
-    summary: 'What a path leads to',
+    summary: 'Get the metadata of a path',
     description: SIGNED,
     request: { params: volumeParamsSchema, query: lookQuerySchema },
     responses: json(entrySchema, 'A file, a directory or a symbolic link'),
@@ -74,66 +74,68 @@ const routes = {
   list: createRoute({
     method: 'get',
     path: '/volumes/{volume}/entries',
-    summary: 'What is in a directory, in the order of names, a page at a time',
+    summary: 'List a directory, sorted by name',
     description: SIGNED,
     request: { params: volumeParamsSchema, query: listQuerySchema },
-    responses: json(entriesSchema, 'A page'),
+    responses: json(entriesSchema, 'One page of entries'),
   }),
   names: createRoute({
     method: 'get',
     path: '/volumes/{volume}/names',
-    summary: 'Only the names in a directory, which is much quicker',
+    summary: 'List only the names in a directory, which is much faster',
     description: SIGNED,
     request: { params: volumeParamsSchema, query: listQuerySchema },
-    responses: json(namesSchema, 'A page'),
+    responses: json(namesSchema, 'One page of names'),
   }),
   find: createRoute({
     method: 'get',
     path: '/volumes/{volume}/found',
-    summary: 'What is below a directory and fits an expression, a page at a time',
+    summary: 'Find the entries below a directory that match an expression',
     description: SIGNED,
     request: { params: volumeParamsSchema, query: findQuerySchema },
-    responses: json(foundSchema, 'A page'),
+    responses: json(foundSchema, 'One page of matches'),
   }),
   where: createRoute({
     method: 'get',
     path: '/volumes/{volume}/where',
-    summary: 'Which nodes have the bytes of a file',
+    summary: 'List the nodes that store a file',
     description: SIGNED,
     request: { params: volumeParamsSchema, query: lookQuerySchema.pick({ path: true }) },
-    responses: json(whereSchema, 'By piece'),
+    responses: json(whereSchema, 'The stores of each chunk, in the field `pieces`'),
   }),
   deliver: createRoute({
     method: 'post',
     path: '/volumes/{volume}/deliveries',
-    summary: 'Writes a file into an empty one of this machine, for who asks over the socket: quicker than to read it',
+    summary: 'Download a file directly into an empty local file, which is faster than streaming (Unix socket only)',
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(deliverySchema) },
-    responses: json(z.object({ isDelivered: z.boolean() }), 'Where it is not, nothing was written'),
+    responses: json(z.object({ isDelivered: z.boolean() }), 'If `isDelivered` is false, nothing was written'),
   }),
   batch: createRoute({
     method: 'post',
     path: '/volumes/{volume}/batches',
-    summary: 'Many changes of names in one commit, in their order; where one fails those before it are done',
+    summary: 'Apply directory changes in order in one commit; a failure keeps the earlier changes',
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(batchSchema) },
-    responses: json(z.object({}), 'All are on the disks of most who keep the catalog'),
+    responses: json(z.object({}), 'All changes are committed on a majority of the catalog replicas'),
   }),
   change: createRoute({
     method: 'post',
     path: '/volumes/{volume}/changes',
-    summary:
-      'Changes names, directories, links, modes, pins, lifetimes and reservations: all of one change, or nothing',
+    summary: 'Atomically change a name, directory, link, mode, pin, expiry or reservation',
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(changeSchema) },
-    responses: json(z.object({ entry: entrySchema.optional() }), 'On the disks of most who keep the catalog'),
+    responses: json(
+      z.object({ entry: entrySchema.optional() }),
+      'The change is committed on a majority of the catalog replicas',
+    ),
   }),
 }
 
 const filePath = '/files/{volume}/{path}'
 const fileParams = z.object({
   volume: z.string(),
-  path: z.string().openapi({ description: 'From the root of the volume, with its slashes as they are.' }),
+  path: z.string().openapi({ description: 'The path within the volume. Slashes need no encoding.' }),
 })
 
 export interface Answering {
@@ -142,7 +144,7 @@ export interface Answering {
   readonly members: Members
 }
 
-/** The routes of files, relative to `/xfs`. Failures are thrown: the daemon's surface answers them. */
+/** Creates the volume and file routes, relative to `/xfs`. The daemon converts thrown errors to responses. */
 export function fileRoutes({ files, parts, members }: Answering) {
   const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
   app.get('/files/:volume/*', async (context) => {
@@ -160,35 +162,34 @@ export function fileRoutes({ files, parts, members }: Answering) {
   app.openAPIRegistry.registerPath({
     method: 'get',
     path: filePath,
-    summary: 'A file, or the part of it that `Range` names; with an `ETag` that changes as it does',
+    summary: 'Read a file or a `Range` of it; the `ETag` changes whenever the contents do',
     description: SIGNED,
     request: { params: fileParams },
-    responses: { 200: { description: 'Its bytes', content: bytes }, ...failure },
+    responses: { 200: { description: 'The contents of the file', content: bytes }, ...failure },
   })
   app.openAPIRegistry.registerPath({
     method: 'put',
     path: filePath,
-    summary:
-      'Writes a whole file of any length: it has these bytes once this is answered, and until then those that it had',
-    description: `${SIGNED} \`If-Match\` takes an \`ETag\` that it must have, \`If-None-Match: *\` says that it must not be there, and \`mode\` in the query is that of a new file. Of one that is sent in chunks \`sizeBytes\` there says how long it will be.`,
+    summary: 'Atomically create or replace a file of any size',
+    description: `${SIGNED} \`If-Match\` requires the file to have an \`ETag\`, and \`If-None-Match: *\` requires that it does not exist. The query parameter \`mode\` sets the mode of a new file, and \`sizeBytes\` announces the size of a chunked upload.`,
     request: { params: fileParams, body: { content: bytes } },
-    responses: json(entrySchema, 'As many stores have it as the volume wants'),
+    responses: json(entrySchema, 'The data has reached the write quorum'),
   })
   app.openAPIRegistry.registerPath({
     method: 'patch',
     path: filePath,
-    summary: 'Writes the part of a file that `Content-Range` names, at once: `bytes FIRST-LAST/*`',
-    description: `${SIGNED} \`If-Match\` and \`mode\` are as in \`PUT\`, which does the same where it has a \`Content-Range\`. What lies between the end of the file and the part is zeros.`,
+    summary: 'Atomically overwrite the range given by `Content-Range: bytes FIRST-LAST/*`',
+    description: `${SIGNED} \`If-Match\` and \`mode\` work as for \`PUT\`. A \`PUT\` with \`Content-Range\` is equivalent. Any gap after the end of the file is filled with zeros.`,
     request: { params: fileParams, body: { content: bytes } },
-    responses: json(entrySchema, 'As many stores have it as the volume wants'),
+    responses: json(entrySchema, 'The data has reached the write quorum'),
   })
   app.openAPIRegistry.registerPath({
     method: 'post',
     path: filePath,
-    summary: 'Writes at the end of a file, at once, wherever that is by then',
-    description: `${SIGNED} The file is made where there is none.`,
+    summary: 'Atomically append to a file',
+    description: `${SIGNED} The file is created if it does not exist.`,
     request: { params: fileParams, body: { content: bytes } },
-    responses: json(entrySchema, 'As many stores have it as the volume wants'),
+    responses: json(entrySchema, 'The data has reached the write quorum'),
   })
   const placeOf = (context: Context<RouteBindings>): FilePlace => {
     const [, , volume = '', ...names] = new URL(context.req.url).pathname.split('/').map(decoded)
@@ -234,7 +235,7 @@ export function fileRoutes({ files, parts, members }: Answering) {
       const { volume } = context.req.valid('param')
       const { path, ...target } = context.req.valid('json')
       const file = await files.open(volume, path, members.memberOf(volume, context))
-      // Only who can open the socket may write what the daemon may.
+      // The file is written with the daemon's permissions, so only callers that can open its socket may ask for this.
       const isDelivered = context.env.caller.via === 'socket' && (await deliver(file, target, context.req.raw.signal))
       return context.json({ isDelivered }, 200)
     })
@@ -250,7 +251,7 @@ export function fileRoutes({ files, parts, members }: Answering) {
     })
 }
 
-/** Routes as the plugin contract has them, with the routes of objects, which are for nodes alone. */
+/** Combines the documented routes with the node-to-node object routes, in the form that the plugin contract expects. */
 export function asRoutes(described: readonly OpenAPIHono<RouteBindings, any>[], objects: Hono<RouteBindings>): Routes {
   const app = new OpenAPIHono<RouteBindings>()
   for (const some of described) app.route('/', some)

@@ -9,32 +9,32 @@ import {
   WHERE_CHARS_MAX,
 } from '../protocol/index.ts'
 
-/** What the routes take and give. Times are Unix milliseconds. */
+/** Request and response schemas of the file routes. Timestamps are Unix milliseconds. */
 
 const text = z.string()
 const count = z.int().min(0)
 const peer = z.string().max(64)
-const mode = z.int().min(0).max(0o7777).openapi({ description: 'Permissions, as `chmod` has them, as a plain number.' })
-const path = text.min(1).max(PATH_CHARS_MAX).openapi({ description: 'From the root of the volume.' })
+const mode = z.int().min(0).max(0o7777).openapi({ description: 'Unix permission bits, as a number.' })
+const path = text.min(1).max(PATH_CHARS_MAX).openapi({ description: 'The path within the volume.' })
 
-const forMs = z.int().min(1).max(RETENTION_MS_MAX).openapi({ description: 'From now on, in milliseconds.' })
+const forMs = z.int().min(1).max(RETENTION_MS_MAX).openapi({ description: 'The duration from now, in milliseconds.' })
 
 export const volumeParamsSchema = z.object({ volume: text.min(1).max(64) })
 
 const keyId = text
   .regex(/^[0-9a-f]{32}$/)
-  .openapi({ description: 'Of an encrypted volume: tells its key from others, and nothing else of it.' })
+  .openapi({ description: 'Identifies the key of an encrypted volume without revealing it.' })
 
 export const tuningFields = {
   consistency: z.enum(CONSISTENCIES).exactOptional(),
   stripeCount: count
     .max(STRIPE_COUNT_MAX)
     .exactOptional()
-    .openapi({ description: 'Stores over which one copy of a file is spread; 0 for all.' }),
+    .openapi({ description: 'The number of stores that each copy of a file is striped across; 0 for all.' }),
   spareCount: count
     .max(COPIES_COUNT_MAX)
     .exactOptional()
-    .openapi({ description: 'More copies that a file may get where jobs wait for it.' }),
+    .openapi({ description: 'Extra copies allowed on nodes where queued jobs need the file.' }),
 }
 
 export const volumeSchema = z
@@ -42,8 +42,8 @@ export const volumeSchema = z
     name: text,
     id: text,
     owner: peer,
-    copiesCount: count.openapi({ description: 'Stores that are to have each object.' }),
-    quorumCount: count.openapi({ description: 'Stores that have each object before a write counts.' }),
+    copiesCount: count.openapi({ description: 'The number of copies of each object.' }),
+    quorumCount: count.openapi({ description: 'The number of copies required before a write succeeds.' }),
     quotaBytes: count.optional(),
     keyId: keyId.optional(),
     ...tuningFields,
@@ -53,7 +53,7 @@ export const volumeSchema = z
       .array(z.object({ member: peer, bytes: count, leftMs: count }))
       .readonly()
       .optional()
-      .openapi({ description: 'What is kept of the quota for single members.' }),
+      .openapi({ description: 'The parts of the quota that members have reserved.' }),
   })
   .openapi('Volume')
 
@@ -64,13 +64,13 @@ export const newVolumeSchema = z.object({
     .min(1)
     .max(COPIES_COUNT_MAX)
     .optional()
-    .openapi({ description: 'Without it three, or as many as there are stores.' }),
+    .openapi({ description: 'Default: 3, or the number of stores if lower.' }),
   quorumCount: z
     .int()
     .min(1)
     .max(COPIES_COUNT_MAX)
     .optional()
-    .openapi({ description: 'Without it more than half of them.' }),
+    .openapi({ description: 'Default: a majority of the copies.' }),
   quotaBytes: count.optional(),
   keyId: keyId.optional(),
   ...tuningFields,
@@ -98,25 +98,25 @@ const entryFields = {
   sizeBytes: count,
   modifiedMs: count,
   changedMs: count,
-  version: count.openapi({ description: 'Another one as soon as the file has other bytes.' }),
-  target: text.optional().openapi({ description: 'Of a symbolic link: where it leads.' }),
+  version: count.openapi({ description: 'Changes whenever the contents change.' }),
+  target: text.optional().openapi({ description: 'The target of a symbolic link.' }),
 }
-const rights = z.int().min(0).max(7).openapi({ description: 'A digit of a mode: 4 to read, 2 to write, 1 to enter.' })
+const rights = z.int().min(0).max(7).openapi({ description: 'Permission bits: 4 read, 2 write, 1 execute or search.' })
 const members = z.record(peer, rights)
 const attributes = z.record(text.min(1).max(255), text.max(1_024))
 export const entrySchema = z
   .object({
     ...entryFields,
-    attributes: attributes.optional().openapi({ description: 'What people have set, where one thing was asked for.' }),
+    attributes: attributes.optional().openapi({ description: 'User-defined attributes. Omitted from listings.' }),
     members: members.optional().openapi({
       description:
-        'What single members may do, and under `group` its group, and no more than the middle digit of the mode; where one thing was asked for.',
+        "ACL entries by member id, with the file's group under `group`. The mode's group bits are the mask. Omitted from listings.",
     }),
     defaults: z
       .object({ mode, members })
       .optional()
-      .openapi({ description: 'Of a directory: what is new in it begins with that.' }),
-    lifetimeMs: count.optional().openapi({ description: 'After so long this name goes.' }),
+      .openapi({ description: 'The default ACL of a directory, which new entries inherit.' }),
+    lifetimeMs: count.optional().openapi({ description: 'The time until this name is deleted.' }),
     pins: z
       .array(z.object({ member: peer, leftMs: count }))
       .readonly()
@@ -126,34 +126,39 @@ export const entrySchema = z
 
 export const lookQuerySchema = z.object({
   path,
-  isLink: z.enum(['true', 'false']).optional().openapi({ description: 'Of a symbolic link itself.' }),
+  isLink: z.enum(['true', 'false']).optional().openapi({ description: 'Do not follow a final symbolic link.' }),
 })
 export const listQuerySchema = z.object({
   path,
-  after: text.max(255).optional().openapi({ description: 'Only names after this one: the last of the page before.' }),
+  after: text.max(255).optional().openapi({ description: 'The last name of the previous page.' }),
 })
 export const entriesSchema = z.object({
   entries: z.array(z.object({ name: text, ...entryFields })),
-  isWhole: z.boolean().openapi({ description: 'Whether there are no more after these.' }),
+  isWhole: z.boolean().openapi({ description: 'Whether this is the last page.' }),
 })
 export const namesSchema = z.object({ names: z.array(text), isWhole: entriesSchema.shape.isWhole })
 
 export const findQuerySchema = z.object({
   path,
-  where: text.min(1).max(WHERE_CHARS_MAX).openapi({ description: 'An expression: `size > 1GiB && run == 7`.' }),
-  after: text.max(PATH_CHARS_MAX).optional().openapi({ description: 'The `next` of the page before.' }),
+  where: text
+    .min(1)
+    .max(WHERE_CHARS_MAX)
+    .openapi({ description: 'An expression, for example `size > 1GiB && run == 7`.' }),
+  after: text.max(PATH_CHARS_MAX).optional().openapi({ description: 'The `next` value of the previous page.' }),
 })
 export const foundSchema = z.object({
-  found: z.array(z.object({ path: text, ...entryFields })).openapi({ description: 'Paths are from the directory on.' }),
-  closedCount: count.openapi({ description: 'Directories that this member may not list, and that were passed by.' }),
-  next: text.optional().openapi({ description: 'Where there is more to look at; a page may well be empty.' }),
+  found: z
+    .array(z.object({ path: text, ...entryFields }))
+    .openapi({ description: 'The matches, with paths relative to the directory.' }),
+  closedCount: count.openapi({ description: 'The number of directories skipped because access was denied.' }),
+  next: text.optional().openapi({ description: 'Present if the search is not finished, even if this page is empty.' }),
 })
 
 export const whereSchema = z.object({
   pieces: z.array(
     z.object({
       from: count,
-      hash: text.openapi({ description: 'Of the object; empty for what is all zeros and has none.' }),
+      hash: text.openapi({ description: 'The hash of the object. Empty for an all-zero chunk, which has no object.' }),
       bytes: count,
       stores: z.array(peer),
     }),
@@ -162,9 +167,9 @@ export const whereSchema = z.object({
 
 export const deliverySchema = z.object({
   path,
-  ifVersion: count.optional().openapi({ description: 'No other is delivered.' }),
-  file: text.max(PATH_CHARS_MAX).openapi({ description: 'An absolute path of this machine.' }),
-  identity: text.max(64).openapi({ description: 'Of that file, as `stat -c %d:%i` prints it.' }),
+  ifVersion: count.optional().openapi({ description: 'Deliver the file only if it has this version.' }),
+  file: text.max(PATH_CHARS_MAX).openapi({ description: "An absolute path on the daemon's machine." }),
+  identity: text.max(64).openapi({ description: 'The device and inode of `file`, as printed by `stat -c %d:%i`.' }),
 })
 
 export const storesSchema = z.object({
@@ -178,19 +183,19 @@ export const healthSchema = z
     bytes: count,
     byCopies: z
       .array(count)
-      .openapi({ description: 'Objects with no copy at a node that is there, with one, with two, ...' }),
-    repairedCount: count.openapi({ description: 'Copies that were missing and were made in that round.' }),
+      .openapi({ description: 'Element n is the number of objects with n copies on live nodes.' }),
+    repairedCount: count.openapi({ description: 'The number of missing copies that the round created.' }),
     failedCount: count,
     fromMs: count,
     repairing: z
       .object({ leftCount: count, leftBytes: count, leftMs: count.optional(), replaced: z.array(peer).readonly() })
-      .openapi({ description: 'While copies are being made: what is left, and stores whose place they take.' }),
+      .openapi({ description: 'Present during a repair: the remaining work and the stores being replaced.' }),
     leavingCount: count.openapi({
-      description: 'Copies at nodes that are to be emptied, and that have no other place yet.',
+      description: 'The number of copies on draining nodes that have not been moved yet.',
     }),
   })
   .partial()
-  .openapi('VolumeHealth', { description: 'Empty until whoever leads the catalog has gone through it.' })
+  .openapi('VolumeHealth', { description: "Empty until the catalog's leader has checked the volume." })
 
 const change = <Type extends string, Fields extends z.core.$ZodLooseShape>(type: Type, fields: Fields) =>
   z.object({ type: z.literal(type), ...fields })
@@ -213,7 +218,7 @@ export const changeSchema = z
       path,
       mode: mode.optional(),
       owner: peer.optional(),
-      group: text.max(32).optional().openapi({ description: 'Empty for none.' }),
+      group: text.max(32).optional().openapi({ description: 'An empty string removes the group.' }),
       modifiedMs: count.optional(),
       sizeBytes: count.optional(),
     }),
@@ -226,7 +231,7 @@ export const changeSchema = z
             member: peer.optional(),
             isDefault: z.boolean(),
             rights: rights.optional().openapi({
-              description: 'Without them a member goes from the list, and with `mask` the whole list.',
+              description: "If omitted, removes the member's entry, or the whole ACL if `of` is `mask`.",
             }),
           }),
         )

@@ -4,7 +4,7 @@ import type { VolumeId } from '../protocol/index.ts'
 import type { ObjectStore } from '../store/index.ts'
 import { scrubbedSchema, type Scrubbed } from './upkeep-schemas.ts'
 
-/** How long a store reads for one answer. */
+/** How long a store scrubs before it replies. */
 const PAGE_MS = 2_000
 
 export interface ScrubbingDependencies {
@@ -12,7 +12,7 @@ export interface ScrubbingDependencies {
   readonly store: ObjectStore
 }
 
-/** Reads what a store has of a volume, now; what is damaged is told and mended as whenever that is found out. */
+/** Verifies a store's objects of one volume on demand. Damage is reported and repaired in the usual way. */
 export class Scrubbing {
   readonly #dependencies: ScrubbingDependencies
   #isReading = false
@@ -21,9 +21,9 @@ export class Scrubbing {
     this.#dependencies = dependencies
   }
 
-  /** Some objects of this node's own store, behind one of them. `BUSY` while it does that already. */
+  /** Scrubs one page of this node's objects, starting after a hash. Throws `BUSY` if a scrub is already running. */
   async own(volume: VolumeId, after: string | undefined): Promise<Scrubbed> {
-    if (this.#isReading) throw new RoostError('BUSY', 'this store is being looked through already')
+    if (this.#isReading) throw new RoostError('BUSY', 'this store is already being scrubbed')
     this.#isReading = true
     const { store, host } = this.#dependencies
     const untilMs = host.runtime.nowMs + PAGE_MS
@@ -40,7 +40,7 @@ export class Scrubbing {
     }
   }
 
-  /** The same of any node. */
+  /** Scrubs one page of objects on the given node. */
   async at(store: PeerId, volume: VolumeId, after: string | undefined): Promise<Scrubbed> {
     const { self, peerFetch } = this.#dependencies.host
     if (store === self) return this.own(volume, after)
@@ -55,7 +55,7 @@ export class Scrubbing {
 function countDamaged(thrown: unknown): number {
   const { code } = asRoostError(thrown)
   if (code === 'OBJECT_CORRUPT') return 1
-  // It went meanwhile.
+  // The object was deleted in the meantime.
   if (code === 'OBJECT_NOT_FOUND') return 0
   throw thrown
 }

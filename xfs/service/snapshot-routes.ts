@@ -11,8 +11,8 @@ const snapshotsSchema = z.object({
   snapshots: z.array(
     z.object({
       name,
-      atMs: z.int().openapi({ description: 'When it was made.' }),
-      usedBytes: z.int().openapi({ description: 'What all files had together then.' }),
+      atMs: z.int().openapi({ description: 'The creation time.' }),
+      usedBytes: z.int().openapi({ description: 'The total size of the files in the snapshot.' }),
       inodesCount: z.int(),
     }),
   ),
@@ -23,25 +23,25 @@ const routes = {
   list: createRoute({
     method: 'get',
     path: '/volumes/{volume}/snapshots',
-    summary: 'The snapshots of a volume, the newest first',
+    summary: 'List the snapshots of a volume, newest first',
     request: { params: volumeParamsSchema },
-    responses: json(snapshotsSchema, 'What is in each is below `/.snap/NAME`'),
+    responses: json(snapshotsSchema, 'The snapshots; each is readable at `/.snap/NAME`'),
   }),
   make: createRoute({
     method: 'post',
     path: '/volumes/{volume}/snapshots',
-    summary: 'Keeps all that is in a volume as it is now, to be read under a name',
+    summary: 'Create a snapshot of a volume',
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(z.object({ name })) },
-    responses: json(z.object({}), 'It is there'),
+    responses: json(z.object({}), 'The snapshot was created'),
   }),
   remove: createRoute({
     method: 'delete',
     path: '/volumes/{volume}/snapshots/{name}',
-    summary: 'Removes a snapshot, and what only it has',
+    summary: 'Delete a snapshot and any data that only it refers to',
     description: SIGNED,
     request: { params: volumeParamsSchema.extend({ name }) },
-    responses: json(z.object({}), 'It is gone; what only it had goes within some hours'),
+    responses: json(z.object({}), 'The snapshot was deleted; its space is freed within a few hours'),
   }),
 }
 
@@ -51,7 +51,7 @@ export interface SnapshotAnswering {
   readonly members: Members
 }
 
-/** The routes of snapshots, relative to `/xfs`. */
+/** Creates the snapshot routes, relative to `/xfs`. */
 export function snapshotRoutes({ host, volumes, members }: SnapshotAnswering) {
   const used = (volume: string, context: Context<RouteBindings>): UsedVolume =>
     new UsedVolume(volumes.of(volume), members.memberOf(volume, context), host)

@@ -38,10 +38,10 @@ import { TransportNames } from './transport-names.ts'
 import { Upkeep } from './upkeep.ts'
 import { upkeepRoutes } from './upkeep-routes.ts'
 
-/** Of the disk where files are kept, full or not: the rest is the machine's own. */
+/** The default store capacity, as a fraction of the total size of its disk. */
 const SHARE = 0.5
 
-/** Puts the deciding side of files (`xfs/protocol`) on this machine's disk, and on the daemon's network. */
+/** Starts the file plugin by connecting the protocols in `xfs/protocol` to the local disk and the daemon's network. */
 export async function startFiles(given: Host): Promise<RunningPlugin> {
   const stopping = new AbortController()
   const host = dataHost(given, stopping.signal)
@@ -54,7 +54,7 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
     directory,
     capacityBytes,
     onDamaged: ({ volume, hash }) => {
-      host.log.warn({ volume, hash }, 'an object of a file was lost or changed by this disk; it is fetched again')
+      host.log.warn({ volume, hash }, 'an object on this disk is missing or corrupt; requesting repair')
       losses.tell({ volume, hash }).catch(() => {})
     },
   })
@@ -74,17 +74,17 @@ export async function startFiles(given: Host): Promise<RunningPlugin> {
     damaged: (volume, copy) => repair.damaged(volume, copy),
     tend: () => caretaker.hurry(),
   })
-  // It ends with the node.
+  // The collector rejects when the node stops.
   new Collector({ host, store, volumes, losses }).run().catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => ({
     ...offerOf(given, store, capacityBytes),
     ...advertiseLeaderless(host, volumes.localReplicas()),
   }))
-  given.metrics.gauge('store_used_bytes', 'What this node keeps of files', () => store.usage.usedBytes)
-  given.metrics.gauge('store_objects_count', 'Objects that this node keeps', () => store.usage.objectsCount)
+  given.metrics.gauge('store_used_bytes', "Bytes used by this node's object store", () => store.usage.usedBytes)
+  given.metrics.gauge('store_objects_count', "Number of objects in this node's store", () => store.usage.objectsCount)
   given.metrics.gauge(
     'second_requests_count',
-    'Objects that were asked for at a second node since the first was slow',
+    'Hedged reads sent to a second store because the first was slow',
     () => ways.reader.hedging.secondsCount,
   )
   const upkeep = new Upkeep({ host, volumes, copies })
@@ -126,7 +126,9 @@ function dataHost({ self, runtime, nodes, groups, log, trust, policy }: Host, si
   }
 }
 
-/** Thousands sleep at once, and a signal looks through all its listeners for each new one: so it has one for all. */
+/**
+ * Creates an abortable `sleep`. Thousands of sleepers share one listener, because adding a listener takes linear time.
+ */
 function sleeperOf(signal: AbortSignal): DataHost['sleep'] {
   const sleeping = new Set<() => void>()
   signal.addEventListener('abort', () => sleeping.forEach((wake) => wake()))
@@ -137,17 +139,17 @@ function sleeperOf(signal: AbortSignal): DataHost['sleep'] {
     if (!signal.aborted) await promise
     sleeping.delete(wake)
     clearTimeout(timer)
-    if (signal.aborted) throw new RoostError('CANCELLED', 'this node stops')
+    if (signal.aborted) throw new RoostError('CANCELLED', 'this node is shutting down')
   }
 }
 
-/** Where other nodes come for objects: any free port, unless a firewall has to know it. */
+/** Returns the port for object transfers. The default is any free port; a fixed one helps with firewalls. */
 function portOf({ config: { port = 0 } }: Host): number {
   if (Number.isInteger(port) && (port as number) >= 0 && (port as number) < 65_536) return port as number
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.port is a port, or 0 for any free one')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.port must be a port number, or 0 for any free port')
 }
 
-/** What the operator gives to files; nothing makes this node one that has none. */
+/** Returns the configured store capacity. With 0, this node stores no objects. */
 async function capacityOf({ config, dataDir }: Host): Promise<number> {
   if (config['store'] === undefined) {
     const { blocks, bsize } = await statfs(dataDir)
@@ -155,5 +157,5 @@ async function capacityOf({ config, dataDir }: Host): Promise<number> {
   }
   const bytes = parseBytes(config['store'])
   if (bytes !== undefined) return bytes
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.store is a size such as 500GiB, or 0')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.store must be a size such as 500GiB, or 0')
 }

@@ -12,11 +12,11 @@ import { sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
 import type { FilePlace } from './parts.ts'
 
-/** As long as a member's word for a node holds. */
+/** The maximum lifetime of a URL, which equals that of a member's authorisation for a node. */
 export const TRANSPORT_MS_MAX = 24 * 3_600_000
 const NAMES_COUNT_MAX = 10_000
 const TOKEN_BYTES = 24
-/** Each reader holds some MiB; more are closed as they come, and so is one that takes nothing for so long. */
+/** Each reader uses a few MiB. Further connections are closed immediately, and idle ones after `IDLE_MS`. */
 const CONNECTIONS_COUNT_MAX = 32
 const IDLE_MS = 60_000
 
@@ -26,8 +26,9 @@ export interface TransportDependencies {
 }
 
 /**
- * Transport file names (DataGrid's TFN, the TURL of OGF GFD.129): addresses at which whoever has them reads one file as it is now, by plain HTTP and for
- * a time, without being a member. They cannot be guessed, and end with the daemon. Nothing listens before the first is given.
+ * Temporary URLs (DataGrid's transport file names, or TURLs in OGF GFD.129). Anyone who has one can download one
+ * version of one file over plain HTTP without being a member. The URLs are unguessable and do not survive a daemon
+ * restart. The server only starts listening when the first one is issued.
  */
 export class TransportNames {
   readonly #dependencies: TransportDependencies
@@ -40,11 +41,11 @@ export class TransportNames {
     const { http = '127.0.0.1:0' } = dependencies.host.config
     const address = typeof http === 'string' && /:\d+$/.test(http) && URL.parse(`http://${http}`)
     if (!address)
-      throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.http is HOST:PORT, such as lab-7.example.org:7680')
+      throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.http must be HOST:PORT, such as lab-7.example.org:7680')
     this.#address = address
   }
 
-  /** Fails as reading the file does; `BUSY` where too many are about. */
+  /** Issues a URL. Throws if the member cannot read the file, or `BUSY` if too many URLs are active. */
   async give(place: FilePlace, forMs: number): Promise<string> {
     const { files, host } = this.#dependencies
     const { entry } = await files.open(place.volume, place.path, place.member)
@@ -52,7 +53,7 @@ export class TransportNames {
     const { nowMs } = host.runtime
     for (const [token, { untilMs }] of this.#given) if (untilMs <= nowMs) this.#given.delete(token)
     if (this.#given.size >= NAMES_COUNT_MAX)
-      throw new RoostError('BUSY', `${NAMES_COUNT_MAX} addresses of files still hold at this node`)
+      throw new RoostError('BUSY', `this node already has ${NAMES_COUNT_MAX} active temporary URLs`)
     const token = randomBytes(TOKEN_BYTES).toString('base64url')
     this.#given.set(token, { ...place, version: entry.version, untilMs: nowMs + forMs })
     return `${this.#address.origin}/${token}/${encodeURIComponent(posix.basename(place.path))}`
@@ -72,8 +73,8 @@ export class TransportNames {
         const { code, exitCode } = asRoostError(thrown)
         const mayPass = exitCode === EXIT.unreachable || exitCode === EXIT.timeout
         const words = mayPass
-          ? 'the file cannot be read now: try again'
-          : 'this address holds no more: ask for a new one'
+          ? 'the file is temporarily unavailable; try again'
+          : 'this URL is no longer valid; request a new one'
         return context.text(`${words} (${code})\n`, mayPass ? 503 : 410)
       })
     const listener = getRequestListener((request) => app.fetch(request))
@@ -83,9 +84,9 @@ export class TransportNames {
     await once(server.listen(Number(port || 80), hostname.replace(/^\[|\]$/g, '')), 'listening').catch(
       (cause: unknown) => {
         this.#listening = undefined
-        throw new RoostError('ADDRESS_UNAVAILABLE', `cannot listen for readers of files on ${host}`, {
+        throw new RoostError('ADDRESS_UNAVAILABLE', `cannot listen on ${host} to serve temporary URLs`, {
           cause,
-          hint: 'plugins.xfs.http names this machine, and a free port',
+          hint: 'set plugins.xfs.http to an address of this machine and a free port',
         })
       },
     )

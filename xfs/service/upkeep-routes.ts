@@ -19,63 +19,63 @@ const routes = {
   policy: createRoute({
     method: 'patch',
     path: '/volumes/{volume}',
-    summary: 'Gives a volume another policy: copies are made, or go, after that',
+    summary: "Change a volume's policy; copies are adjusted in the background",
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(policySchema) },
-    responses: json(volumeSchema, 'As it is now'),
+    responses: json(volumeSchema, 'The updated volume'),
   }),
   remove: createRoute({
     method: 'delete',
     path: '/volumes/{volume}',
-    summary: 'Removes a volume with all that is in it',
+    summary: 'Delete a volume and all its files',
     description: SIGNED,
     request: { params: volumeParamsSchema, query: removeVolumeQuerySchema },
-    responses: json(z.object({}), 'It is gone; stores give up what they have of it within an hour'),
+    responses: json(z.object({}), 'The volume was deleted; stores free its space within an hour'),
   }),
   tend: createRoute({
     method: 'post',
     path: '/volumes/{volume}/tend',
-    summary: 'Has the copies of a volume counted, and missing ones made, at once',
+    summary: 'Start a repair round now: count copies and create missing ones',
     request: { params: volumeParamsSchema },
-    responses: json(tendedSchema, 'It is about to begin'),
+    responses: json(tendedSchema, 'The round has been scheduled'),
   }),
   rebalance: createRoute({
     method: 'post',
     path: '/volumes/{volume}/rebalance',
-    summary: 'Has the copies of a volume spread anew over the nodes that there are now',
+    summary: "Redistribute a volume's copies across the current nodes",
     description: SIGNED,
     request: { params: volumeParamsSchema },
-    responses: json(tendedSchema, 'It is about to begin'),
+    responses: json(tendedSchema, 'Rebalancing has been scheduled'),
   }),
   revoke: createRoute({
     method: 'post',
     path: '/volumes/{volume}/revocations',
-    summary: 'Revokes the capabilities that were given for a volume: who may still use it gets new ones',
+    summary: "Revoke a volume's capabilities; members who still have access get new ones",
     description: SIGNED,
     request: { params: volumeParamsSchema },
-    responses: json(z.object({}), 'Within a minute no store takes them'),
+    responses: json(z.object({}), 'Stores will reject the old capabilities within a minute'),
   }),
   replica: createRoute({
     method: 'post',
     path: '/volumes/{volume}/replicas',
-    summary: 'Has a node keep a file too, or no longer',
+    summary: 'Add or remove a copy of a file on a node',
     description: SIGNED,
     request: { params: volumeParamsSchema, body: taken(replicaSchema) },
-    responses: json(replicaResultSchema, 'Pieces that were copied, or given up'),
+    responses: json(replicaResultSchema, 'The number of chunks copied or released'),
   }),
   scrub: createRoute({
     method: 'post',
     path: '/scrub',
-    summary: 'Reads what this node keeps of a volume, for some seconds',
+    summary: "Verify this node's objects of a volume, for a few seconds per request",
     request: { query: scrubQuerySchema },
-    responses: json(scrubbedSchema, 'What was read'),
+    responses: json(scrubbedSchema, 'The number of objects checked and damaged'),
   }),
   scrubAt: createRoute({
     method: 'post',
     path: '/stores/{store}/scrub',
-    summary: 'The same of another node',
+    summary: "Verify a given node's objects of a volume, for a few seconds per request",
     request: { params: z.object({ store: z.string().max(64) }), query: scrubQuerySchema },
-    responses: json(scrubbedSchema, 'What was read'),
+    responses: json(scrubbedSchema, 'The number of objects checked and damaged'),
   }),
 }
 
@@ -85,7 +85,7 @@ export interface UpkeepAnswering {
   readonly members: Members
 }
 
-/** The routes that look after volumes, relative to `/xfs`. */
+/** Creates the volume maintenance routes, relative to `/xfs`. */
 export function upkeepRoutes({ upkeep, scrubbing, members }: UpkeepAnswering) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.policy, async (context) => {

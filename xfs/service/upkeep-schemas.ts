@@ -2,7 +2,7 @@ import { z } from '@hono/zod-openapi'
 import { COPIES_COUNT_MAX } from '../protocol/index.ts'
 import { tuningFields } from './schemas.ts'
 
-/** What the routes take and give that look after volumes. */
+/** Request and response schemas of the volume maintenance routes. */
 
 const count = z.int().min(0)
 const copies = z.int().min(1).max(COPIES_COUNT_MAX).optional()
@@ -11,31 +11,33 @@ export const policySchema = z.object({
   copiesCount: copies,
   quorumCount: copies,
   ...tuningFields,
-  quotaBytes: count.optional().openapi({ description: '0 for none.' }),
+  quotaBytes: count.optional().openapi({ description: '0 removes the quota.' }),
 })
 
 export const removeVolumeQuerySchema = z.object({
-  id: z.string().max(64).openapi({ description: 'Of the volume that is meant: another one may have its name by now.' }),
+  id: z.string().max(64).openapi({ description: 'The volume id, which protects a newer volume with the same name.' }),
 })
 
 export const tendedSchema = z.object({
-  atMs: count.openapi({ description: 'A health whose `fromMs` is not before this is of a look that began later.' }),
+  atMs: count.openapi({ description: 'A health report covers this request if its `fromMs` is at least this value.' }),
 })
 
 export const replicaSchema = z.object({
   path: z.string().min(1).max(8_192),
-  store: z.string().max(64).openapi({ description: 'A node.' }),
+  store: z.string().max(64).openapi({ description: 'The node id.' }),
   action: z.enum(['add', 'remove']),
 })
 export const replicaResultSchema = z.object({ piecesCount: count })
 
 export const scrubQuerySchema = z.object({
-  id: z.string().max(64).openapi({ description: 'Of a volume.' }),
-  after: z.string().max(64).optional().openapi({ description: 'The `next` of the answer before.' }),
+  id: z.string().max(64).openapi({ description: 'The volume id.' }),
+  after: z.string().max(64).optional().openapi({ description: 'The `next` value of the previous reply.' }),
 })
 export const scrubbedSchema = z.object({
   objectsCount: count,
-  damagedCount: count.openapi({ description: 'They are fetched anew from other nodes.' }),
+  damagedCount: count.openapi({
+    description: 'The number of damaged objects, which will be restored from other nodes.',
+  }),
   next: z.string().max(64).optional(),
 })
 

@@ -10,7 +10,7 @@ export interface UpkeepDependencies {
   readonly copies: Copies
 }
 
-/** What people do to volumes as a whole, and to copies. */
+/** Implements the administrative operations on volumes and their replicas. */
 export class Upkeep {
   readonly #dependencies: UpkeepDependencies
 

@@ -1,26 +1,26 @@
 import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
 
 /**
- * The steps that a store makes on its disk, and all that it knows of it. Tests put another under it, on which each step fails once, or is
- * the last before a crash.
+ * All file system operations that a store uses. Tests substitute a disk on which each step fails once or is followed by
+ * a crash.
  */
 export interface Disk {
-  /** A new file with these bytes, one after another, which are on the disk when it resolves; its name need not be. */
+  /** Creates a file from the buffers and syncs its contents. The directory entry is not synced. */
   write(path: string, pieces: readonly Uint8Array[]): Promise<void>
-  /** Of a file; it is on the disk when the directory is synced. */
+  /** Renames a file. The change is durable once the directory has been synced. */
   rename(from: string, to: string): Promise<void>
-  /** Of a directory: the names in it are on the disk when it resolves. */
+  /** Syncs a directory's entries. */
   sync(path: string): Promise<void>
-  /** With those above it; one that is there is no error. */
+  /** Creates a directory and its parents unless they exist. */
   makeDirectory(path: string): Promise<void>
-  /** Of a file; one that is not there is no error. */
+  /** Removes a file if it exists. */
   remove(path: string): Promise<void>
-  /** What a file has from there on, as much as `into` has room for, as a part of it. Undefined where there is no such file. */
+  /** Reads from an offset into a buffer and returns the filled part. Returns undefined if the file does not exist. */
   read(path: string, from: number, into: Uint8Array): Promise<Uint8Array | undefined>
-  /** The names in a directory, in no order; none where there is no directory. */
+  /** Returns the names in a directory, unordered, or none if it does not exist. */
   list(path: string): Promise<readonly string[]>
   sizeOf(path: string): Promise<number>
-  /** What there is of the file system that holds `path`, and what of it is left. */
+  /** Returns the total and free space of the file system that contains `path`. */
   room(path: string): Promise<{ readonly totalBytes: number; readonly freeBytes: number }>
 }
 
@@ -29,7 +29,7 @@ export const nodeDisk: Disk = {
     const file = await open(path, 'wx', 0o600)
     try {
       const { bytesWritten } = await file.writev(pieces)
-      // A disk that fills up takes a part, and says why when it is given the rest.
+      // A full disk causes a short write. Writing the rest produces the actual error.
       const rest = Buffer.concat(bytesWritten < bytesOf(pieces) ? pieces : []).subarray(bytesWritten)
       if (rest.length > 0) await file.writeFile(rest)
       await file.datasync()

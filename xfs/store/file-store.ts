@@ -19,11 +19,11 @@ import type { Packs } from './packs.ts'
 import type { Space } from './space.ts'
 import { storeError } from './store-error.ts'
 
-/** What may wait for the disk; more is refused with `BUSY`. */
+/** The limit on data queued for the disk. Further writes fail with `BUSY`. */
 const WAITING_BYTES_MAX = 67_108_864
-/** What an object takes in the list of its pack, at most. */
+/** An upper bound on the size of an object's entry in a pack header. */
 const LISTED_BYTES = 256
-/** How long the space left on the disk is believed. */
+/** How long the disk's free space is cached. */
 const ROOM_MS = 1_000
 
 export interface FileStoreDependencies {
@@ -32,13 +32,13 @@ export interface FileStoreDependencies {
   readonly index: ObjectIndex
   readonly packs: Packs
   readonly space: Space
-  /** Unix time. */
+  /** Returns the Unix time. */
   readonly nowMs: () => number
-  /** When an object that is right now is to be looked at again. */
+  /** Returns when an object that has just been verified is next due for verification. */
   readonly dueMs: () => number
 }
 
-/** Objects in packs, by their names. */
+/** An object store that keeps its objects in pack files. */
 export class FileStore implements ObjectStore {
   /** Aborted when the store is closed. */
   readonly closing = new AbortController()
@@ -57,7 +57,8 @@ export class FileStore implements ObjectStore {
 
   get usage(): StoreUsage {
     const { space, index } = this.#dependencies
-    // For who asks next. Nothing is put at a store that has said that it is full, so it would never learn better.
+    // Refresh for the next caller. A store that reports itself as full gets no writes, so nothing else would refresh
+    // it.
     this.#lookAtDisk().catch(() => {})
     return { usedBytes: space.usedBytes, freeBytes: space.freeBytes, objectsCount: index.objectsCount }
   }
@@ -65,16 +66,19 @@ export class FileStore implements ObjectStore {
   async put(name: ObjectName, bytes: Uint8Array): Promise<void> {
     checkObjectName(name)
     if (bytes.length > STORED_BYTES_MAX)
-      throw new RoostError('MESSAGE_TOO_LARGE', `an object has at most ${STORED_BYTES_MAX} bytes, not ${bytes.length}`)
+      throw new RoostError(
+        'MESSAGE_TOO_LARGE',
+        `object of ${bytes.length} bytes exceeds the limit of ${STORED_BYTES_MAX}`,
+      )
     if (objectHash(bytes) !== name.hash)
-      throw new RoostError('OBJECT_CORRUPT', `these are not the bytes of the object ${name.hash}`)
+      throw new RoostError('OBJECT_CORRUPT', `the data does not match the hash of object ${name.hash}`)
     if (this.#waitingBytes + bytes.length > WAITING_BYTES_MAX)
-      throw new RoostError('BUSY', 'too much waits for the disk of this store')
+      throw new RoostError('BUSY', 'the write queue of this store is full')
     this.#waitingBytes += bytes.length
     try {
       await this.#inTurn(name, () => this.#keep(name, bytes))
     } catch (thrown) {
-      throw storeError(thrown, `the object ${name.hash} could not be kept`)
+      throw storeError(thrown, `cannot store object ${name.hash}`)
     } finally {
       this.#waitingBytes -= bytes.length
     }
@@ -86,10 +90,10 @@ export class FileStore implements ObjectStore {
       const entry = await index.get(checkObjectName(name))
       const bytes = entry && (await packs.read(entry, makeRoom))
       if (bytes && isUnchecked) return bytes
-      // What is not right is looked at again when nobody writes, moves or deletes it.
+      // After a mismatch, check again under the object's mutex, to rule out a concurrent write, move or delete.
       return soundOf(name, bytes) ?? (await this.#inTurn(name, () => this.#examine(name)))
     } catch (thrown) {
-      throw storeError(thrown, `the object ${name.hash} could not be read`)
+      throw storeError(thrown, `cannot read object ${name.hash}`)
     }
   }
 
@@ -97,7 +101,7 @@ export class FileStore implements ObjectStore {
     try {
       return (await this.#dependencies.index.get(checkObjectName(name))) !== undefined
     } catch (thrown) {
-      throw storeError(thrown, `the object ${name.hash} could not be looked up`)
+      throw storeError(thrown, `cannot look up object ${name.hash}`)
     }
   }
 
@@ -116,7 +120,7 @@ export class FileStore implements ObjectStore {
         return true
       })
     } catch (thrown) {
-      throw storeError(thrown, `the object ${name.hash} could not be deleted`)
+      throw storeError(thrown, `cannot delete object ${name.hash}`)
     }
   }
 
@@ -129,12 +133,12 @@ export class FileStore implements ObjectStore {
     return this.#dependencies.index.volumes()
   }
 
-  /** Objects whose bytes are to be looked at again, from behind `after`; some of them. */
+  /** Returns one page of the objects that are due for verification, starting after `after`. */
   due(after?: ObjectName): Promise<readonly { readonly name: ObjectName; readonly bytesCount: number }[]> {
     return this.#dependencies.index.due(this.#dependencies.nowMs(), after)
   }
 
-  /** Looks at the bytes of an object. What is damaged is told, and what cannot be read now. */
+  /** Verifies an object's hash, and reports it to `onDamaged` if it is corrupt or unreadable. */
   async verify(name: ObjectName): Promise<void> {
     try {
       await this.#inTurn(name, async () => {
@@ -146,7 +150,7 @@ export class FileStore implements ObjectStore {
     }
   }
 
-  /** Packs anew what is left in packs that are more than half empty. */
+  /** Rewrites the live objects of packs that are more than half empty. */
   async compact(): Promise<void> {
     const { index, packs } = this.#dependencies
     try {
@@ -158,7 +162,7 @@ export class FileStore implements ObjectStore {
         await Promise.all(places.map(({ name }) => this.#inTurn(name, () => this.#move(name, pack))))
       }
     } catch (thrown) {
-      throw storeError(thrown, 'what is left in packs could not be packed anew')
+      throw storeError(thrown, 'cannot compact packs')
     }
   }
 
@@ -176,7 +180,7 @@ export class FileStore implements ObjectStore {
     const { space } = this.#dependencies
     if (await this.#isKept(name)) return
     await this.#lookAtDisk()
-    // With its part of the list of its pack. Until that is written it is counted twice, and never too little.
+    // Include the header entry. The object counts twice while its pack is written, so usage is never underestimated.
     const neededBytes = bytes.length + LISTED_BYTES
     space.take(neededBytes)
     try {
@@ -186,7 +190,10 @@ export class FileStore implements ObjectStore {
     }
   }
 
-  /** Whether it is on the disk already, and right: who puts it again may know of damage. It is as young as a new one then. */
+  /**
+   * Reports whether an intact copy is already stored, and if so refreshes its put time. Verifies it, since the put may
+   * be a repair.
+   */
   async #isKept(name: ObjectName): Promise<boolean> {
     if (!(await this.has(name))) return false
     try {
@@ -206,7 +213,9 @@ export class FileStore implements ObjectStore {
     await packs.change([[name, renewed]], { sync: putMs !== undefined })
   }
 
-  /** Its bytes, if they are right. Otherwise it is forgotten, and told. */
+  /**
+   * Returns an object's verified data. If it is corrupt or missing, removes it from the index, reports it and throws.
+   */
   async #examine(name: ObjectName): Promise<Uint8Array> {
     const { index, packs } = this.#dependencies
     const entry = await index.get(name)
@@ -219,11 +228,14 @@ export class FileStore implements ObjectStore {
       this.#onDamaged?.(name)
     }
     throw bytes === undefined
-      ? new RoostError('OBJECT_NOT_FOUND', `there is no object ${name.hash} here`)
-      : new RoostError('OBJECT_CORRUPT', `the object ${name.hash} was damaged on the disk, and is set aside`)
+      ? new RoostError('OBJECT_NOT_FOUND', `object ${name.hash} not found in this store`)
+      : new RoostError('OBJECT_CORRUPT', `object ${name.hash} is corrupt on disk and has been quarantined`)
   }
 
-  /** Should it be this machine's memory that is wrong and not the disk, all is still there. */
+  /**
+   * Quarantines corrupt data instead of deleting it, in case the fault is in this machine's memory rather than its
+   * disk.
+   */
   async #setAside({ volume, hash }: ObjectName, bytes: Uint8Array): Promise<void> {
     const { disk, layout, space, nowMs } = this.#dependencies
     const path = join(layout.damaged, `${nowMs()}.${volume}.${hash}`)
@@ -255,12 +267,12 @@ export class FileStore implements ObjectStore {
   }
 }
 
-/** The bytes, if they are those of the name. */
+/** Returns the data if it matches the object's hash. */
 function soundOf(name: ObjectName, bytes: Uint8Array | undefined): Uint8Array | undefined {
   return bytes !== undefined && objectHash(bytes) === name.hash ? bytes : undefined
 }
 
-/** Whether it is known to be lost here, and is forgotten. */
+/** Reports whether an error means that the object is lost and no longer in the index. */
 function isGone(thrown: unknown): boolean {
   return thrown instanceof RoostError && (thrown.code === 'OBJECT_CORRUPT' || thrown.code === 'OBJECT_NOT_FOUND')
 }

@@ -1,13 +1,13 @@
 import { dirname, join } from 'node:path'
 
-/** Where things lie in a store's directory. */
+/** The paths within a store's directory. */
 export class Layout {
   readonly root: string
-  /** Packs, in directories of some thousands: `packs/DIRECTORY/NUMBER`. */
+  /** Holds the packs, a few thousand per subdirectory: `packs/DIRECTORY/NUMBER`. */
   readonly packs: string
-  /** What is being written. */
+  /** Holds packs while they are being written. */
   readonly incoming: string
-  /** What was found damaged. */
+  /** Holds quarantined data. */
   readonly damaged: string
   readonly index: string
 
@@ -28,5 +28,5 @@ export class Layout {
   }
 }
 
-/** `DIRECTORY/NUMBER`; never given twice. */
+/** Identifies a pack as `DIRECTORY/NUMBER`. Ids are never reused. */
 export type PackId = string

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 
-/** SHA-256, as it stands in names of objects. */
+/** Returns the hexadecimal SHA-256 hash that names an object. */
 export function objectHash(bytes: Uint8Array): string {
   return hash('sha256', bytes, 'hex')
 }

@@ -3,40 +3,42 @@ import { diskFault, KeyedMutex } from '../../overlay/index.ts'
 import { Batches, type ObjectName, type VolumeId } from '../protocol/index.ts'
 import type { PackId } from './layout.ts'
 
-/** Where an object is, and what is known of it. Times are Unix time. */
+/** An object's location and timestamps, in Unix milliseconds. */
 export interface ObjectEntry {
   readonly pack: PackId
   readonly from: number
   readonly bytesCount: number
-  /** When it was put last, be it that it was there already. */
+  /** When the object was last put, even if it already existed. */
   readonly putMs: number
-  /** When its bytes were last seen to be right, and when they are to be looked at again. */
+  /** When the object's hash was last verified. `dueMs` is the time of the next check. */
   readonly verifiedMs: number
   readonly dueMs: number
 }
 
 export interface PackEntry {
   readonly fileBytes: number
-  /** Of what is still to be had in it. */
+  /** The total size of the objects in the pack that have not been deleted. */
   readonly liveBytes: number
   readonly liveCount: number
 }
 
 export type Change = readonly [name: ObjectName, entry: ObjectEntry | undefined]
 
-/** What LevelDB keeps in memory: a quarter of its own default. */
+/** LevelDB's memory budget: 25% of its defaults. */
 const MEMORY = { writeBufferSize: 1_048_576, cacheSize: 2_097_152 }
 
 const DUE_COUNT_MAX = 1_000
-/** To hand a lookup to LevelDB's thread costs more than the lookup; and objects that came together so go on together, into one pack. */
+/**
+ * Lookups are batched because the thread handoff costs more than a lookup. This also keeps concurrent puts in one pack.
+ */
 const LOOKUPS = { atOnceCount: 4, countMax: 256 }
 
-/** Stands behind all letters and digits. */
+/** Sorts after all letters and digits. */
 const BEHIND = '~'
 
 /**
- * What a store has, in order. An object stands here once it is on the disk to stay. The packs are the truth: the index is held against them at each start
- * (`recover`), and where it is lost or damaged it is made anew from them.
+ * The sorted index of a store's objects. An object is only added once it is durable. The packs are authoritative:
+ * `recover` reconciles the index with them at every start, and rebuilds it if it is lost or corrupt.
  */
 export class ObjectIndex {
   readonly #level: Level<string, string>
@@ -66,8 +68,8 @@ export class ObjectIndex {
   }
 
   /**
-   * All of them or none; `added` is the pack of what is new. Gives the packs in which nothing is left. Most changes may be forgotten by a crash, since the packs
-   * know better; `sync` is for what they do not know.
+   * Applies changes atomically and returns the packs that have become empty. `added` describes a new pack. Most changes
+   * can be recovered from the packs after a crash; use `sync` for those that cannot.
    */
   async change(
     changes: readonly Change[],
@@ -109,7 +111,7 @@ export class ObjectIndex {
     })
   }
 
-  /** Objects of a volume, or all, from behind one of them. */
+  /** Yields the objects of one volume, or of all volumes, starting after `after`. */
   async *objects(volume?: VolumeId, after?: ObjectName): AsyncGenerator<[ObjectName, ObjectEntry]> {
     const prefix = volume === undefined ? OBJECTS : `${OBJECTS}${volume}/`
     const range = { gt: after === undefined ? prefix : keyOf(after), lt: prefix + BEHIND }
@@ -119,7 +121,7 @@ export class ObjectIndex {
     }
   }
 
-  /** Packs of a directory, or all. */
+  /** Yields the packs in one directory, or all packs. */
   async *packs(directory?: string): AsyncGenerator<[PackId, PackEntry]> {
     const prefix = directory === undefined ? PACKS : `${PACKS}${directory}/`
     for await (const [key, value] of this.#level.iterator({ gt: prefix, lt: prefix + BEHIND })) {
@@ -128,17 +130,17 @@ export class ObjectIndex {
     }
   }
 
-  /** Volumes of which something is here. */
+  /** Lists the volumes that have objects in this store. */
   async volumes(): Promise<readonly VolumeId[]> {
     return this.#firstParts(OBJECTS)
   }
 
-  /** Directories in which there are packs. */
+  /** Lists the directories that contain packs. */
   async directories(): Promise<readonly string[]> {
     return this.#firstParts(PACKS)
   }
 
-  /** Objects that are to be looked at by now, from behind `after`; at most `DUE_COUNT_MAX`. */
+  /** Returns up to `DUE_COUNT_MAX` objects that are due for verification, starting after `after`. */
   async due(nowMs: number, after?: ObjectName): Promise<{ name: ObjectName; bytesCount: number }[]> {
     const found = []
     for await (const [name, { dueMs, bytesCount }] of this.objects(undefined, after)) {
@@ -165,7 +167,7 @@ export class ObjectIndex {
     }
   }
 
-  /** After a write that failed LevelDB takes no more until it is opened anew. */
+  /** Reopens the database. After a failed write, LevelDB rejects all writes until then. */
   async #reopen(): Promise<void> {
     await this.#level.close()
     await this.#level.open()
@@ -184,7 +186,9 @@ export class ObjectIndex {
   }
 }
 
-/** Whether it is the index itself that cannot be used, and neither its disk nor another process is why. */
+/**
+ * Reports whether an error means that the index is corrupt, rather than locked by another process or on a failing disk.
+ */
 export function isDamage(thrown: unknown): boolean {
   const codes = []
   for (let at = thrown; at instanceof Error; at = at.cause) codes.push(String((at as NodeJS.ErrnoException).code))
@@ -208,7 +212,7 @@ function formatObject({ pack, from, bytesCount, putMs, verifiedMs, dueMs }: Obje
   return JSON.stringify([pack, from, bytesCount, putMs, verifiedMs, dueMs])
 }
 
-/** Undefined, as if it were not there, for what a disk has changed. */
+/** Parses an index entry. Treats a corrupt entry as missing. */
 function parseObject(text = ''): ObjectEntry | undefined {
   if (!/^\["[0-9a-f]+\/\d+"(,\d+){5}\]$/.test(text)) return undefined
   const [pack, from, bytesCount, putMs, verifiedMs, dueMs] = JSON.parse(text)

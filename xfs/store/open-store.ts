@@ -11,25 +11,25 @@ import { keepTidy } from './tidy.ts'
 import { Space } from './space.ts'
 import { storeError } from './store-error.ts'
 
-/** Every object is read again within 30 days, at a moment of chance, so that its copies at several nodes are not all read in the same hour. */
+/** Every object is verified within 30 days. The time is random so that its replicas are not all read at once. */
 const VERIFY_MS = { min: 15 * 86_400_000, max: 30 * 86_400_000 } as const
 
 export interface StoreRuntime {
   readonly disk: Disk
-  /** Unix time. */
+  /** Returns the Unix time. */
   readonly nowMs: () => number
-  /** From 0 to 1. */
+  /** Returns a random number between 0 and 1. */
   readonly random: () => number
 }
 
-/** Opens a store as it was left, by whatever; `STORE_FAILED` where another process has it. */
+/** Opens a store, recovering from a crash if necessary. Throws `STORE_FAILED` if another process has it open. */
 export async function openStore(options: StoreOptions): Promise<ObjectStore> {
   const store = await openFileStore(options, { disk: nodeDisk, nowMs: Date.now, random: Math.random })
   void keepTidy(store)
   return store
 }
 
-/** The same, of a disk and a time that somebody else has in hand. */
+/** Opens a store with an injected disk and clock, and without background maintenance. */
 export async function openFileStore(options: StoreOptions, runtime: StoreRuntime): Promise<FileStore> {
   const { disk, nowMs, random } = runtime
   const layout = new Layout(options.directory)
@@ -61,6 +61,6 @@ export async function openFileStore(options: StoreOptions, runtime: StoreRuntime
       return await open()
     }
   } catch (thrown) {
-    throw storeError(thrown, `the objects in ${options.directory} could not be opened`)
+    throw storeError(thrown, `cannot open the object store in ${options.directory}`)
   }
 }

@@ -2,12 +2,13 @@ import { shape } from '../../overlay/index.ts'
 import { checkObjectName, STORED_BYTES_MAX, type ObjectName } from '../protocol/index.ts'
 
 /**
- * A pack is a file with objects that were written together: one large, or many small, since it costs a disk the same to make sure of one file whatever it
- * holds. It begins with four bytes that say how long the list of its objects is, then the list, as JSON, then their bytes.
+ * The maximum number of objects in a pack. A pack is a file with one large object or many small ones, since syncing a
+ * file costs about the same whatever it holds. It consists of a 4-byte length, a JSON list of the objects, and their
+ * data.
  */
 
 export const PACKED_COUNT_MAX = 256
-/** The beginning of a pack that has the whole list, whatever it holds. */
+/** An upper bound on the size of a pack's header. */
 export const LIST_BYTES_MAX = 65_536
 
 const LENGTH_BYTES = 4
@@ -17,7 +18,7 @@ export interface NewObject {
   readonly bytes: Uint8Array
 }
 
-/** Where in its pack an object is. */
+/** An object's position in its pack. */
 export interface Place {
   readonly name: ObjectName
   readonly from: number
@@ -29,7 +30,7 @@ const listShape = shape.list(
   PACKED_COUNT_MAX,
 )
 
-/** A pack in pieces, one after another, and where in it what is. */
+/** Encodes a pack as a list of buffers, and returns the position of each object. */
 export function packObjects(objects: readonly NewObject[]): {
   readonly pieces: Uint8Array[]
   readonly places: Place[]
@@ -41,7 +42,7 @@ export function packObjects(objects: readonly NewObject[]): {
   return { pieces: [beginning, ...objects.map(({ bytes }) => bytes)], places: readList(beginning) }
 }
 
-/** What is in a pack, by its beginning. Throws where that is not how a pack begins. */
+/** Parses a pack's header. Throws if it is malformed. */
 export function readList(beginning: Uint8Array): Place[] {
   const bytes = Buffer.from(beginning.buffer, beginning.byteOffset, beginning.length)
   const listEnd = LENGTH_BYTES + bytes.readUInt32BE()

@@ -2,14 +2,14 @@ import { Batches, STORED_BYTES_MAX } from '../protocol/index.ts'
 import { PACKED_COUNT_MAX, type NewObject } from './pack.ts'
 import type { Packs } from './packs.ts'
 
-/** Packs of large objects that are written at once. More would keep what else the daemon does on its disk from its turn. */
+/** The limit on concurrent writes of large packs. More would starve the daemon's other disk I/O. */
 const LARGE_WRITES_COUNT_MAX = 8
-/** From here on an object fills a pack of its own soon enough. */
+/** Objects of at least this size fill a pack quickly, so they need not wait to be batched. */
 const LARGE_BYTES = 262_144
 
 /**
- * Puts objects into packs. Small ones go together: each pack costs the disk as much as any, so that one is written at a time, and what comes meanwhile is the next
- * (2,000 files of 4 KiB took 13 s so, and 21 s with eight at once).
+ * Batches objects into packs. Every pack costs a sync, so small objects are written one pack at a time, and those that
+ * arrive meanwhile form the next. 2,000 files of 4 KiB took 13 s this way, and 21 s with eight concurrent packs.
  */
 export class Packer {
   readonly #small: Batches<NewObject, void>
@@ -25,7 +25,7 @@ export class Packer {
   }
 }
 
-/** A pack holds no more than one large object does. */
+/** Creates a batcher whose packs are no larger than one full-size object. */
 function batchesFor(packs: Packs, atOnceCount: number): Batches<NewObject, void> {
   return new Batches({
     run: (objects) => packs.add(objects).then(() => []),

@@ -7,7 +7,7 @@ import type { Change, ObjectEntry, ObjectIndex } from './object-index.ts'
 import { LIST_BYTES_MAX, packObjects, readList, type NewObject, type Place } from './pack.ts'
 import type { Space } from './space.ts'
 
-/** Packs in one directory. */
+/** The maximum number of packs in one directory. */
 const DIRECTORY_COUNT_MAX = 4_096
 
 export interface PacksDependencies {
@@ -15,14 +15,14 @@ export interface PacksDependencies {
   readonly layout: Layout
   readonly index: ObjectIndex
   readonly space: Space
-  /** What stands in the index of an object that was put just now. */
+  /** Builds the index entry for a newly stored object. */
   readonly entryOf: (pack: PackId, place: Place) => ObjectEntry
 }
 
-/** The files of a store, with the index and the space that go with them. */
+/** Manages a store's pack files, and keeps the index and the space accounting in step with them. */
 export class Packs {
   readonly #dependencies: PacksDependencies
-  /** Where new ones go, and how many have. */
+  /** The directory for new packs, and the number of packs in it. */
   #directory: { readonly name: string; readonly made: Promise<void>; count: number } | undefined
 
   constructor(dependencies: PacksDependencies) {
@@ -30,8 +30,8 @@ export class Packs {
   }
 
   /**
-   * One more, with these objects. The bytes are synced, then the file gets its name, then its directory is synced, then the index knows the objects. Whatever ends
-   * that in between leaves a pack that is whole, or nothing that counts.
+   * Writes a pack: syncs the data, renames the file, syncs the directory, and then updates the index. A crash at any
+   * step leaves either a complete pack or a temporary file that is ignored.
    */
   async add(objects: readonly NewObject[]): Promise<void> {
     const { disk, layout, space, entryOf } = this.#dependencies
@@ -48,13 +48,13 @@ export class Packs {
       await this.change(changes, { added: { pack, fileBytes } })
     } catch (thrown) {
       const removed = await Promise.allSettled([disk.remove(incoming), disk.remove(layout.pack(pack))])
-      // What cannot be removed goes on taking space.
+      // A file that could not be removed still takes up space.
       if (removed.every(({ status }) => status === 'fulfilled')) space.giveBack(fileBytes)
       throw thrown
     }
   }
 
-  /** Changes the index, and removes packs in which nothing is left. One that cannot be removed is found at the next start. */
+  /** Updates the index and deletes packs that have become empty. Recovery finds any that could not be deleted. */
   async change(changes: readonly Change[], options: Parameters<ObjectIndex['change']>[1] = {}): Promise<void> {
     const { disk, layout, index, space } = this.#dependencies
     const empty = await index.change(changes, options)
@@ -65,7 +65,7 @@ export class Packs {
       )
   }
 
-  /** The bytes of an object, right or not; undefined where its pack is gone. */
+  /** Reads an object without verifying it. Returns undefined if its pack is missing. */
   async read(
     { pack, from, bytesCount }: Pick<ObjectEntry, 'pack' | 'from' | 'bytesCount'>,
     makeRoom: MakeRoom = Buffer.allocUnsafeSlow,
@@ -74,7 +74,7 @@ export class Packs {
     return disk.read(layout.pack(pack), from, makeRoom(bytesCount))
   }
 
-  /** What was put into a pack; undefined where it does not begin as one does. */
+  /** Lists the objects written to a pack. Returns undefined if the header is malformed. */
   async list(pack: PackId): Promise<readonly Place[] | undefined> {
     const { disk, layout } = this.#dependencies
     const beginning = await disk.read(layout.pack(pack), 0, Buffer.alloc(LIST_BYTES_MAX))

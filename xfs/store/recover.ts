@@ -7,7 +7,7 @@ import type { Place } from './pack.ts'
 import type { Packs } from './packs.ts'
 import type { Space } from './space.ts'
 
-/** How long what was found damaged is kept, for whoever can make something of it. */
+/** How long quarantined data is kept for manual recovery. */
 const DAMAGED_MS = 14 * 86_400_000
 
 export interface RecoverDependencies {
@@ -16,15 +16,16 @@ export interface RecoverDependencies {
   readonly index: ObjectIndex
   readonly packs: Packs
   readonly space: Space
-  /** Unix time. */
+  /** Returns the Unix time. */
   readonly nowMs: () => number
-  /** What stands in the index of an object that was put just now. */
+  /** Builds the index entry for a newly stored object. */
   readonly entryOf: (pack: PackId, place: Place) => ObjectEntry
 }
 
 /**
- * Holds the index against the packs, whatever ended the store last. A pack that the index does not know was never acknowledged, or the index was lost: its bytes were
- * synced before it got its name, and the name is synced now.
+ * Reconciles the index with the packs after any kind of shutdown. A pack that is missing from the index was never
+ * acknowledged, or the index was lost. It is safe to adopt: its data was synced before the rename, and its directory is
+ * synced here.
  */
 export async function recover(dependencies: RecoverDependencies): Promise<void> {
   const { disk, layout, index, space } = dependencies
@@ -44,7 +45,7 @@ export async function recover(dependencies: RecoverDependencies): Promise<void> 
   for (const pack of unknown) await adopt(pack, dependencies)
 }
 
-/** What was set aside takes space until its time is over. */
+/** Deletes expired quarantined files, and counts the rest as used space. */
 async function keepDamaged({ disk, layout, space, nowMs }: RecoverDependencies): Promise<void> {
   for (const name of await disk.list(layout.damaged)) {
     const path = join(layout.damaged, name)
@@ -53,7 +54,7 @@ async function keepDamaged({ disk, layout, space, nowMs }: RecoverDependencies):
   }
 }
 
-/** Packs that were removed, of which the index had yet to write it down. */
+/** Removes the index entries of packs that no longer exist. */
 async function forget(gone: ReadonlySet<PackId>, { index }: RecoverDependencies): Promise<void> {
   const changes: Change[] = []
   for await (const [name, { pack }] of index.objects()) if (gone.has(pack)) changes.push([name, undefined])
@@ -75,7 +76,10 @@ async function adopt(pack: PackId, dependencies: RecoverDependencies): Promise<v
   await packs.change(changes, { added: { pack, fileBytes } })
 }
 
-/** Whether another pack has the object, and has it right: it was put once more when it was found damaged in one of the two. */
+/**
+ * Reports whether another pack has an intact copy. An object can be in two packs if it was stored again after
+ * corruption.
+ */
 async function isHad({ name }: Place, { index, packs }: RecoverDependencies): Promise<boolean> {
   const entry = await index.get(name)
   const bytes = entry && (await packs.read(entry))

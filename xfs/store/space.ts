@@ -1,15 +1,15 @@
 import { RoostError } from '../../overlay/index.ts'
 
-/** File systems give space in blocks, so that a small file takes a whole one. */
+/** File systems allocate whole blocks, even for small files. */
 const BLOCK_BYTES = 4_096
 
 /**
- * What stays free of a disk whatever was offered of it: the daemon's own databases are on it too, and must be able to write when files have
- * taken all that they may. Of a small disk it is a smaller part.
+ * The disk space that is always left free, whatever the store's capacity, so that the daemon's databases can still be
+ * written. On a small disk it is a share of the total.
  */
 const RESERVE = { bytesMax: 268_435_456, share: 0.05 } as const
 
-/** The space of a store. It is taken before anything is written, so that what is offered is never promised twice. */
+/** Accounts for a store's space. Space is reserved before each write, so the capacity is never overcommitted. */
 export class Space {
   readonly #capacityBytes: number
   #diskBytes = Infinity
@@ -23,30 +23,30 @@ export class Space {
     return this.#usedBytes
   }
 
-  /** How much more can be kept: of what was offered, or of the disk where that has less. */
+  /** The unused capacity, or the disk's free space if that is less. */
   get freeBytes(): number {
     return Math.max(0, Math.min(this.#capacityBytes - this.#usedBytes, this.#diskBytes))
   }
 
-  /** The disk as it is now; others write on it too. */
+  /** Updates the disk's free space, which other programs also use. */
   look({ totalBytes, freeBytes }: { readonly totalBytes: number; readonly freeBytes: number }): void {
     this.#diskBytes = freeBytes - Math.min(RESERVE.bytesMax, totalBytes * RESERVE.share)
   }
 
-  /** For a file that is to come: `STORE_FULL`, or `DISK_FULL` where the disk has less than was offered of it. */
+  /**
+   * Reserves space for a new file. Throws `STORE_FULL`, or `DISK_FULL` if the disk fills up before the capacity is
+   * reached.
+   */
   take(bytesCount: number): void {
     const bytes = blocksOf(bytesCount)
     if (bytes > this.#capacityBytes - this.#usedBytes)
-      throw new RoostError(
-        'STORE_FULL',
-        `this node offers ${this.#capacityBytes} bytes for files, and they are used up`,
-      )
-    if (bytes > this.#diskBytes) throw new RoostError('DISK_FULL', 'the disk has no more space for files')
+      throw new RoostError('STORE_FULL', `this node's store is full (capacity: ${this.#capacityBytes} bytes)`)
+    if (bytes > this.#diskBytes) throw new RoostError('DISK_FULL', "the disk of this node's store is full")
     this.add(bytesCount)
     this.#diskBytes -= bytes
   }
 
-  /** For a file that is there. */
+  /** Accounts for an existing file. */
   add(bytesCount: number): void {
     this.#usedBytes += blocksOf(bytesCount)
   }

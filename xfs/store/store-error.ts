@@ -1,6 +1,6 @@
 import { diskFault, RoostError } from '../../overlay/index.ts'
 
-/** What a failed step on the disk means: `DISK_FULL`, `DIRECTORY_UNWRITABLE` or `STORE_FAILED`; a `RoostError` stays as it is. */
+/** Converts a disk error to `DISK_FULL`, `DIRECTORY_UNWRITABLE` or `STORE_FAILED`. Returns a `RoostError` unchanged. */
 export function storeError(thrown: unknown, doing: string): RoostError {
   if (thrown instanceof RoostError) return thrown
   const { code, words } = diskFault(thrown)

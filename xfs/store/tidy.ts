@@ -2,12 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ObjectName } from '../protocol/index.ts'
 import type { FileStore } from './file-store.ts'
 
-/** How often it is looked for objects whose time has come. */
+/** The interval between maintenance rounds. */
 const ROUND_MS = 3_600_000
-/** What reading them may take of a disk that is there for others. */
+/** The rate limit for background scrubbing, which leaves disk bandwidth for other work. */
 const BYTES_PER_SECOND_MAX = 16_777_216
 
-/** Sees to the objects until the store is closed. What fails in one round is done in the next. */
+/** Scrubs and compacts the store until it is closed. Work that fails is retried in the next round. */
 export async function keepTidy(store: FileStore): Promise<void> {
   const { signal } = store.closing
   const pause = (ms: number): Promise<void> => sleep(ms, undefined, { signal, ref: false })
@@ -18,9 +18,7 @@ export async function keepTidy(store: FileStore): Promise<void> {
   }
 }
 
-/**
- * Reads what has not been read for long: disks change bytes without a word, and the last good copy should not be the one in which that is found out.
- */
+/** Verifies the objects that are due. This finds silent corruption while other replicas are still intact. */
 export async function scrub(store: FileStore, pause: (ms: number) => Promise<void>): Promise<void> {
   let after: ObjectName | undefined
   for (;;) {

@@ -11,8 +11,8 @@ interface Asked {
 }
 
 /**
- * Requests that are served together, and answered in their order: the head of each but the last has `hasNext`. A listener that does not know this
- * serves one after another, and gives the same answers.
+ * Marks requests as a batch by setting `hasNext` on all but the last. They are served concurrently and answered in
+ * order. An older listener ignores the flag and serves them one by one, with the same results.
  */
 export function asBatch(requests: readonly Frame[]): Frame[] {
   const followed = requests
@@ -21,12 +21,15 @@ export function asBatch(requests: readonly Frame[]): Frame[] {
   return [...followed, requests.at(-1)!]
 }
 
-/** Whether it may be one of several. A put without a body has the store read an object, of any size. */
+/**
+ * Reports whether a request may be batched. A put without a body may not, since it makes the store read an object of
+ * any size.
+ */
 export function isSmallPut({ method }: ObjectRequest, bodyBytes: number): boolean {
   return method === 'put' && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
 }
 
-/** The batch of which the first head has been read. Rejects as `readHead` does. */
+/** Reads the rest of a batch whose first head has been read. Rejects with the same errors as `readHead`. */
 export async function readBatch(
   first: Awaited<ReturnType<typeof readHead>>,
   inflow: Inflow,
@@ -38,7 +41,10 @@ export async function readBatch(
     const hasNext = (next.head as { readonly hasNext?: unknown }).hasNext === true
     const isAlone = batch.length === 0 && !hasNext
     if (!isAlone && (batch.length === PUTS_COUNT_MAX || !isSmallPut(request, next.bodyBytes)))
-      throw new RoostError('MESSAGE_TOO_LARGE', `a batch is up to ${PUTS_COUNT_MAX} puts of small objects`)
+      throw new RoostError(
+        'MESSAGE_TOO_LARGE',
+        `a batch may only contain small puts, and at most ${PUTS_COUNT_MAX} of them`,
+      )
     const body = isAlone ? makeRoom(next.bodyBytes) : Buffer.allocUnsafe(next.bodyBytes)
     await inflow.fill(body)
     batch.push({ request, body })

@@ -1,19 +1,19 @@
 import { Semaphore } from '../../overlay/index.ts'
 import { STORED_BYTES_MAX, type MakeRoom } from '../protocol/index.ts'
 
-/** Objects that are in memory at once, on their way between the disk and others. More wait. */
+/** The maximum number of objects buffered between the disk and the network. Further requests wait. */
 const BUFFERS_COUNT_MAX = 32
-/** Those that are kept when nothing is under way: as many as one reader or writer has there. */
+/** The number of idle buffers kept, which is enough for one reader or writer. */
 const KEPT_COUNT_MAX = 8
-/** What is smaller gets memory of its own, which costs next to nothing. */
+/** Objects up to this size get a fresh buffer, which is cheap. */
 const SMALL_BYTES_MAX = 65_536
 
-/** Memory for objects, used again and again: making and forgetting a mebibyte costs as much as encrypting it. */
+/** A pool of object buffers. Allocating and freeing 1 MiB costs as much as encrypting it. */
 export class Buffers {
   readonly #semaphore = new Semaphore(BUFFERS_COUNT_MAX)
   readonly #free: Uint8Array[] = []
 
-  /** Lends room for one object to `use`, until it is done. */
+  /** Runs `use` with an allocator for one object, and then returns the buffer to the pool. */
   async lend<Result>(use: (makeRoom: MakeRoom) => Promise<Result>): Promise<Result> {
     return this.#semaphore.run(async () => {
       let buffer: Uint8Array | undefined

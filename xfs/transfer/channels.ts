@@ -10,9 +10,11 @@ import { writeRequest, type Invitation } from './message.ts'
 import { SmallPuts } from './small-puts.ts'
 import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS } from './terms.ts'
 
-/** How long a connection is used: the key that opened it is good for half of its time at least, and then the peer ends it. */
+/**
+ * How long a connection is reused. Its key has at least half of its lifetime left, and the peer closes it on expiry.
+ */
 const CONNECTION_MS_MAX = GRANT_MS / 2 - REQUEST_MS
-/** For how long a peer whose listener could not be reached is asked over libp2p, before it is tried again. */
+/** How long to use libp2p for a peer whose listener is unreachable before trying the listener again. */
 const SHUT_MS = 300_000
 
 interface Channel {
@@ -24,21 +26,23 @@ interface Channel {
 
 export interface ChannelsDependencies {
   readonly host: Pick<Host, 'nodes' | 'runtime'>
-  /** Asks a peer how to connect to its listener. */
+  /** Asks a peer for the port and key of its listener. */
   readonly askInvitation: (peer: PeerId, signal: AbortSignal) => Promise<Invitation>
 }
 
-/** Connections to the listeners of other nodes, kept for what is asked next. */
+/** A pool of direct connections to other nodes' object listeners. */
 export class Channels {
   readonly #dependencies: ChannelsDependencies
-  /** One a node of the grid at most. */
+  /** Bounded by the number of nodes in the grid. */
   readonly #channels = new Map<PeerId, Channel>()
 
   constructor(dependencies: ChannelsDependencies) {
     this.#dependencies = dependencies
   }
 
-  /** Undefined where the peer's listener cannot be reached. Rejects with the error that the peer answered with. */
+  /**
+   * Sends a request. Returns undefined if the peer's listener is unreachable, and rejects if the peer returns an error.
+   */
   async ask(
     peer: PeerId,
     request: ObjectRequest,
@@ -71,7 +75,7 @@ export class Channels {
       try {
         if (idle) return await askOn(idle)
       } catch (thrown) {
-        // That the peer has closed it meanwhile shows only now; and every request may come twice.
+        // The peer may have closed the idle connection. Requests are idempotent, so retry on a new one.
         if (signal.aborted || asRoostError(thrown).code !== 'CONNECTION_LOST') throw thrown
       }
       const open = await this.#open(peer, channel, signal)
@@ -104,7 +108,7 @@ export class Channels {
   async #open(peer: PeerId, channel: Channel, signal: AbortSignal): Promise<Channel['idle'][number] | undefined> {
     const { host, askInvitation } = this.#dependencies
     if (channel.shutUntilMs > host.runtime.nowMs) return undefined
-    // Who does not answer this does not answer the other way either, and there it is learnt why.
+    // If this fails, the libp2p fallback will fail too and report the reason.
     const invitation = await askInvitation(peer, signal).catch(() => undefined)
     if (invitation === undefined) return undefined
     const openedMs = host.runtime.nowMs

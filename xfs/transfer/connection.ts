@@ -7,9 +7,9 @@ import { Inflow } from './inflow.ts'
 import type { Invitation } from './message.ts'
 import { TLS } from './terms.ts'
 
-/** How long a host may take to answer at all. */
+/** The timeout for establishing a connection. */
 const CONNECT_MS = 3_000
-/** What is read from the system at once. Larger is no faster. */
+/** The size of the read buffer. A larger one is no faster. */
 const READ_BYTES = 65_536
 
 /** A connection to a peer's listener. */
@@ -24,7 +24,7 @@ export class Connection {
 
   static async open(host: string, { port, identity, key }: Invitation): Promise<Connection> {
     const inflow = new Inflow(() => socket.resume())
-    // All is read to one place, and copied from there: TLS would make a buffer for each 16 KiB.
+    // Read into one reused buffer. By default, TLS allocates a new one for every 16 KiB.
     const onread = {
       buffer: Buffer.alloc(READ_BYTES),
       callback: (bytesCount: number, buffer: Uint8Array) => inflow.take(buffer.subarray(0, bytesCount)),
@@ -35,17 +35,17 @@ export class Connection {
       port,
       onread,
       pskCallback: () => ({ psk: key, identity }),
-      // Who knows the key is who gave it; there is no certificate.
+      // The pre-shared key authenticates the server, so there is no certificate.
       checkServerIdentity: () => undefined,
     }
     const socket = connect(options)
-    // A request is short, and is not to wait for more to go along.
+    // Requests are small and must not be delayed by Nagle's algorithm.
     socket.setNoDelay(true)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const late = setTimeout(() => socket.destroy(new Error(`${host} did not answer`)), CONNECT_MS)
     socket.once('secureConnect', resolve)
     socket.on('error', reject)
-    socket.on('close', () => inflow.end('the peer has gone'))
+    socket.on('close', () => inflow.end('the peer closed the connection'))
     await promise.finally(() => clearTimeout(late))
     return new Connection(socket, inflow)
   }
@@ -54,20 +54,20 @@ export class Connection {
     return !this.#socket.destroyed && this.#socket.writable && this.#socket.readable
   }
 
-  /** One batch at a time; an answer for each request. */
+  /** Sends a batch and returns one reply per request. Only one batch may be in flight. */
   async ask(requests: readonly Frame[], signal: AbortSignal): Promise<Frame[]> {
     const end = (): void => void this.#socket.destroy()
     signal.addEventListener('abort', end)
     let isComplete = false
     try {
       signal.throwIfAborted()
-      // Where it fails no answer comes either, or one that says why.
+      // A write error shows up when reading: there is either no reply or one that explains it.
       const written = writeFrames(this.#socket, asBatch(requests)).catch(() => undefined)
       const answers: Frame[] = []
       while (answers.length < requests.length) {
         const { head, bodyBytes } = await readHead(this.#inflow)
         if (requests.length > 1 && bodyBytes > SMALL_OBJECT_BYTES_MAX)
-          throw new RoostError('MESSAGE_TOO_LARGE', `an answer of ${bodyBytes} bytes in a batch`)
+          throw new RoostError('MESSAGE_TOO_LARGE', `reply of ${bodyBytes} bytes is too large for a batch`)
         const body = Buffer.allocUnsafeSlow(bodyBytes)
         await this.#inflow.fill(body)
         answers.push({ head, body })

@@ -1,31 +1,33 @@
 import { randomBytes } from 'node:crypto'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 
-/** How long a key opens connections, and how long these are used: then a peer asks anew, and whoever is no member any more cannot. */
+/** The lifetime of a key and its connections. A peer must then ask for a new key, which a former member cannot do. */
 export const GRANT_MS = 600_000
-/** Peers that have a key at once; each has two at most. */
+/** The maximum number of valid keys. Each peer has at most two. */
 const GRANTS_COUNT_MAX = 4_096
 
-/** What a peer was given to open connections with. */
+/** A pre-shared key issued to a peer. */
 export interface Grant {
   readonly peer: PeerId
-  /** What the key is called in the open. It says nothing of the peer. */
+  /** The key's identity, which is sent unencrypted. It reveals nothing about the peer. */
   readonly identity: string
   readonly key: Uint8Array
   readonly untilMs: number
 }
 
-/** Keys that this node has given out, over connections that are encrypted and proved who is there. Times are monotonic. */
+/** The keys that this node has issued over authenticated, encrypted connections. Times are monotonic. */
 export class Grants {
   readonly #nowMs: () => number
-  /** The oldest first. */
+  /** The keys by identity, oldest first. */
   readonly #grants = new Map<string, Grant>()
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs
   }
 
-  /** The key that the peer has, or a new one where it is halfway over. `BUSY` where too many have one. */
+  /**
+   * Returns the peer's key, or a new one if half of its lifetime has passed. Throws `BUSY` if there are too many keys.
+   */
   give(peer: PeerId): Grant {
     const nowMs = this.#nowMs()
     for (const grant of this.#grants.values()) {
@@ -33,7 +35,7 @@ export class Grants {
       else if (grant.peer === peer && grant.untilMs > nowMs + GRANT_MS / 2) return grant
     }
     if (this.#grants.size >= GRANTS_COUNT_MAX)
-      throw new RoostError('BUSY', 'too many nodes have connections for objects')
+      throw new RoostError('BUSY', 'too many nodes are connected for object transfers')
     const grant: Grant = {
       peer,
       identity: randomBytes(16).toString('hex'),

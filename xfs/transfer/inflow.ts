@@ -1,31 +1,33 @@
 import { RoostError } from '../../overlay/index.ts'
 
 /**
- * What comes over a connection, for a reader that knows how much is to come: it is copied to where it belongs as it comes, and nothing is made for it in
- * between. What nobody waits for stands still on the connection.
+ * Reads known numbers of bytes from a connection. Copies data directly into the caller's buffer as it arrives, and
+ * applies backpressure while no read is pending.
  */
 export class Inflow {
   readonly #resume: () => void
   #target: Uint8Array | undefined
   #filledBytes = 0
   #done: PromiseWithResolvers<void> | undefined
-  /** Came with what was waited for, and belongs to what follows. */
+  /** Data that arrived beyond the end of the last read. */
   #ahead: Uint8Array = new Uint8Array()
   #ended: RoostError | undefined
 
-  /** `resume` is called when the connection is to go on after `take` gave false. */
+  /** `resume` is called to resume the connection after `take` has returned false. */
   constructor(resume: () => void) {
     this.#resume = resume
   }
 
-  /** Bytes that came, which may be used again afterwards; false where no more are to come for now. */
+  /**
+   * Consumes received data, after which the caller may reuse the buffer. Returns false if the connection should pause.
+   */
   take(bytes: Uint8Array): boolean {
     const takenCount = this.#copy(bytes)
     if (takenCount < bytes.length) this.#ahead = Buffer.concat([this.#ahead, bytes.subarray(takenCount)])
     return this.#ahead.length === 0
   }
 
-  /** Resolves once the target is full. One at a time. */
+  /** Resolves once `target` is full. Only one call may be pending. */
   async fill(target: Uint8Array): Promise<void> {
     if (target.length === 0) return
     this.#target = target
@@ -39,9 +41,12 @@ export class Inflow {
     await promise
   }
 
-  /** Nothing more comes. */
+  /** Signals the end of the stream. */
   end(reason: unknown): void {
-    this.#ended = new RoostError('CONNECTION_LOST', 'the connection broke off', { cause: reason, certain: false })
+    this.#ended = new RoostError('CONNECTION_LOST', 'the connection was closed unexpectedly', {
+      cause: reason,
+      certain: false,
+    })
     this.#done?.reject(this.#ended)
   }
 

@@ -12,12 +12,12 @@ import type { OwnObjects } from '../protocol/index.ts'
 import type { Invitation } from './message.ts'
 import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS, TLS } from './terms.ts'
 
-/** Connections at once, of all peers; more are closed as they come. */
+/** The limit on connections from all peers. Further ones are closed immediately. */
 const CONNECTIONS_COUNT_MAX = 1_024
 const HANDSHAKE_MS = 5_000
-/** Connections of one peer: it may have closed some of which this is not known yet. */
+/** The limit per peer. It leaves room for connections that the peer has closed without this node noticing yet. */
 const CONNECTIONS_OF_PEER_MAX = 2 * CONNECTIONS_PER_PEER_MAX
-/** How long a connection stays open on which nothing is asked. */
+/** How long an idle connection stays open. */
 const IDLE_MS = 2 * REQUEST_MS
 
 export interface ListenerDependencies {
@@ -25,7 +25,7 @@ export interface ListenerDependencies {
   readonly own: OwnObjects
 }
 
-/** Where other nodes get and put objects by TLS, with keys that they were given over libp2p. */
+/** Serves objects to other nodes over TLS, authenticated by pre-shared keys that were issued over libp2p. */
 export class Listener {
   readonly #dependencies: ListenerDependencies
   readonly #port: number
@@ -35,7 +35,7 @@ export class Listener {
   readonly #buffers = new Buffers()
   #listening: Promise<Server> | undefined
 
-  /** Port 0 takes any free one. */
+  /** Port 0 selects any free port. */
   constructor(dependencies: ListenerDependencies, { port }: { readonly port: number }) {
     const { runtime } = dependencies.host
     this.#dependencies = dependencies
@@ -43,12 +43,12 @@ export class Listener {
     this.#grants = new Grants(() => runtime.nowMs)
   }
 
-  /** Begins to listen with the first one. */
+  /** Issues a connection key to a peer. The first call starts the server. */
   async invite(peer: PeerId): Promise<Invitation> {
     this.#listening ??= this.#listen()
     const server = await this.#listening.catch((cause: unknown) => {
       this.#listening = undefined
-      throw new RoostError('PORT_TAKEN', `cannot listen for objects on port ${this.#port}`, { cause })
+      throw new RoostError('PORT_TAKEN', `cannot listen for object transfers on port ${this.#port}`, { cause })
     })
     const { identity, key } = this.#grants.give(peer)
     return { port: (server.address() as AddressInfo).port, identity, key }
@@ -72,7 +72,7 @@ export class Listener {
     })
     server.maxConnections = CONNECTIONS_COUNT_MAX
     server.on('tlsClientError', (_error, socket) => socket.destroy())
-    // A grid on one machine is nobody else's business.
+    // If the node only listens on loopback, do not expose this port either.
     const addresses = nodes.get(self)?.addresses ?? []
     const host = addresses.length > 0 && addresses.every(isLoopback) ? '127.0.0.1' : undefined
     await new Promise<void>((resolve, reject) => {
@@ -82,7 +82,7 @@ export class Listener {
     return server.unref()
   }
 
-  /** One batch after another, until the peer has no more or sends what is none. */
+  /** Serves batches in sequence until the peer disconnects, sends an invalid frame, or its key expires. */
   async #serve(socket: TLSSocket): Promise<void> {
     const grant = this.#grantOf.get(socket)
     const inflow = new Inflow(() => socket.resume())
@@ -93,7 +93,7 @@ export class Listener {
     socket.on('error', () => undefined)
     socket.on('close', () => {
       this.#sockets.delete(socket)
-      inflow.end('the peer has gone')
+      inflow.end('the peer closed the connection')
     })
     socket.setTimeout(IDLE_MS, () => socket.destroy())
     if (grant === undefined || this.#countOf(grant.peer) >= CONNECTIONS_OF_PEER_MAX) return void socket.destroy()
@@ -110,7 +110,7 @@ export class Listener {
     const { own } = this.#dependencies
     const first = await readHead(inflow)
     await this.#buffers.lend(async (makeRoom) => {
-      // Who sends or takes a little now and then would keep the buffer from others.
+      // Without a deadline, a slow peer could keep a buffer from others indefinitely.
       const late = setTimeout(() => socket.destroy(), REQUEST_MS)
       try {
         const answers = (await readBatch(first, inflow, makeRoom)).map(({ request, body }) =>

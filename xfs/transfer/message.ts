@@ -8,12 +8,12 @@ const requestShape = shape.record({
   method: shape.oneOf('get', 'put'),
   volume: shape.text(64),
   hash: shape.text(64),
-  /** CBOR in base64url, with no more characters than needed. */
+  /** CBOR in unpadded base64url. */
   capability: shape.text(Math.ceil((CAPABILITY_BYTES_MAX * 4) / 3)),
   isUnchecked: shape.optional(shape.boolean),
 })
 
-/** As it stands in a head or a URL. */
+/** A request as it is encoded in a frame head or a URL. */
 export type WrittenRequest = shape.ShapeOf<typeof requestShape>
 
 export function writeRequest({ name, capability, ...rest }: ObjectRequest): WrittenRequest {
@@ -21,13 +21,13 @@ export function writeRequest({ name, capability, ...rest }: ObjectRequest): Writ
   return { ...rest, volume, hash, capability: Buffer.from(encode(capability)).toString('base64url') }
 }
 
-/** What is asked for; `MESSAGE_MALFORMED` or `USAGE` where that is nothing. */
+/** Parses a request. Throws `MESSAGE_MALFORMED` or `USAGE` if it is invalid. */
 export function parseRequest(value: unknown): ObjectRequest {
   const { volume, hash, capability, ...rest } = requestShape(value, 'request')
   return { ...rest, name: checkObjectName({ volume, hash }), capability: read(capability) }
 }
 
-/** What is no CBOR is nothing, and refused as such. */
+/** Decodes a capability. Invalid CBOR becomes undefined, which the capability check rejects. */
 function read(capability: string): Plain {
   try {
     return decode(Buffer.from(capability, 'base64url'))
@@ -36,7 +36,7 @@ function read(capability: string): Plain {
   }
 }
 
-/** What a peer has to know to open connections: a port, and the name and bytes of the key that both sides then share. */
+/** The port and pre-shared key that a peer needs in order to connect to the listener. */
 export interface Invitation {
   readonly port: number
   readonly identity: string
@@ -54,25 +54,25 @@ export function parseInvitation(value: unknown): Invitation {
   return { port, identity, key: Buffer.from(key, 'base64url') }
 }
 
-/** A body of HTTP as one piece; `MESSAGE_TOO_LARGE` as soon as it is longer than an object, and the rest is not read. */
+/** Buffers an HTTP body. Stops with `MESSAGE_TOO_LARGE` as soon as it exceeds the size of an object. */
 export async function readBody(body: AsyncIterable<Uint8Array> | null): Promise<Uint8Array> {
   const pieces: Uint8Array[] = []
   let bytesCount = 0
   for await (const piece of body ?? []) {
     bytesCount += piece.length
     if (bytesCount > STORED_BYTES_MAX)
-      throw new RoostError('MESSAGE_TOO_LARGE', `a body of more than ${STORED_BYTES_MAX} bytes`)
+      throw new RoostError('MESSAGE_TOO_LARGE', `the body exceeds ${STORED_BYTES_MAX} bytes`)
     pieces.push(piece)
   }
   return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces, bytesCount)
 }
 
-/** The same as JSON, which `from` sent. */
+/** Buffers and parses a JSON body sent by the node `from`. */
 export async function readJson(from: PeerId, body: AsyncIterable<Uint8Array> | null): Promise<unknown> {
   const bytes = await readBody(body)
   try {
     return JSON.parse(Buffer.from(bytes).toString())
   } catch (cause) {
-    throw new RoostError('MESSAGE_MALFORMED', `${from} sent what is no JSON`, { cause })
+    throw new RoostError('MESSAGE_MALFORMED', `node ${from} sent invalid JSON`, { cause })
   }
 }

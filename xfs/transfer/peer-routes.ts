@@ -4,7 +4,7 @@ import type { ObjectRequest } from '../protocol/index.ts'
 import { parseInvitation, readBody, readJson, writeRequest, type Invitation } from './message.ts'
 import { CAPABILITY_HEADER } from './routes.ts'
 
-/** `objectRoutes` of other nodes, over libp2p. */
+/** A client for other nodes' `objectRoutes`, over libp2p. */
 export class PeerRoutes {
   readonly #peerFetch: Host['peerFetch']
 

@@ -5,7 +5,7 @@ import type { OwnObjects } from '../protocol/index.ts'
 import type { Listener } from './listener.ts'
 import { parseRequest, readBody, writeInvitation } from './message.ts'
 
-/** The capability of a request, in base64url. */
+/** The header that carries a request's capability, in base64url. */
 export const CAPABILITY_HEADER = 'roost-capability'
 
 export interface RoutesDependencies {
@@ -14,12 +14,12 @@ export interface RoutesDependencies {
   readonly listener: Listener
 }
 
-/** How other nodes come to know of the listener; and what it does, once more, for those that cannot reach it. */
+/** Creates the routes that issue keys for the listener, and that serve objects to nodes that cannot reach it. */
 export function objectRoutes({ self, own, listener }: RoutesDependencies): Hono<RouteBindings> {
   const app = new Hono<RouteBindings>()
   app.post('/objects/invitation', async (context) => {
     const { peer } = context.env.caller
-    if (peer === undefined) throw new RoostError('DENIED', 'connections for objects are for other nodes')
+    if (peer === undefined) throw new RoostError('DENIED', 'only other nodes can open object connections')
     return context.json(writeInvitation(await listener.invite(peer)))
   })
   app.on(['GET', 'PUT'], '/objects/:volume/:hash', async (context) => {

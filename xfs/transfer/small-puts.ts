@@ -2,7 +2,7 @@ import { Batches } from '../protocol/index.ts'
 import type { Frame } from './frame.ts'
 import { PUTS_COUNT_MAX } from './terms.ts'
 
-/** Answers in the order of the requests; undefined where the peer's listener cannot be reached. */
+/** Sends a batch and returns the replies in order, or undefined if the peer's listener is unreachable. */
 type AskAll = (requests: readonly Frame[], signal: AbortSignal) => Promise<readonly Frame[] | undefined>
 
 interface Put {
@@ -11,7 +11,10 @@ interface Put {
   readonly givenUp: Promise<never>
 }
 
-/** Small objects for one store. Those that come while a batch is under way are the next: in one write, into one pack, and with one sync. */
+/**
+ * Batches small uploads to one store. Those that arrive during a batch form the next, which needs one write, pack and
+ * sync.
+ */
 export class SmallPuts {
   readonly #askAll: AskAll
   readonly #batches = new Batches({
@@ -24,14 +27,16 @@ export class SmallPuts {
     this.#askAll = askAll
   }
 
-  /** Rejects as soon as `signal` says so. Its batch goes on while anybody waits for it. */
+  /**
+   * Queues an upload. Rejects as soon as `signal` aborts, but the batch continues while any caller is waiting for it.
+   */
   async ask({ head, body }: Frame, signal: AbortSignal): Promise<Frame | undefined> {
     signal.throwIfAborted()
     const { promise: givenUp, reject } = Promise.withResolvers<never>()
     const giveUp = (): void => reject(signal.reason)
     signal.addEventListener('abort', giveUp)
     try {
-      // A copy: who has given up uses its memory for something else.
+      // Copy the body, because a caller that aborts may reuse its buffer.
       const request = { head, body: Buffer.from(body) }
       return await Promise.race([this.#batches.add({ request, signal, givenUp }), givenUp])
     } finally {

@@ -1,13 +1,16 @@
-/** What both ends of a connection for objects go by. */
+/** Parameters that both ends of an object connection share. */
 
-/** Fast wherever processors know AES, with fresh keys for each connection; the key that both sides know before is the proof of who is there. */
+/**
+ * This cipher is fast on CPUs with AES instructions. Each connection gets fresh keys; the pre-shared key authenticates
+ * it.
+ */
 export const TLS = { ciphers: 'TLS_AES_128_GCM_SHA256', minVersion: 'TLSv1.3' } as const
 
-/** Connections of one node to another. Each carries one object at a time, or one batch of small ones. */
+/** The connection limit from one node to another. Each carries one object, or one batch of small ones, at a time. */
 export const CONNECTIONS_PER_PEER_MAX = 8
 
-/** Small objects that are put together: they take the memory of one large one. */
+/** The maximum number of small objects in a batch. Together they use as much memory as one full-size object. */
 export const PUTS_COUNT_MAX = 64
 
-/** How long one object may take, all in all: a disk that is very busy, or a line of 17 KB/s. */
+/** The overall timeout for one object. It allows for a very busy disk or a 17 KB/s link. */
 export const REQUEST_MS = 60_000

@@ -16,12 +16,12 @@ export interface TransferDependencies {
 
 export interface Transfer {
   readonly objects: Objects
-  /** To be mounted at the root of the plugin, with which they are under `/xfs`. */
+  /** Must be mounted at the plugin's root, `/xfs`. */
   readonly routes: Hono<RouteBindings>
   close(): Promise<void>
 }
 
-/** Gives objects to other nodes, and takes them from there. `port` is where others connect for them; any free one where it is 0. */
+/** Starts exchanging objects with other nodes. `port` is the listener's port; 0 selects any free one. */
 export function startTransfer(dependencies: TransferDependencies, { port = 0 } = {}): Transfer {
   const { host } = dependencies
   const own = new OwnObjects(dependencies)
@@ -32,7 +32,7 @@ export function startTransfer(dependencies: TransferDependencies, { port = 0 } =
     objects: new GridObjects({
       host: { self: host.self, runtime: host.runtime, hash: objectHash },
       own,
-      ask: askOver({ channels, routes }),
+      ask: askOver({ host, channels, routes }),
     }),
     routes: objectRoutes({ self: host.self, own, listener }),
     async close() {

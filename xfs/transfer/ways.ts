@@ -1,18 +1,19 @@
 import { RoostError } from '../../overlay/index.ts'
-import type { AskObjects } from '../protocol/index.ts'
+import { nodeName, type AskObjects, type DataHost } from '../protocol/index.ts'
 import type { Channels } from './channels.ts'
 import type { PeerRoutes } from './peer-routes.ts'
 import { REQUEST_MS } from './terms.ts'
 
 export interface WaysDependencies {
+  readonly host: Pick<DataHost, 'nodes'>
   readonly channels: Channels
   readonly routes: PeerRoutes
 }
 
-/** Asks other nodes over a connection for objects where there can be one, else among all that nodes say to each other. */
-export function askOver({ channels, routes }: WaysDependencies): AskObjects {
+/** Returns a function that sends object requests over a direct connection if possible, and otherwise over libp2p. */
+export function askOver({ host, channels, routes }: WaysDependencies): AskObjects {
   return async (store, request, body, { timeoutMs = REQUEST_MS, signal: outer }) => {
-    // Not `AbortSignal.timeout`: it would stay, with all that hangs on it, for as long as the request might have taken.
+    // `AbortSignal.timeout` would keep the signal and its listeners alive for the full timeout.
     const ending = new AbortController()
     const { signal } = ending
     const end = (): void => ending.abort()
@@ -23,10 +24,16 @@ export function askOver({ channels, routes }: WaysDependencies): AskObjects {
       return (await channels.ask(store, request, body, signal)) ?? (await routes.ask(store, request, body, signal))
     } catch (thrown) {
       const options = { cause: thrown, certain: false }
-      if (outer?.aborted) throw new RoostError('CANCELLED', `the request to ${store} was given up`, options)
-      if (signal.aborted) throw new RoostError('CALL_TIMEOUT', `${store} took more than ${timeoutMs} ms`, options)
+      if (outer?.aborted)
+        throw new RoostError('CANCELLED', `the request to ${nodeName(host, store)} was cancelled`, options)
+      if (signal.aborted)
+        throw new RoostError('CALL_TIMEOUT', `${nodeName(host, store)} did not answer within ${timeoutMs} ms`, options)
       if (thrown instanceof RoostError) throw thrown
-      throw new RoostError('CONNECTION_LOST', `the connection with ${store} broke before the answer`, options)
+      throw new RoostError(
+        'CONNECTION_LOST',
+        `lost the connection to ${nodeName(host, store)} before it answered`,
+        options,
+      )
     } finally {
       clearTimeout(late)
       outer?.removeEventListener('abort', end)

@@ -47,7 +47,7 @@ test('units read files of a volume on whichever node, and what they make appears
 
   const again = await submit()
   expect(again.state).toBe('failed')
-  expect(again.reason).toContain('home:/results/0: /results/0: it is there already')
+  expect(again.reason).toContain('home:/results/0: /results/0: file exists')
 })
 
 test('input is copied to the node at which its job waits, where the volume allows a spare copy', async () => {

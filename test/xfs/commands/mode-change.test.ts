@@ -12,7 +12,7 @@ const clause = fc
   .map((parts) => parts.join(''))
 
 test.runIf(process.platform === 'linux')(
-  'a mode makes of a file or a directory what the chmod of this machine does',
+  "computes the same modes as the system's chmod, for files and directories",
   () => {
     const home = mkdtempSync(join(tmpdir(), 'roost-modes-'))
     onTestFinished(() => rmSync(home, { recursive: true }))
@@ -33,6 +33,6 @@ test.runIf(process.platform === 'linux')(
   },
 )
 
-test.each(['', '64', '888', 'g', 'g+w,', 'u+s', 'g=u'])('%o is no mode', (text) => {
-  expect(() => modeChange(text)).toThrow('is no mode')
+test.each(['', '64', '888', 'g', 'g+w,', 'u+s', 'g=u'])('rejects the mode %o', (text) => {
+  expect(() => modeChange(text)).toThrow('invalid mode')
 })

@@ -116,7 +116,7 @@ describe.each([
   test('keep their names when a job stages them in from a volume and out to another', async () => {
     const job = {
       run: `cp -r ${size} out`,
-      stage: { from: { [size]: `v:/${size}` }, out: ['out'], to: `w:/${size}-job` },
+      stage: { from: { [size]: `v:/${size}` }, out: ['out/*', 'out/.*'], to: `w:/${size}-job` },
     }
     const { id } = await client.submit(job, { volumes: ['v', 'w'] })
     const waited = await machine.run('wait', id)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { barText } from '../../../xfs/commands/progress-line.ts'
 
-test('a bar says how much there is, how fast it comes, and how long it takes', () => {
+test('the progress bar shows the amount, rate and remaining time', () => {
   const mib = 1_048_576
   expect(barText(50 * mib, 200 * mib, 1_000)).toBe(
     '[######------------------]  25%  50.0 MiB of 200 MiB, 50.0 MiB/s, 3 s left',

@@ -23,7 +23,7 @@ import { makeLocalDirectory } from '../../../xfs/commands/local-file.ts'
 import type { FileEntry } from '../../../xfs/service/index.ts'
 import { Machine, until } from '../../support/machine.ts'
 
-/** Files from the command line, as a user types it, with one real daemon. */
+/** Runs `roost fs` commands through the real CLI against one daemon. */
 
 let machine: Machine
 let client: RoostClient
@@ -48,7 +48,7 @@ async function fs(...words: string[]): Promise<string> {
 const entryOf = async (path: string) =>
   (await client.fetch(`http://roost/xfs/volumes/home/entry?path=${path}`)).json() as Promise<FileEntry>
 
-test('looking: ls, head, tail, and du, find and where with patterns', async () => {
+test('ls, head and tail print contents, and du, find and where accept patterns', async () => {
   expect(await fs('ls', 'home:/a')).toBe('b\none.txt\ntwo.txt\n')
   expect(await fs('head', '-n', '2', 'home:/a/one.txt')).toBe('1\n2\n')
   expect(await fs('tail', '-n', '2', 'home:/a/one.txt')).toBe('2\n3\n')
@@ -58,7 +58,7 @@ test('looking: ls, head, tail, and du, find and where with patterns', async () =
   expect((await machine.json('fs', 'where', 'home:/a/o*')).pieces).toHaveLength(1)
 })
 
-test('find looks in all volumes that may be read where none is named', async () => {
+test('find searches all readable volumes if no directory is given', async () => {
   await fs('mk', 'scratch')
   await fs('touch', 'home:/marked', 'scratch:/marked')
   expect(await fs('find', 'name == "marked"')).toBe('home:/marked\nscratch:/marked\n')
@@ -67,17 +67,17 @@ test('find looks in all volumes that may be read where none is named', async () 
   expect(await machine.run('fs', 'find', 'name == "marked"')).toMatchObject({
     status: 0,
     stdout: 'home:/marked\n',
-    stderr: expect.stringContaining('passed by'),
+    stderr: expect.stringContaining('skipped 1 directory'),
   })
-  await expect(fs('find', 'home:/a')).rejects.toThrow('say what is to be found')
+  await expect(fs('find', 'home:/a')).rejects.toThrow('missing search expression')
 })
 
-test('a count that a volume cannot have is refused by the name of its option', async () => {
-  await expect(fs('mk', 'many', '--copies', '9')).rejects.toThrow('--copies is a whole number from 1 to 8')
-  await expect(fs('policy', 'home', '--spare', 'some')).rejects.toThrow('--spare is a whole number from 0 to 8')
+test('an out-of-range count is rejected with the name of its option', async () => {
+  await expect(fs('mk', 'many', '--copies', '9')).rejects.toThrow('--copies must be a whole number from 1 to 8')
+  await expect(fs('policy', 'home', '--spare', 'some')).rejects.toThrow('--spare must be a whole number from 0 to 8')
 })
 
-test('changing: ln, chmod, chown, touch with a pattern, rmdir; and upkeep', async () => {
+test('ln, chmod, chown, touch, rmdir and the maintenance commands take effect', async () => {
   const { modifiedMs } = await entryOf('/a/two.txt')
   const { id: other } = await machine.ask('/status')
   await fs('ln', 'home:/a/two.txt', 'home:/again')
@@ -93,7 +93,7 @@ test('changing: ln, chmod, chown, touch with a pattern, rmdir; and upkeep', asyn
   for (const word of ['repair', 'rebalance']) expect(await fs(word, 'home')).toContain('home')
 })
 
-test('rights are changed of a directory alone, or of all in it and of nothing that its links lead to', async () => {
+test('chmod recurses only with -R, and does not follow links inside the tree', async () => {
   await fs('mkdir', '-p', 'home:/shared/below')
   await fs('touch', 'home:/shared/below/file', 'home:/private')
   await fs('ln', '-s', '../private', 'home:/shared/link')
@@ -107,13 +107,13 @@ test('rights are changed of a directory alone, or of all in it and of nothing th
   expect(await modes()).toEqual([0o770, 0o770, 0o660, 0o644])
 })
 
-test('an empty file has no first and no last bytes', async () => {
+test('head and tail print nothing for an empty file', async () => {
   await fs('touch', 'home:/nothing')
   for (const end of ['head', 'tail'])
     for (const unit of ['-c', '-n']) expect(await fs(end, unit, '5', 'home:/nothing')).toBe('')
 })
 
-test('tail -f prints what is appended', async () => {
+test('tail -f prints appended data', async () => {
   await client.write('home:/log', Buffer.from('first\n'))
   let printed = ''
   let end!: () => void
@@ -133,8 +133,8 @@ test('tail -f prints what is appended', async () => {
   await following
 })
 
-test('dots lead where they do on a disk, and never out of where a command is to work', async () => {
-  await expect(fs('rm', '-r', 'home:/a/..')).rejects.toThrow('ends in dots')
+test('".." resolves as on a local disk, and never escapes a command\'s target', async () => {
+  await expect(fs('rm', '-r', 'home:/a/..')).rejects.toThrow('ends in "." or ".."')
   expect(await fs('cat', 'home:/link/../one.txt', 'home:/../a/two.txt')).toBe('1\n2\n3\n4\n')
   await expect(fs('cp', '-r', 'home:/a', 'home:/link/inner')).rejects.toThrow('into itself')
   mkdirSync(join(machine.home, 'into'))
@@ -142,7 +142,7 @@ test('dots lead where they do on a disk, and never out of where a command is to 
   expect(readdirSync(join(machine.home, 'into'))).toEqual(['b', 'one.txt', 'two.txt'])
 })
 
-test('a slash at the end takes nothing along that was not named', async () => {
+test('a trailing slash never removes or moves anything that was not named', async () => {
   await fs('mkdir', '-p', 'home:/runs/1', 'home:/runs/2')
   for (const path of ['notes', '1/log', '2/log']) await client.write(`home:/runs/${path}`, Buffer.from(path))
   await fs('ln', '-s', 'runs/1', 'home:/first')
@@ -153,7 +153,7 @@ test('a slash at the end takes nothing along that was not named', async () => {
   expect(await fs('ls', 'home:/runs')).toBe('notes\n')
 })
 
-test('a link that leads nowhere is listed, and mkdir -p takes no file for a directory', async () => {
+test('ls shows a dangling link, and mkdir -p fails on an existing file', async () => {
   await fs('ln', '-s', 'gone', 'home:/runs/dangling')
   expect(await fs('ls', '-l', 'home:/runs/dangling')).toContain('dangling -> gone')
   await expect(fs('ls', 'home:/runs/gone')).rejects.toThrow('ENOENT')
@@ -161,14 +161,14 @@ test('a link that leads nowhere is listed, and mkdir -p takes no file for a dire
   await expect(fs('mkdir', '-p', 'home:/a/one.txt')).rejects.toThrow('EEXIST')
 })
 
-test('a pattern that matches nothing is a name for touch, and nothing for rm -f', async () => {
+test('touch creates an unmatched pattern literally, and rm -f ignores it', async () => {
   await fs('touch', 'home:/new[1]')
   expect(await entryOf('/new[1]')).toMatchObject({ sizeBytes: 0 })
   await fs('rm', '-f', 'home:/*.tmp', 'home:/new[1]')
   await expect(entryOf('/new[1]')).rejects.toMatchObject({ code: 'ENOENT' })
 })
 
-test('a transfer follows dots after a link as the volume does', async () => {
+test('a transfer resolves ".." after a link as the volume does', async () => {
   writeFileSync(join(machine.home, 'sent'), 'sent')
   await fs('cp', `file://${machine.home}/sent`, 'home:/link/..')
   expect(await fs('cat', 'home:/a/sent')).toBe('sent')
@@ -182,11 +182,11 @@ test.each([
   [{ from: 2, until: 2 }, ''],
   [{ from: 0, until: 0 }, ''],
   [{ from: 6 }, ''],
-])('a program reads the part %o as %o', async (part, text) => {
+])('the client reads the range %o as %o', async (part, text) => {
   expect(await (await client.read('home:/a/one.txt', part)).text()).toBe(text)
 })
 
-test('a get of a tree goes on beside what has come, and writes over nothing else', async () => {
+test('get -r skips files that it has already downloaded, and overwrites no others', async () => {
   const [one, two] = ['one.txt', 'two.txt'].map((name) => join(machine.home, 'again', 'a', name)) as [string, string]
   mkdirSync(join(machine.home, 'again'))
   await fs('get', '-r', 'home:/a', 'again')
@@ -195,10 +195,10 @@ test('a get of a tree goes on beside what has come, and writes over nothing else
   await fs('get', '-r', 'home:/a', 'again')
   expect([statSync(one).ino, readFileSync(two, 'utf8')]).toEqual([ino, '4\n'])
   writeFileSync(two, '5\n')
-  await expect(fs('get', '-r', 'home:/a', 'again')).rejects.toThrow('is there already')
+  await expect(fs('get', '-r', 'home:/a', 'again')).rejects.toThrow('already exists')
 })
 
-test('put follows a link that it is given, and in a tree keeps links and passes by what has no bytes', async () => {
+test('put follows a link given as the source, preserves links in a tree, and skips special files', async () => {
   const at = (name: string): string => join(machine.home, 'mixed', name)
   mkdirSync(at(''))
   writeFileSync(at('run-7'), 'seven')
@@ -207,15 +207,15 @@ test('put follows a link that it is given, and in a tree keeps links and passes 
   await fs('put', at('latest'), 'home:/')
   expect(await fs('cat', 'home:/latest')).toBe('seven')
   const { status, stderr } = await machine.run('fs', 'put', '-r', 'mixed', 'home:/')
-  expect([status, stderr]).toEqual([0, expect.stringContaining('mixed/pipe is passed by')])
+  expect([status, stderr]).toEqual([0, expect.stringContaining('skipped mixed/pipe')])
   expect(await fs('ls', 'home:/mixed')).toBe('latest\nrun-7\n')
-  expect(await fs('stat', 'home:/mixed/latest')).toContain('leads to run-7')
+  expect(await fs('stat', 'home:/mixed/latest')).toContain('link to run-7')
 })
 
-test('put takes what is piped in, under a name that it is given', async () => {
+test('put reads from a pipe, and needs a destination name for it', async () => {
   await machine.runWith({ stdin: 'piped' }, 'fs', 'put', '-', 'home:/piped')
   expect(await fs('cat', 'home:/piped')).toBe('piped')
-  await expect(fs('put', '-', 'home:/a')).rejects.toThrow('a name there')
+  await expect(fs('put', '-', 'home:/a')).rejects.toThrow('add a file name')
   const pipe = join(machine.home, 'pipe')
   execFileSync('mkfifo', [pipe])
   await Promise.all([writeFile(pipe, 'named'), fs('put', pipe, 'home:/piped')])
@@ -223,7 +223,7 @@ test('put takes what is piped in, under a name that it is given', async () => {
   await expect(fs('put', join(machine.dataDir, SOCKET_NAME), 'home:/piped')).rejects.toThrow('FILE_UNREADABLE')
 })
 
-test('the copy of a directory is as closed to others as that, and open to who makes it', async () => {
+test('a copied directory keeps its mode, with full access for the owner added', async () => {
   mkdirSync(join(machine.home, 'closed'))
   chmodSync(join(machine.home, 'closed'), 0o500)
   await fs('put', '-r', 'closed', 'home:/')
@@ -232,21 +232,21 @@ test('the copy of a directory is as closed to others as that, and open to who ma
   expect(statSync(join(machine.home, 'closed-too')).mode & 0o777).toBe(0o700)
 })
 
-test('get makes the directory that it is to go to, and says so where it cannot write', async () => {
+test('get creates the destination directory, and reports an unwritable destination', async () => {
   await fs('get', 'home:/a/one.txt', 'new/below/')
   expect(readdirSync(join(machine.home, 'new/below'))).toEqual(['one.txt'])
   for (const target of ['/proc/nothing', 'new/below/one.txt', 'new/below/one.txt/x'])
-    await expect(fs('get', '-r', 'home:/a', target)).rejects.toThrow('where you may write')
-  await expect(fs('get', 'home:/a/one.txt', 'new/below/one.txt/x')).rejects.toThrow('where you may write')
+    await expect(fs('get', '-r', 'home:/a', target)).rejects.toThrow('that you can write to')
+  await expect(fs('get', 'home:/a/one.txt', 'new/below/one.txt/x')).rejects.toThrow('that you can write to')
 })
 
-test('several may make the same directory at once', async () => {
+test('creating the same local directory concurrently succeeds', async () => {
   const path = join(machine.home, 'shared/by/all')
   await Promise.all([1, 2, 3].map(() => makeLocalDirectory(path)))
   expect(statSync(path).isDirectory()).toBe(true)
 })
 
-test('get puts no file in the place of a pipe or a device', async () => {
+test('get refuses a pipe or standard output as its destination', async () => {
   const pipe = join(machine.home, 'stays')
   execFileSync('mkfifo', [pipe])
   for (const target of [pipe, '-'])
@@ -254,7 +254,7 @@ test('get puts no file in the place of a pipe or a device', async () => {
   expect(statSync(pipe).isFIFO()).toBe(true)
 })
 
-test('the longest name is fetched; one that is no UTF-8 is refused, not left out', async () => {
+test('get handles a 255-byte name, and put and cp report a name that is not UTF-8', async () => {
   const long = 'n'.repeat(255)
   await client.write(`home:/${long}`, Buffer.from('x'))
   await fs('get', `home:/${long}`)
@@ -266,11 +266,11 @@ test('the longest name is fetched; one that is no UTF-8 is refused, not left out
   await expect(fs('cp', '-r', `file://${latin}`, 'home:/')).rejects.toThrow('UTF-8')
 })
 
-test('a get that broke off goes on where it was, unless the file has changed', async () => {
+test('an interrupted get resumes unless the file has changed', async () => {
   const MIB = 1_048_576
   const directory = join(machine.home, 'resumed')
   mkdirSync(directory)
-  /** Gives how many bytes came. The daemon is one that cannot write here itself. */
+  /** Downloads without direct delivery by the daemon, and returns the number of bytes received. */
   const fetchUpTo = async (bytesMax: number, meanwhile?: () => Promise<unknown>): Promise<number> => {
     let bytesCount = 0
     const cut = async function* (body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -297,7 +297,7 @@ test('a get that broke off goes on where it was, unless the file has changed', a
   }
   const [first, second] = [randomBytes(12 * MIB), randomBytes(12 * MIB)]
   await client.write('home:/large', first)
-  await expect(fetchUpTo(10.5 * MIB)).rejects.toMatchObject({ hint: expect.stringContaining('goes on') })
+  await expect(fetchUpTo(10.5 * MIB)).rejects.toMatchObject({ hint: expect.stringContaining('to resume') })
   expect(await fetchUpTo(Infinity)).toBe(3 * MIB)
   expect(readFileSync(join(directory, 'large')).equals(first)).toBe(true)
   expect(readdirSync(directory)).toEqual(['large'])
@@ -307,7 +307,7 @@ test('a get that broke off goes on where it was, unless the file has changed', a
   expect(await fetchUpTo(Infinity)).toBe(12 * MIB)
   expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
 
-  // The name is another file's for just as long as the first try takes.
+  // The name refers to a different file during the first attempt only.
   await client.write('home:/other', first)
   const swap = async (): Promise<void> => {
     for (const [from, to] of [
@@ -323,14 +323,14 @@ test('a get that broke off goes on where it was, unless the file has changed', a
   expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
 })
 
-// The last: from here on the grid has had a second node.
-test('find passes by a volume whose root is closed to the member', async () => {
+// Keep this test last, because it adds a second node to the grid.
+test('find skips a volume whose root the member cannot read', async () => {
   await fs('mk', 'closed')
   await fs('touch', 'home:/sought', 'closed:/sought')
   await fs('chmod', '700', 'closed:/')
   const other = new Machine()
   onTestFinished(() => other.end())
   await other.up('--join', (await machine.json('invite')).ticket)
-  await until('it is refused', async () => (await other.run('fs', 'ls', 'closed:/')).stderr.includes('EACCES'))
+  await until('access is denied', async () => (await other.run('fs', 'ls', 'closed:/')).stderr.includes('EACCES'))
   expect(await other.run('fs', 'find', 'name == "sought"')).toMatchObject({ status: 0, stdout: 'home:/sought\n' })
 })

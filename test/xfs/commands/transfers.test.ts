@@ -7,10 +7,10 @@ test.each([
   ['file:/data/a.csv', { url: 'file:/data/a.csv' }],
   ['sftp://ada@host/a', { url: 'sftp://ada@host/a' }],
   ['https:/a', { volume: 'https', path: '/a' }],
-])('%s is %o', (text, place) => {
+])('parses %s as %o', (text, place) => {
   expect(placeOf(text)).toEqual(place)
 })
 
-test('a path of this machine is none that is copied from there', () => {
-  expect(() => placeOf('./a.csv')).toThrow('neither VOLUME:/PATH nor an address')
+test('cp rejects a plain local path', () => {
+  expect(() => placeOf('./a.csv')).toThrow('neither VOLUME:/PATH nor a URL')
 })

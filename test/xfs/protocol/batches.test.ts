@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Batches } from '../../../xfs/protocol/index.ts'
 
-/** Of numbers, which weigh what they are; it doubles them, and fails for a batch that has 0. */
+/** Returns a batcher that doubles numbers. Each number is its own weight, and a batch that contains 0 fails. */
 function doubling() {
   const ran: (readonly number[])[] = []
   const batches = new Batches<number, number>({
@@ -17,12 +17,12 @@ function doubling() {
   return { ran, addAll: (...numbers: number[]) => Promise.all(numbers.map((one) => batches.add(one).catch(String))) }
 }
 
-test('things go together in their order, as far as count and weight allow, and each gets its own result', async () => {
+test('batches items in order within the count and weight limits, and returns each result', async () => {
   const { ran, addAll } = doubling()
   expect(await addAll(1, 2, 3, 4, 6, 1, 11, 2)).toEqual([2, 4, 6, 8, 12, 2, 22, 4])
   expect(ran).toEqual([[1, 2, 3], [4, 6], [1], [11], [2]])
 })
 
-test('a batch that fails does so for all of it, and for no other', async () => {
+test('a failure affects all items of its batch and no others', async () => {
   expect(await doubling().addAll(0, 9, 2)).toEqual(['Error: nothing', 'Error: nothing', 4])
 })

@@ -12,7 +12,7 @@ const granted = { volume: 'home', right: 'read', holder: node, untilMs: 1_000 } 
 const capability = signCapability(granted, { self: keeper, crypto })
 const wanted = { caller: node, name: { volume: 'home', hash: 'a'.repeat(64) }, right: 'read' } as const
 
-test('a capability is good for its volume, right, holder and time, as it was signed', () => {
+test('a capability is valid only for the signed volume, right, node and period', () => {
   const check = (shown: Capability, more: object = {}, wallMs = 0) =>
     checkCapability(shown, { ...wanted, ...more }, { wallMs, crypto })
   check(capability)

@@ -5,7 +5,7 @@ const offers = (count: number, more: (at: number) => Partial<StoreOffer> = () =>
   Array.from({ length: count }, (_, at) => ({ id: `store-${at}`, freeBytes: 1e9, ...more(at) }))
 const hashes = Array.from({ length: 3_000 }, (_, at) => `object ${at}`)
 
-test('objects keep their places when a store comes, but for those that go to it', () => {
+test('adding a store does not change the order of the others', () => {
   const before = offers(9)
   for (const hash of hashes.slice(0, 200)) {
     const after = placesFor(hash, [...before, { id: 'new', freeBytes: 1e9 }])
@@ -13,13 +13,13 @@ test('objects keep their places when a store comes, but for those that go to it'
   }
 })
 
-test('a store with three times the room is first three times as often', () => {
+test('a store with three times the free space is ranked first three times as often', () => {
   const stores = offers(4, (at) => ({ freeBytes: at === 0 ? 3e9 : 1e9 }))
   const share = hashes.filter((hash) => placesFor(hash, stores)[0] === 'store-0').length / hashes.length
   expect(share).toBeCloseTo(0.5, 1)
 })
 
-test('the first are of different zones, and nobody is left out', () => {
+test('ranks every store, with different zones first', () => {
   const stores = offers(7, (at) => ({ zone: at < 5 ? 'large' : `small-${at}` }))
   for (const hash of hashes.slice(0, 200)) {
     const places = placesFor(hash, stores)
@@ -28,7 +28,7 @@ test('the first are of different zones, and nobody is left out', () => {
   }
 })
 
-test('one more copy goes to a zone that has none', () => {
+test('places an additional replica in a zone that has none', () => {
   const stores = offers(6, (at) => ({ zone: `zone-${at % 3}` }))
   const first = hashes.slice(0, 100).map((hash) => placesFor(hash, stores, ['zone-0', 'zone-1'])[0])
   expect(new Set(first)).toEqual(new Set(['store-2', 'store-5']))

@@ -5,7 +5,7 @@ import { drawKey, keyOfText, textOfKey, volumeCipher } from '../../../xfs/sealin
 const key = Buffer.alloc(32, 'a key')
 const text = Buffer.from('what nobody is to read')
 
-test('a piece that was sealed is itself again with its key, and with no other or when a bit of it is changed', () => {
+test('decrypts a chunk only with the right key and only if it is unmodified', () => {
   for (const bytes of [Buffer.alloc(0), text, Buffer.alloc(OBJECT_BYTES_MAX, 7)]) {
     const sealed = volumeCipher.seal(key, bytes)
     expect(sealed.length).toBe(bytes.length + SEAL_BYTES)
@@ -21,24 +21,24 @@ test('a piece that was sealed is itself again with its key, and with no other or
   expect(volumeCipher.open(key, text.subarray(0, 5))).toBeUndefined()
 })
 
-test('what was sealed long ago can be opened', () => {
+test('the key id and ciphertext match recorded values', () => {
   expect(Buffer.from(volumeCipher.idOf(key)).toString('hex')).toBe('3fbb5285241eca149ef99ac001ce5ab3')
   expect(Buffer.from(volumeCipher.seal(key, text)).toString('hex')).toBe(
     '747d07c3d4f45ce7db15d6337351dcde3ff9ce2e0b638fd947524347f2175932fe15b5318dee8525c3d4168059998d2dea1701fca8cc961eef78afa25d54154896dc74720cad',
   )
 })
 
-test('equal pieces are equal objects of one volume, and others in another; two that differ have nothing in common', () => {
+test('equal chunks encrypt identically only under the same key, and similar chunks look unrelated', () => {
   const sealed = volumeCipher.seal(key, text)
   expect(volumeCipher.seal(key, text)).toEqual(sealed)
   expect(volumeCipher.seal(drawKey(), text)).not.toEqual(sealed)
-  // Under one key and nonce the two would differ where the texts do, and nowhere else.
+  // With a reused key and nonce, the ciphertexts would differ only where the plaintexts do.
   const other = volumeCipher.seal(key, Buffer.from('What nobody is to read'))
   const same = [...sealed.subarray(32, -16)].filter((byte, at) => byte === other[32 + at])
   expect(same.length).toBeLessThan(5)
 })
 
-test('a key as people pass it on is read again, and nothing else', () => {
+test('parses a printed key and rejects malformed ones', () => {
   expect(Buffer.from(keyOfText(textOfKey(key))).equals(key)).toBe(true)
   for (const wrong of ['', 'short', `${textOfKey(key)}A`, textOfKey(key).replace(/.$/, '!')])
     expect(() => keyOfText(wrong)).toThrow(expect.objectContaining({ code: 'KEY_REQUIRED' }))

@@ -4,7 +4,7 @@ import type { CatalogQuery } from '../../../xfs/protocol/index.ts'
 import { gridFiles, type BorrowingDependencies } from '../../../xfs/service/borrowed.ts'
 import { KeptCatalog, MIB, OTHER, OWNER, STORE } from '../protocol/catalog/keeper.ts'
 
-/** What other plugins see of a volume, with a real catalog. */
+/** The file service for other plugins, backed by a real catalog. */
 
 const loan = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
 
@@ -20,7 +20,7 @@ async function namesBelow(volume: BorrowedVolume, path: string): Promise<string[
   return names
 }
 
-test('all that is below a path is told, directories first, and no link that leads to none', async () => {
+test('lists a tree with each directory before its contents, and omits links that do not resolve to files', async () => {
   const kept = new KeptCatalog()
   for (const path of ['/d', '/d/more']) kept.tell({ type: 'make-directory', place: { path }, mode: 0o700 })
   for (let count = 0; count < 150; count++) kept.write(`/d/more/${String(count).padStart(3, '0')}`, 1)
@@ -33,7 +33,7 @@ test('all that is below a path is told, directories first, and no link that lead
   await expect(namesBelow(borrowed(kept, OTHER), '/d/more')).rejects.toMatchObject({ code: 'EACCES' })
 })
 
-test('who has bytes is told by the file itself, or by the largest of a directory', async () => {
+test('reports the stores of a file, or of the largest file in a directory', async () => {
   const kept = new KeptCatalog()
   kept.tell({ type: 'make-directory', place: { path: '/d' }, mode: 0o700 })
   kept.write('/d/small', 5)

@@ -10,7 +10,10 @@ import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
 
-/** Five real daemons in three zones, with which things go wrong at the worst moment. The first is a zone of its own, and so has a copy of everything. */
+/**
+ * Injects faults into five real daemons in three zones. The first is alone in its zone, so it has a replica of
+ * everything.
+ */
 
 const ZONES = ['a', 'b', 'b', 'c', 'c']
 const USER = 2
@@ -67,7 +70,7 @@ async function allHave(copiesCount: number): Promise<void> {
   )
 }
 
-test('a flipped byte on a disk is found, served right from another store, and mended', async () => {
+test('detects a flipped byte on disk, reads from another store and repairs the object', async () => {
   const bytes = randomBytes(MIB)
   await write('flipped', bytes)
   const [pack] = globSync(join(storeOf(1), 'packs/*/*'))
@@ -84,7 +87,7 @@ test('a flipped byte on a disk is found, served right from another store, and me
   expect(globSync(join(storeOf(1), 'packs/*/*')).some((file) => readFileSync(file).includes(bytes))).toBe(true)
 })
 
-test('a disk that fills in the middle of a write has others take its part, and is offered again once it has room', async ({
+test('a write moves to other stores if a disk fills up, and the disk is offered again once it has space', async ({
   skip,
 }) => {
   skip(!disk, NO_MOUNT)
@@ -96,14 +99,14 @@ test('a disk that fills in the middle of a write has others take its part, and i
   disk!.free()
   const pieces = await piecesOf('filling')
   expect(pieces[0]!.stores).toContain(ids[0])
-  // Not the last one for sure: a write that fails gives its room back.
+  // This need not be the last chunk, because a failed write frees its space again.
   expect(pieces.some(({ stores }) => !stores.includes(ids[0]!))).toBe(true)
   expect(bytes.equals(await read('filling'))).toBe(true)
   await allHave(3)
   await allOffer()
 })
 
-test('a store that is killed in the middle of a write loses nothing of it', async () => {
+test('a write survives a store being killed partway', async () => {
   await write(
     'large',
     interrupted(large, () => grid.kill(4)),
@@ -114,7 +117,7 @@ test('a store that is killed in the middle of a write loses nothing of it', asyn
   await allHave(3)
 })
 
-test('a store that was restarted answers the first request', async () => {
+test('a restarted store answers the first request', async () => {
   const [piece] = await piecesOf('flipped')
   const store = piece!.stores.find((id) => ids.indexOf(id) >= 3)!
   const ask = async (): Promise<Uint8Array> =>
@@ -126,7 +129,7 @@ test('a store that was restarted answers the first request', async () => {
   expect(await ask()).toHaveLength(MIB)
 })
 
-test('a read goes on when all of one zone are killed in the middle of it, and so do writes', async () => {
+test('reads and writes continue when a whole zone is killed', async () => {
   const parts: Uint8Array[] = []
   for await (const part of (await grid.fetchOf(USER)('/xfs/files/home/large')).body!)
     if (parts.push(part) === 1) await Promise.all([grid.kill(4), grid.kill(5)])
@@ -136,7 +139,7 @@ test('a read goes on when all of one zone are killed in the middle of it, and so
   await Promise.all([grid.restart(4), grid.restart(5)])
 })
 
-test('a repair goes on when a store is killed in the middle of it, and ends when that is back', async () => {
+test('repair continues when a store is killed, and completes when it returns', async () => {
   await grid.command(USER, (context) => policy(context, 'home', { copies: 5 }))
   await until('copies are being made', async () => (await healthOf()).repairing?.leftMs !== undefined)
   await grid.kill(3)
@@ -149,7 +152,10 @@ test('a repair goes on when a store is killed in the middle of it, and ends when
   }
 })
 
-/** Something happens before the last MiBs: by then more have been taken than a writer holds, so that the first are on their stores. */
+/**
+ * Streams data and injects a fault 2 MiB before the end. The writer's buffer is smaller than the rest, so the first
+ * chunks are already stored.
+ */
 function interrupted(bytes: Buffer, happen: () => unknown): ReadableStream<Uint8Array> {
   const pieces = async function* (): AsyncGenerator<Uint8Array, void> {
     for (let from = 0; from < bytes.length; from += MIB) {

@@ -4,7 +4,7 @@ import { Catalog } from '../../../xfs/protocol/catalog/index.ts'
 import { Files } from '../../../xfs/service/files.ts'
 import { Story } from '../protocol/data/story.ts'
 
-/** From now on catalogs refuse a question as those do that were made before it. */
+/** Makes catalogs reject a query type, as older versions do. */
 function forgetQuestion(type: string): void {
   const { read } = Catalog.prototype
   const spy = vi.spyOn(Catalog.prototype, 'read').mockImplementation(function (this: Catalog, query, peer) {
@@ -13,7 +13,7 @@ function forgetQuestion(type: string): void {
   onTestFinished(() => spy.mockRestore())
 }
 
-test('names are listed by a catalog of an earlier version too, which knows only whole entries', async () => {
+test('falls back to a full listing if an older catalog does not support the names query', async () => {
   const story = await Story.begin()
   for (const name of ['c', 'a', 'b']) await story.write(`/${name}`, 0)
   const namesIn = (path: string, after: string): Promise<unknown> =>

@@ -32,10 +32,10 @@ import { makeVolume, policy, removeVolume } from '../../../xfs/commands/volumes.
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 
-/** The whole way of files, from the command line to the disks of three real daemons. */
+/** End-to-end tests from the commands to the disks of three real daemons. */
 
 const home = mkdtempSync(join(tmpdir(), 'roost-files-'))
-/** More than a request may hold that is not read as it comes. */
+/** Larger than the limit for buffered requests. */
 const large = randomBytes(9 * 1_048_576 + 7)
 let grid: LiveGrid
 beforeAll(async () => {
@@ -53,7 +53,7 @@ afterAll(async () => {
 
 const at = (number: number, run: (context: CommandContext) => Promise<void>): Promise<any> => grid.command(number, run)
 
-/** All that is in a directory, by path. */
+/** Returns the contents of all files and links in a tree, by path. */
 function contentOf(directory: string): Record<string, string> {
   const entries = readdirSync(directory, { recursive: true, withFileTypes: true }).filter(
     (entry) => !entry.isDirectory(),
@@ -66,13 +66,13 @@ function contentOf(directory: string): Record<string, string> {
   )
 }
 
-/** Of all that daemons have on their disks. */
+/** Returns the files in the daemons' data directories that contain a string. */
 function filesWith(text: string): string {
   const directories = [1, 2, 3].map((number) => join(grid.dir, String(number)))
   return spawnSync('grep', ['-rlasF', '-D', 'skip', text, ...directories]).stdout.toString()
 }
 
-test('a tree that is put at one node is read at another, byte for byte, also when a node that keeps it is killed', async () => {
+test('a tree uploaded on one node reads identically on another, even after a store is killed', async () => {
   const tree = join(home, 'tree')
   expect(await at(1, (context) => makeVolume(context, 'home', {}))).toMatchObject({ copiesCount: 3, quorumCount: 2 })
   await at(1, (context) => put(context, [tree], 'home:/', { recursive: true }))
@@ -91,7 +91,7 @@ test('a tree that is put at one node is read at another, byte for byte, also whe
   expect(contentOf(again)).toEqual(contentOf(tree))
 })
 
-test('what was there when a snapshot was made is read after it has gone, and comes back', async () => {
+test('deleted files can be read and restored from a snapshot', async () => {
   await at(1, (context) => makeSnapshot(context, 'home', 'monday'))
   await at(2, (context) => remove(context, ['home:/moved'], { recursive: true }))
   const past = 'home:/.snap/monday/moved'
@@ -109,14 +109,14 @@ test('what was there when a snapshot was made is read after it has gone, and com
   expect(contentOf(again)).toEqual(contentOf(join(home, 'tree')))
 })
 
-test('an access list is set and shown in the words of setfacl and getfacl', async () => {
+test('sets and shows an ACL in setfacl and getfacl syntax', async () => {
   const { owner } = await at(1, (context) => show(context, 'home:/moved'))
   const { files } = await at(1, (context) => access(context, 'home:/moved', [`user:${owner}:rx`, 'd:o::-'], {}))
   expect(files[0].entries).toEqual(expect.arrayContaining([`user:${owner}:r-x`, 'mask::r-x', 'default:other::---']))
   expect(await at(2, (context) => access(context, 'home:/moved', [], {}))).toEqual({ files })
 })
 
-test('a group is made at one node, and given files at another', async () => {
+test('a group created on one node can be used on another', async () => {
   const { owner } = await at(1, (context) => show(context, 'home:/moved'))
   await at(1, (context) => group(context, 'home', ['lab', owner]))
   await at(2, (context) => changeGroup(context, 'lab', ['home:/mov*']))
@@ -126,7 +126,7 @@ test('a group is made at one node, and given files at another', async () => {
   expect(await at(2, (context) => group(context, 'home', []))).toEqual({ groups: [] })
 })
 
-test('a physical name reads the copy of one node and no other', async () => {
+test('a physical name reads only the replica on the named node', async () => {
   const { names } = await at(1, (context) => where(context, 'home:/moved/large', { pfn: true }))
   const [, living, killed] = (await grid.daemons()).map(({ id }) => names.findLast((name: string) => name.includes(id)))
   expect(await at(1, (context) => cat(context, [living]))).toMatchObject({
@@ -135,7 +135,7 @@ test('a physical name reads the copy of one node and no other', async () => {
   await expect(at(1, (context) => cat(context, [killed]))).rejects.toMatchObject({ code: 'STORES_UNREACHABLE' })
 })
 
-test('a transport name is read by anybody, until its time is over or the file is another one', async () => {
+test('anyone can read a temporary URL until it expires or the file changes', async () => {
   await at(1, (context) => copy(context, ['home:/moved/large'], 'home:/given', {}))
   const give = async (time: string): Promise<string> =>
     (await at(2, (context) => urlOf(context, ['home:/given'], { for: time }))).urls[0]
@@ -145,13 +145,13 @@ test('a transport name is read by anybody, until its time is over or the file is
   expect(large.subarray(5).equals(await part.bytes())).toBe(true)
   expect(await statusOf(lasting, 'PUT')).toBe(404)
   expect(await statusOf(lasting.replace('/given', 'x/given'))).toBe(410)
-  await until('its time is over', async () => (await statusOf(brief)) === 410)
+  await until('the URL has expired', async () => (await statusOf(brief)) === 410)
   expect(await statusOf(lasting)).toBe(200)
   await at(1, (context) => copy(context, ['home:/moved/below/zeros'], 'home:/given', {}))
   expect(await statusOf(lasting)).toBe(410)
 })
 
-test('a daemon writes into a file of its machine only for its own user, where that is the very one that is meant, and empty', async () => {
+test('direct delivery needs the Unix socket and an empty file with the expected identity', async () => {
   const file = join(home, 'delivered')
   writeFileSync(file, '')
   const { dev, ino } = statSync(file, { bigint: true })
@@ -169,7 +169,7 @@ test('a daemon writes into a file of its machine only for its own user, where th
   expect(readFileSync(file).equals(large)).toBe(true)
 })
 
-test('programs read parts of files, and write over only what they have seen', async () => {
+test('the HTTP API supports range reads and conditional writes', async () => {
   const fetch = grid.fetchOf(2)
   const url = 'http://roost/xfs/files/home/new%20file'
   const written = await fetch(url, { method: 'PUT', body: large })
@@ -183,7 +183,7 @@ test('programs read parts of files, and write over only what they have seen', as
   expect(await (await fetch(url)).text()).toBe('other')
 })
 
-test('what was written while a node was away is brought there once it is back', async () => {
+test("replicates data written during a node's downtime once the node returns", async () => {
   await grid.restart(3)
   await until(
     'everything has three copies',
@@ -196,11 +196,11 @@ test('what was written while a node was away is brought there once it is back', 
   )
 })
 
-test('a file goes by itself unless it is pinned, and room is reserved out of a quota', async () => {
+test('a file expires unless it is pinned, and quota can be reserved', async () => {
   await at(1, (context) => touch(context, ['home:/a.tmp', 'home:/b.tmp']))
   await at(2, (context) => pin(context, ['lfn:/home/a.tmp'], { for: '1h' }))
   await at(2, (context) => expire(context, ['home:/*.tmp'], { in: '1ms' }))
-  await until('the other one has gone', async () => {
+  await until('the unpinned file has expired', async () => {
     await at(1, (context) => health(context, 'home', { now: true }))
     return (await at(1, (context) => show(context, 'home:/b.tmp')).catch((error) => error)).code === 'ENOENT'
   })
@@ -215,7 +215,7 @@ test('a file goes by itself unless it is pinned, and room is reserved out of a q
   expect(await at(1, (context) => policy(context, 'home', {}))).not.toHaveProperty('reservations')
 })
 
-test('of an encrypted volume nothing can be read in what nodes keep, and all of it by who has its key', async () => {
+test('an encrypted volume leaves no plaintext on disk, and is readable with its key', async () => {
   const text = 'nobody is to read this'
   const secret = Buffer.alloc(2_000_000, text)
   const file = 'vault:/secret'
@@ -223,11 +223,11 @@ test('of an encrypted volume nothing can be read in what nodes keep, and all of 
   await at(1, (context) => makeVolume(context, 'vault', { encrypted: true }))
   await at(1, (context) => put(context, [join(home, 'secret')], file, {}))
   const { key: shown } = await at(1, (context) => key(context, 'vault', {}))
-  // What the catalog has can be read, as are names.
+  // The catalog is not encrypted, so file names are visible.
   expect(filesWith('secret')).not.toBe('')
   for (const hidden of [text, shown, text.slice(3, 15)]) expect(filesWith(hidden)).toBe('')
 
-  // At another node its user has signed, and the key is not known.
+  // Authorise another node without giving it the key.
   const none = { get: async () => undefined, add: async () => {}, remove: async () => {} }
   await at(2, (context) => show({ ...context, keys: none }, file))
   const url = 'http://roost/xfs/files/vault/secret'
@@ -240,14 +240,14 @@ test('of an encrypted volume nothing can be read in what nodes keep, and all of 
   expect(stores.map((store: { damagedCount: number }) => store.damagedCount)).toEqual([0, 0, 0])
 })
 
-test('a volume is given another policy, a file another copy, and then all of it goes', async () => {
+test("changes a volume's policy, adds and removes replicas, and removes the volume", async () => {
   const file = 'home:/new file'
   const copiesOf = async (): Promise<number> => (await at(1, (context) => where(context, file))).pieces[0].stores.length
   await at(1, (context) => policy(context, 'home', { copies: 1, quorum: 1 }))
   await until('no file has more than one copy', async () => (await copiesOf()) === 1, 60_000)
   const { stores } = await at(1, (context) => scrub(context, 'home'))
   expect(stores).toHaveLength(3)
-  // Those that are added are not among those that are too many once that is over.
+  // Wait for trimming to finish, so that the added replicas do not count as surplus.
   await at(1, (context) => health(context, 'home', { now: true }))
   for (const node of ['dev-1', 'dev-2', 'dev-3'])
     await at(1, (context) => changeReplica(context, 'add', 'home:/new*', node))

@@ -16,35 +16,35 @@ const STAYS = { FreeStore: 7 }
 const LEAVES = { FreeStore: 0, StoreLeaves: true }
 
 test.each([
-  ['is drained for good', { window: FOR_GOOD }, LEAVES],
-  ['is to give no room', { capacityBytes: 0 }, LEAVES],
-  ['is drained for good and empty', { window: FOR_GOOD, objectsCount: 0 }, { FreeStore: 0, StoreLeaves: false }],
-  ['is drained for a while', { window: { ...FOR_GOOD, untilMs: 2 * NOW_MS } }, STAYS],
+  ['is drained indefinitely', { window: FOR_GOOD }, LEAVES],
+  ['has a capacity of 0', { capacityBytes: 0 }, LEAVES],
+  ['is drained indefinitely and empty', { window: FOR_GOOD, objectsCount: 0 }, { FreeStore: 0, StoreLeaves: false }],
+  ['is drained temporarily', { window: { ...FOR_GOOD, untilMs: 2 * NOW_MS } }, STAYS],
   ['will be drained', { window: { ...FOR_GOOD, fromMs: NOW_MS + 1 } }, STAYS],
   ['is drained and keeps its jobs', { window: { ...FOR_GOOD, movesOut: false } }, STAYS],
-])('what a node says of its store that %s', (_what, given, offer) => {
+])('advertises the right store attributes for a node that %s', (_what, given, offer) => {
   const { window, capacityBytes, objectsCount } = { window: undefined, capacityBytes: 10, objectsCount: 1, ...given }
   const host = { maintenance: { windows: () => (window ? [window] : []) }, runtime: { wallMs: NOW_MS } }
   const store = { usage: { freeBytes: 7, objectsCount } }
   expect(offerOf(host as unknown as Host, store as ObjectStore, capacityBytes)).toEqual(offer)
 })
 
-/** For good, and until health says that they can go. */
+/** Drains nodes indefinitely, and waits until the health report shows no replicas on them. */
 async function drain(grid: LiveGrid, numbers: readonly number[]): Promise<void> {
   const [headers, body] = [{ 'content-type': 'application/json' }, JSON.stringify({ movesOut: true })]
   for (const number of numbers) await grid.fetchOf(number)('/maintenance', { method: 'POST', headers, body })
   for (const { number } of await grid.daemons())
-    await until('they are known to leave', async () => {
+    await until('the nodes are known to be draining', async () => {
       const { nodes } = await grid.find(number, 'StoreLeaves =!= undefined', numbers.length)
       return nodes.length === numbers.length
     })
-  await until('no copy is on them', async () => {
+  await until('the draining nodes have no replicas', async () => {
     const [{ leavingCount }] = (await grid.command(1, (context) => health(context, 'home', { now: true }))).volumes
     return leavingCount === 0
   })
 }
 
-test('a real daemon that is drained can go once health names no copy on it, though it had the only ones', async () => {
+test('a drained daemon that had sole replicas can be removed once the health report is clear', async () => {
   const grid = await LiveGrid.start(3, () => {})
   onTestFinished(() => grid.end())
   const ids = (await grid.daemons()).map(({ id }) => id)
@@ -62,13 +62,13 @@ test('a real daemon that is drained can go once health names no copy on it, thou
   expect(await storesOf()).not.toContain(leaving)
   await grid.kill(number)
   const reader = number === 1 ? 2 : 1
-  // A request that nobody signed is served by a node for which its user has, with any command.
+  // Any command authorises the node, which can then serve unsigned requests.
   await grid.command(reader, (context) => where(context, 'home:/file'))
   const read = await grid.fetchOf(reader)('/xfs/files/home/file')
   expect(bytes.equals(await read.bytes())).toBe(true)
 })
 
-test('real daemons that are drained hand on the catalog, so that they and one more can go', async () => {
+test('drained daemons hand over the catalog, which then survives their removal and one more failure', async () => {
   const grid = await LiveGrid.start(5, () => {})
   onTestFinished(() => grid.end())
   await until('all stores are known', async () => (await grid.command(1, room)).stores.length === 5)

@@ -10,7 +10,7 @@ import { makeVolume } from '../../../xfs/commands/volumes.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 
-/** Files that are changed in part, and locked, by way of two real daemons. */
+/** Partial writes and locks, through two real daemons. */
 
 const MIB = 1_048_576
 const home = mkdtempSync(join(tmpdir(), 'roost-parts-'))
@@ -21,7 +21,7 @@ const other: Fetch = (...request) => grid.fetchOf(2)(...request)
 beforeAll(async () => {
   grid = await LiveGrid.start(2, () => {})
   await at(1, (context) => makeVolume(context, 'home', {}))
-  // Its user is known to the volume from here on.
+  // Authorise the second node for the volume.
   writeFileSync(join(home, 'empty'), '')
   await at(2, (context) => append(context, [join(home, 'empty')], 'home:/known'))
 })
@@ -33,12 +33,12 @@ afterAll(async () => {
 const at = (number: number, run: (context: CommandContext) => Promise<void>): Promise<any> => grid.command(number, run)
 const textOf = async (name: string): Promise<string> => (await one(url(name))).text()
 
-test('a part of a file is written over, across its pieces and behind its end', async () => {
+test('overwrites ranges across chunk boundaries and past the end of the file', async () => {
   const whole = randomBytes(3 * MIB)
   const part = randomBytes(2 * MIB)
   const range = (from: number): string => `bytes ${from}-${from + part.length - 1}/*`
   await one(url('f'), { method: 'PUT', body: whole })
-  // As `curl -C` does, and as our own commands do.
+  // `curl -C` uses PUT, and our own commands use PATCH.
   await other(url('f'), { method: 'PUT', body: part, headers: { 'content-range': range(7) } })
   await one(url('f'), { method: 'PATCH', body: part, headers: { 'content-range': range(4 * MIB) } })
   const expected = Buffer.concat([whole, Buffer.alloc(MIB), part])
@@ -47,7 +47,7 @@ test('a part of a file is written over, across its pieces and behind its end', a
   expect(found.equals(expected)).toBe(true)
 })
 
-test('a part that is not what it says changes nothing, nor one of a file that is another by now', async () => {
+test('a partial write with a wrong range or a stale ETag changes nothing', async () => {
   const { headers } = await one(url('g'), { method: 'PUT', body: 'whole' })
   const patch = (body: string, given: Record<string, string>) =>
     one(url('g'), { method: 'PATCH', body, headers: given })
@@ -59,13 +59,13 @@ test('a part that is not what it says changes nothing, nor one of a file that is
   expect(await textOf('g')).toBe('Whole')
 })
 
-test('what several append at once is all there, each whole', async () => {
+test('concurrent appends are all kept and never interleaved', async () => {
   const lines = Array.from({ length: 6 }, (_, number) => `line ${String(number).padStart(2, '0')}\n`)
   await Promise.all(lines.map((body, number) => (number % 2 ? one : other)(url('log'), { method: 'POST', body })))
   expect((await textOf('log')).match(/.*\n/g)!.toSorted()).toEqual(lines)
 })
 
-test('commands write parts of files', async () => {
+test('put --append and put --at write parts of a file', async () => {
   const file = join(home, 'text')
   writeFileSync(file, 'abc')
   await at(1, (context) => append(context, [file, file], 'home:/text'))
@@ -73,7 +73,7 @@ test('commands write parts of files', async () => {
   expect(await textOf('text')).toBe('aabcbc')
 })
 
-test('a command that has a lock keeps others from it, at other nodes too, until it ends', async () => {
+test('fs lock excludes commands on other nodes until it exits', async () => {
   const path = 'home:/lock'
   const marker = join(home, 'go on')
   const wait = `until [ -e '${marker}' ]; do sleep 0.1; done; exit 7`

@@ -5,9 +5,9 @@ import type { CatalogCommand, CatalogQuery, FileWriter, UsedVolume } from '../..
 import { publish } from '../../../xfs/service/publication.ts'
 import { KeptCatalog } from '../protocol/catalog/keeper.ts'
 
-/** Directories that appear whole or not at all, with a real catalog, and publishers that die at each of their steps. */
+/** Atomic publication of directories, with a real catalog and publishers that crash at every step. */
 
-/** One publisher: after so many questions and commands it is dead, and its last one has happened or has not. */
+/** A publisher that crashes after a given number of catalog requests. */
 class Publisher {
   readonly kept: KeptCatalog
   readonly #stepsMax: number
@@ -63,7 +63,7 @@ function namesIn(kept: KeptCatalog, path: string): string[] | undefined {
   }
 }
 
-test('whenever its publisher dies, nobody sees a part of it, and the next one makes it whole', async () => {
+test('a crash at any step never exposes a partial directory, and a retry completes it', async () => {
   const whole = new Publisher(new KeptCatalog())
   await whole.publish(1, ['a', 'b/c'])
   for (let stepsMax = 0; stepsMax <= whole.stepsCount; stepsMax++) {
@@ -76,7 +76,7 @@ test('whenever its publisher dies, nobody sees a part of it, and the next one ma
   }
 })
 
-test('a later attempt takes the place of an earlier one, wherever that or itself has died, and never mixes with it', async () => {
+test('a later attempt replaces an earlier one without mixing their files, wherever either crashes', async () => {
   const counted = new Publisher(new KeptCatalog())
   await counted.publish(1, ['old'])
   const first = counted.stepsCount
@@ -92,7 +92,7 @@ test('a later attempt takes the place of an earlier one, wherever that or itself
   }
 })
 
-test('an attempt that comes late leaves what a later one has published', async () => {
+test('a delayed earlier attempt does not replace a later one', async () => {
   const kept = new KeptCatalog()
   await new Publisher(kept).publish(2, ['new'])
   await expect(new Publisher(kept).publish(1, ['old'])).rejects.toMatchObject({ code: 'ESTALE' })
@@ -100,7 +100,7 @@ test('an attempt that comes late leaves what a later one has published', async (
   expect(namesIn(kept, '/results/a')).toEqual(['new'])
 })
 
-test('what somebody else has put there stays', async () => {
+test("does not replace another publisher's directory", async () => {
   const kept = new KeptCatalog()
   await new Publisher(kept).publish(1, ['theirs'], 'another.0')
   await expect(new Publisher(kept).publish(5, ['ours'])).rejects.toMatchObject({ code: 'EEXIST' })

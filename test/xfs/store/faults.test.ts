@@ -9,7 +9,7 @@ import { objectHash } from '../../../xfs/store/object-hash.ts'
 import { openFileStore } from '../../../xfs/store/open-store.ts'
 import { FaultyDisk, type Fault } from './faulty-disk.ts'
 
-/** Everything that a store does to its disk, with each step of it failing once and each being the last before a crash. */
+/** Runs every store operation with each disk step failing once, and with a crash after each step. */
 
 const TEXTS = ['first', 'second', 'third', 'in another volume', 'damaged, and put again']
 const NAMES: readonly ObjectName[] = TEXTS.map((text, index) => ({
@@ -17,14 +17,14 @@ const NAMES: readonly ObjectName[] = TEXTS.map((text, index) => ({
   hash: objectHash(Buffer.from(text)),
 }))
 
-/** Some hundred databases are opened; where they lie is not what is tested. */
+/** These tests open hundreds of databases, so use a RAM disk if there is one. */
 const IN_MEMORY = '/dev/shm'
 
 class Trial {
   readonly #root = mkdtempSync(join(existsSync(IN_MEMORY) ? IN_MEMORY : tmpdir(), 'roost-faults-'))
   readonly #rng: Rng
   readonly disk
-  /** Objects that were acknowledged, and not since asked to be deleted. */
+  /** The objects that were acknowledged and have not been deleted since. */
   readonly promised = new Set<ObjectName>()
   #store: FileStore | undefined
   readonly #oldIndex = join(this.#root, 'old-index')
@@ -41,7 +41,7 @@ class Trial {
     return (this.#store = await openFileStore(options, { disk: this.disk, nowMs: () => this.#nowMs++, random }))
   }
 
-  /** Does all that there is to be done, whatever of it fails, and gives the errors. */
+  /** Runs the whole workload, continuing after failures, and returns the errors. */
   async run(): Promise<readonly unknown[]> {
     const errors: unknown[] = []
     const attempt = async (action: () => Promise<unknown>): Promise<void> => {
@@ -64,7 +64,7 @@ class Trial {
     this.promised.delete(NAMES[4]!)
     this.disk.damage(Buffer.from(TEXTS[4]!))
     await put(4)
-    // What was damaged is still on the disk otherwise.
+    // Without compaction, the damaged copy stays on disk. Cover both cases.
     if (this.#rng.below(2) === 0) await attempt(() => this.#store!.compact())
     return errors
   }
@@ -74,7 +74,7 @@ class Trial {
     this.#store = undefined
   }
 
-  /** And opens it again. The index is not synced: it may be as it was before, or gone. */
+  /** Simulates a power failure and reopens the store. The index is not synced, so it may be stale or missing. */
   async losePower(): Promise<void> {
     await this.close()
     this.disk.losePower()
@@ -94,7 +94,7 @@ class Trial {
     if (this.#store !== undefined) expect(this.#store.usage.usedBytes).toBe(this.disk.usedBytes)
   }
 
-  /** What was acknowledged is there, nothing is there that never was put, and the books are right. */
+  /** Checks that acknowledged objects exist, that no others were invented, and that the object count is right. */
   async check(hint?: string): Promise<void> {
     const store = this.#store
     if (store === undefined) return
@@ -116,24 +116,24 @@ class Trial {
   }
 }
 
-/** What is left to chance at a step differs by seed: more of them take longer, and find more. */
+/** Each seed makes different random choices at every step. More seeds take longer and find more bugs. */
 const SEEDS_COUNT = Number(process.env['ROOST_FAULT_SEEDS'] ?? 1)
 
-test('each step of a store fails once, and nothing is lost or invented', () =>
+test('loses and invents no objects when any disk step fails', () =>
   atEachStep({ isLast: false }, async (trial, { isDone }) => {
     await trial.check()
-    // A file that is gone though it was said not to be goes on being counted.
+    // A file that was deleted despite an error is still counted as used space.
     if (!isDone) trial.checkSpace()
     await trial.reopen()
   }))
 
-test('a store is killed at each step, and nothing is lost or invented', () =>
+test('loses and invents no objects when killed at any step', () =>
   atEachStep({ isLast: true }, (trial) => trial.reopen()))
 
-test('the power is lost at each step, and nothing is lost or invented', () =>
+test('loses and invents no objects when power fails at any step', () =>
   atEachStep({ isLast: true }, (trial) => trial.losePower()))
 
-test('it is found out when directories are not synced', async () => {
+test('the checks catch a store that does not sync directories', async () => {
   const sync = vi.spyOn(FaultyDisk.prototype, 'sync').mockResolvedValue()
   onTestFinished(() => sync.mockRestore())
   await expect(atEachStep({ isLast: true }, (trial) => trial.losePower())).rejects.toThrow('to include')
@@ -148,7 +148,7 @@ async function atEachStep(
       const hint = `seed ${seed}, step ${atStep}`
       const rng = seededRng(1_000 * seed + atStep)
       const trial = new Trial(rng)
-      // Where it does not come to its end.
+      // Clean up even if an assertion fails.
       onTestFinished(() => trial.end())
       const fault = { atStep, isLast, isDone: rng.below(2) === 0 }
       trial.disk.plan(fault)
@@ -157,7 +157,7 @@ async function atEachStep(
       for (const error of errors) expect(asRoostError(error).code, hint).toBe('STORE_FAILED')
       await goOn(trial, fault)
       await trial.check(hint)
-      // It goes on as if nothing had been, and what is acknowledged now is there for good.
+      // The store must work normally afterwards, and new acknowledgements must be durable.
       expect(await trial.run(), hint).toEqual([])
       await trial.losePower()
       await trial.check(hint)

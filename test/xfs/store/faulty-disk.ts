@@ -2,7 +2,7 @@ import { dirname } from 'node:path'
 import type { Rng } from '../../../overlay/index.ts'
 import type { Disk } from '../../../xfs/store/disk.ts'
 
-/** What happens at one step, be it done all the same or not: it fails, or the daemon is ended there. */
+/** A failure at one step. With `isDone` the step still takes effect, and with `isLast` the daemon crashes there. */
 export interface Fault {
   readonly atStep: number
   readonly isDone: boolean
@@ -17,8 +17,8 @@ interface File {
 type Names = Map<string, File | 'directory'>
 
 /**
- * A disk in memory that promises no more than POSIX does: a file's bytes outlive a crash once they were synced, and a name once its directory was. What was
- * not may be there, or not, or half.
+ * An in-memory disk with only the POSIX guarantees: contents survive a crash once the file is synced, and a name once
+ * its directory is. Anything else may survive, vanish or be torn.
  */
 export class FaultyDisk implements Disk {
   readonly #root: string
@@ -29,19 +29,19 @@ export class FaultyDisk implements Disk {
   #isDown = false
   #stepsCount = 0
 
-  /** The root is there whatever happens. */
+  /** The root directory survives every fault. */
   constructor(root: string, rng: Rng) {
     this.#root = root
     this.#rng = rng
   }
 
-  /** Steps are counted from now on, the first is 1. */
+  /** Schedules a fault. The next step is number 1. */
   plan(fault: Fault): void {
     this.#stepsCount = 0
     this.#fault = fault
   }
 
-  /** Whether it came to that; from now on it will not. */
+  /** Clears the scheduled fault, and returns whether it occurred. */
   endPlan(): boolean {
     const { atStep } = this.#fault!
     this.#fault = undefined
@@ -49,7 +49,7 @@ export class FaultyDisk implements Disk {
     return this.#stepsCount >= atStep
   }
 
-  /** Loses all that was not synced, or some of it. */
+  /** Discards a random part of everything that was not synced. */
   losePower(): void {
     const names: Names = new Map()
     for (const path of new Set([...this.#names.keys(), ...this.#synced.keys()])) {
@@ -57,14 +57,14 @@ export class FaultyDisk implements Disk {
       if (now === 'directory') names.set(path, now)
       else if (now !== undefined) names.set(path, now.isSynced ? now : { bytes: this.#tear(now.bytes), isSynced: true })
     }
-    // What has lost its directory is lost.
+    // An entry is lost if its directory is.
     for (const path of [...names.keys()].sort())
       if (dirname(path) !== this.#root && !names.has(dirname(path))) names.delete(path)
     this.#names = names
     this.#synced = new Map(names)
   }
 
-  /** Flips a bit of these bytes wherever they are, without a word. */
+  /** Silently flips one bit of these bytes in every file that contains them. */
   damage(bytes: Uint8Array): void {
     for (const [path, file] of this.#names) {
       const at = file === 'directory' ? -1 : Buffer.from(file.bytes).indexOf(bytes)
@@ -75,7 +75,7 @@ export class FaultyDisk implements Disk {
     }
   }
 
-  /** Blocks of all files. */
+  /** The size of all files, rounded up to whole blocks. */
   get usedBytes(): number {
     const files = [...this.#names.values()].filter((file) => file !== 'directory')
     return files.reduce((sum, { bytes }) => sum + Math.ceil(bytes.length / 4_096) * 4_096, 0)
@@ -144,7 +144,7 @@ export class FaultyDisk implements Disk {
 
   async #step<Result>(act: () => Result): Promise<Result> {
     await Promise.resolve()
-    if (this.#isDown) throw new Error('the daemon is no more')
+    if (this.#isDown) throw new Error('the daemon has crashed')
     this.#stepsCount++
     if (this.#stepsCount !== this.#fault?.atStep) return act()
     this.#isDown = this.#fault.isLast

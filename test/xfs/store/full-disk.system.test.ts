@@ -5,7 +5,7 @@ import { objectHash } from '../../../xfs/store/object-hash.ts'
 import { openFileStore } from '../../../xfs/store/open-store.ts'
 import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
 
-test('a disk that fills up is said to be full, keeps what it has, and takes more once there is room', async (context) => {
+test('reports a full disk, keeps existing objects, and accepts writes again once there is space', async (context) => {
   const disk = SmallDisk.mount(8_192)
   if (disk === undefined) return context.skip(NO_MOUNT)
   onTestFinished(() => disk.unmount())
@@ -20,7 +20,7 @@ test('a disk that fills up is said to be full, keeps what it has, and takes more
   await put(1)
   const { usedBytes } = store.usage
   disk.fill()
-  // At first the disk itself says so, later it is known before.
+  // The first write fails on the disk. The second is rejected in advance.
   await expect(put(2)).rejects.toMatchObject({ code: 'DISK_FULL' })
   nowMs += 10_000
   await expect(put(2)).rejects.toMatchObject({ code: 'DISK_FULL' })

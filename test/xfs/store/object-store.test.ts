@@ -21,7 +21,7 @@ afterEach(async () => {
 })
 
 describe('an object store', () => {
-  it('gives back what it took, and again after it was opened anew', async () => {
+  it('returns a stored object after being reopened', async () => {
     const name = await put('some bytes')
     await store.close()
     store = await openStore({ directory, capacityBytes: CAPACITY_BYTES })
@@ -29,26 +29,26 @@ describe('an object store', () => {
     expect(store.usage).toMatchObject({ objectsCount: 1 })
   })
 
-  it('refuses bytes that are not those of the name', async () => {
+  it('rejects data that does not match the hash', async () => {
     const name = nameOf('one thing')
     await expect(store.put(name, Buffer.from('another'))).rejects.toMatchObject({ code: 'OBJECT_CORRUPT' })
     expect(await store.has(name)).toBe(false)
   })
 
-  it('takes the same object twice and counts it once', async () => {
+  it('accepts the same object repeatedly and counts it once', async () => {
     await Promise.all([put('some bytes'), put('some bytes')])
     await put('some bytes')
     expect(store.usage).toMatchObject({ objectsCount: 1 })
   })
 
-  it('refuses what there is no room for, and takes it once there is', async () => {
+  it('rejects an object when full, and accepts it once there is space', async () => {
     const first = await put('a'.repeat(60_000))
     await expect(put('b'.repeat(60_000))).rejects.toMatchObject({ code: 'STORE_FULL' })
     await store.delete(first)
     await put('b'.repeat(60_000))
   })
 
-  it('lists what a volume has in the order of the hashes, from behind any of them', async () => {
+  it("lists a volume's objects in hash order, starting after any hash", async () => {
     const names = await Promise.all(Array.from({ length: 20 }, (_, index) => put(`object ${index}`)))
     await store.put(nameOf('other', 'elsewhere'), Buffer.from('other'))
     const hashes = names.map(({ hash }) => hash).sort()
@@ -56,13 +56,13 @@ describe('an object store', () => {
     expect(await listed(hashes[7])).toEqual(hashes.slice(8))
   })
 
-  it('knows of which volumes it has something', async () => {
+  it('lists the volumes that it has objects for', async () => {
     for (const volume of ['b', 'a-b', 'a']) await store.put(nameOf('thing', volume), Buffer.from('thing'))
     await store.delete(nameOf('thing', 'b'))
     expect((await store.volumes()).toSorted()).toEqual(['a', 'a-b'])
   })
 
-  it('names what is not there, and reaches nothing by names that are none', async () => {
+  it('reports a missing object and rejects invalid names', async () => {
     await expect(store.get(nameOf('nothing'))).rejects.toMatchObject({ code: 'OBJECT_NOT_FOUND' })
     await writeFile(join(directory, 'secret'), 'secret')
     for (const hash of ['../../../secret', '', 'A'.repeat(64)])

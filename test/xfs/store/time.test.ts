@@ -31,8 +31,8 @@ afterEach(async () => {
   await rm(directory, { recursive: true })
 })
 
-describe('with time, a store', () => {
-  it('reads every object again within thirty days, slowly, and finds what the disk has changed', async () => {
+describe('over time, a store', () => {
+  it('verifies every object within 30 days at a limited rate, and detects corruption', async () => {
     const names = await Promise.all(Array.from({ length: 10 }, (_, index) => put(`object ${index}`)))
     expect(await scrubbed()).toBe(0)
     nowMs += 22 * DAY_MS
@@ -47,7 +47,7 @@ describe('with time, a store', () => {
     expect(store.usage.objectsCount).toBe(9)
   })
 
-  it('serves nothing that is damaged, keeps it aside for two weeks, and takes it anew', async () => {
+  it('never serves a corrupt object, quarantines it for two weeks, and accepts a new copy', async () => {
     const name = await put('some bytes')
     await flipBit('some bytes')
     await expect(store.get(name)).rejects.toMatchObject({ code: 'OBJECT_CORRUPT' })
@@ -62,11 +62,11 @@ describe('with time, a store', () => {
     expect(await aside()).toEqual([])
   })
 
-  it('packs anew what is left of many small objects, once', async () => {
+  it('compacts sparse packs once', async () => {
     const names = await Promise.all(Array.from({ length: 100 }, (_, index) => put(`${index}`.padEnd(4_000))))
     for (const name of names.slice(5)) await store.delete(name)
     await store.compact()
-    // What was put first went alone.
+    // The first object was written in a pack of its own.
     expect(store.usage.usedBytes).toBeLessThan(15 * 4_096)
     const files = await readdir(join(directory, 'packs'), { recursive: true })
     await store.compact()
@@ -74,7 +74,7 @@ describe('with time, a store', () => {
     for (const name of names.slice(0, 5)) expect(objectHash(await store.get(name))).toBe(name.hash)
   })
 
-  it('leaves what was put lately to whoever put it, also where it was there already', async () => {
+  it('does not garbage-collect an object that was recently put again', async () => {
     const name = await put('some bytes')
     nowMs += DAY_MS
     await put('some bytes')
@@ -92,7 +92,7 @@ async function open(): Promise<void> {
   )
 }
 
-/** One round; how many objects it read. */
+/** Runs one scrub round and returns the number of objects read. */
 async function scrubbed(): Promise<number> {
   let count = 0
   await scrub(store, async (ms) => {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { readHead, writeFrames } from '../../../xfs/transfer/frame.ts'
 import { Inflow } from '../../../xfs/transfer/inflow.ts'
 
-test('frames are read as they were written, however the connection cuts them', async () => {
+test('decodes frames however the stream is split', async () => {
   const frames = fc.array(fc.record({ head: fc.jsonValue(), body: fc.uint8Array({ maxLength: 300 }) }), {
     minLength: 1,
     maxLength: 5,
@@ -28,7 +28,7 @@ test('frames are read as they were written, however the connection cuts them', a
       })()
       for (let at = 0; at < bytes.length;) {
         const length = lengths.next().value!
-        // The place where they came is used again.
+        // The connection reuses its read buffer.
         const piece = Buffer.from(bytes.subarray(at, at + length))
         inflow.take(piece)
         piece.fill(0)
@@ -39,7 +39,7 @@ test('frames are read as they were written, however the connection cuts them', a
   )
 })
 
-test('a connection that breaks off is told to whoever waits, now or later', async () => {
+test('a closed connection fails pending and future reads', async () => {
   const inflow = new Inflow(() => undefined)
   const waiting = inflow.fill(new Uint8Array(10))
   inflow.take(new Uint8Array(9))

@@ -33,14 +33,14 @@ beforeAll(() => {
 afterAll(() => listener.close())
 
 describe('a listener', () => {
-  it('lets nobody in without a key that it gave', async () => {
+  it('rejects connections without a key that it issued', async () => {
     const invitation = await listener.invite('somebody')
     for (const wrong of [{ key: randomBytes(32) }, { identity: 'somebody' }])
       await expect(Connection.open('127.0.0.1', { ...invitation, ...wrong })).rejects.toThrow()
     await expectServed(invitation)
   })
 
-  it('outlives whatever a peer sends, and goes on serving', async () => {
+  it('keeps serving after malformed input', async () => {
     const rng = seededRng(7)
     const good = Buffer.concat([
       lengths(JSON.stringify(request.head).length, 0),
@@ -58,7 +58,7 @@ describe('a listener', () => {
       for (let flips = rng.below(4); flips >= 0; flips--) bytes[rng.below(bytes.length)] = rng.below(256)
       bad.push(bytes.subarray(0, rng.below(bytes.length + 1)))
     }
-    // More of them than there are buffers: none may keep one.
+    // Send more truncated uploads than there are buffers, to detect a leak.
     const half = JSON.stringify({ ...request.head, method: 'put' })
     for (let round = 0; round < 40; round++)
       bad.push(Buffer.concat([lengths(half.length, OBJECT_BYTES_MAX), Buffer.from(half), Buffer.alloc(1_000)]))
@@ -66,7 +66,7 @@ describe('a listener', () => {
     await expectServed(await listener.invite('somebody'))
   })
 
-  it('takes no batch that would need more memory than one object', async () => {
+  it('rejects a batch that would need more memory than one object', async () => {
     const put = (bytesCount: number) => ({ head: { ...request.head, method: 'put' }, body: Buffer.alloc(bytesCount) })
     const ask = async (...batch: Frame[]): Promise<Frame[]> => {
       const connection = await Connection.open('127.0.0.1', await listener.invite('somebody'))
@@ -78,7 +78,7 @@ describe('a listener', () => {
       await expect(ask(put(1), ...rest)).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
   })
 
-  it('gives a peer that does not read no more than its part, and serves others meanwhile', async () => {
+  it('keeps serving others while one peer stops reading', async () => {
     const greedy = await listener.invite('greedy')
     const frame = JSON.stringify(request.head)
     const sockets = await Promise.all(
@@ -95,7 +95,7 @@ describe('a listener', () => {
   })
 })
 
-it('a store that breaks off in the middle of an object is told from one that gives it', async () => {
+it('reports a connection that closes in the middle of an object', async () => {
   const connection = await connectionTo((socket) =>
     socket.once('data', () => socket.end(Buffer.concat([lengths(4, 1_000), Buffer.from('null'), Buffer.alloc(999)]))),
   )
@@ -103,7 +103,7 @@ it('a store that breaks off in the middle of an object is told from one that giv
   expect(connection.isOpen).toBe(false)
 })
 
-it('a store of an earlier version, which answers each request before it reads the next, serves a batch too', async () => {
+it('batches work with an older store that answers each request before reading the next', async () => {
   const connection = await connectionTo(async (socket) => {
     const inflow = new Inflow(() => socket.resume())
     socket.on('data', (bytes: Buffer) => inflow.take(bytes) || socket.pause())
@@ -119,7 +119,7 @@ it('a store of an earlier version, which answers each request before it reads th
   expect(answers.map(({ body }) => body.toString())).toEqual(bodies.map(objectHash))
 })
 
-/** To a store that does what it likes, until the test has ended. */
+/** Connects to a custom server that runs until the test ends. */
 async function connectionTo(serve: (socket: TLSSocket) => unknown): Promise<Connection> {
   const key = randomBytes(32)
   const server = createServer({ ...TLS, pskCallback: () => key }, (socket) => {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Frame } from '../../../xfs/transfer/frame.ts'
 import { SmallPuts } from '../../../xfs/transfer/small-puts.ts'
 
-/** To a store that answers each request with itself, when it is told to. */
+/** Returns a batcher whose store echoes each request when the test tells it to. */
 function putting() {
   const sent: { readonly requests: readonly Frame[]; readonly signal: AbortSignal; readonly answer: () => void }[] = []
   const puts = new SmallPuts(
@@ -13,12 +13,12 @@ function putting() {
     const ending = new AbortController()
     const body = Buffer.from(head)
     const outcome = puts.ask({ head, body }, ending.signal).then((answer) => answer!.head, String)
-    return { body, outcome, giveUp: () => ending.abort('given up') }
+    return { body, outcome, giveUp: () => ending.abort('aborted') }
   }
   return { sent, put }
 }
 
-test('what comes while a batch is under way is the next, but for what is given up meanwhile', async () => {
+test('puts that arrive during a batch form the next one, except those that are aborted', async () => {
   const { sent, put } = putting()
   put('a')
   await setImmediate()
@@ -28,16 +28,16 @@ test('what comes while a batch is under way is the next, but for what is given u
   await setImmediate()
   expect(sent.map(({ requests }) => requests.map(({ head }) => head))).toEqual([['a'], ['b', 'd']])
   sent[1]!.answer()
-  expect(await Promise.all(later.map(({ outcome }) => outcome))).toEqual(['b', 'given up', 'd'])
+  expect(await Promise.all(later.map(({ outcome }) => outcome))).toEqual(['b', 'aborted', 'd'])
 })
 
-test('a batch goes on as it was until the last has given up', async () => {
+test('a batch continues unchanged until all of its callers have aborted', async () => {
   const { sent, put } = putting()
   const [one, other] = [put('a'), put('b')]
   await setImmediate()
   one.giveUp()
   one.body.fill(0)
-  expect(await one.outcome).toBe('given up')
+  expect(await one.outcome).toBe('aborted')
   await setImmediate()
   expect([sent[0]!.signal.aborted, String(sent[0]!.requests[0]!.body)]).toEqual([false, 'a'])
   other.giveUp()

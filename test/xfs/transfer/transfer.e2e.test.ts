@@ -13,7 +13,7 @@ const options = { capability: CAPABILITY }
 let directory: string
 let far: ObjectNode
 let near: ObjectNode
-/** Knows no host of `far`, as where a firewall is between them. */
+/** Has no direct address for `far`, as if there were a firewall between them. */
 let behindFirewall: ObjectNode
 
 beforeAll(async () => {
@@ -34,10 +34,10 @@ afterAll(async () => {
 const requestsOverLibp2p = (): number => far.network.metrics()['http_requests'] ?? 0
 
 describe.each([
-  ['over connections of their own', () => near, 1],
-  ['over libp2p where there is no other way', () => behindFirewall, 5],
+  ['over direct connections', () => near, 1],
+  ['over the libp2p fallback', () => behindFirewall, 5],
 ] as const)('objects, %s', (_way, asking, requestsCount) => {
-  it('are put at another node, which signs that it has them, and got from there', async () => {
+  it('are stored on another node with a signed acknowledgement, and fetched again', async () => {
     const { objects } = asking().transfer
     const { self, runtime } = far.network
     const before = requestsOverLibp2p()
@@ -50,7 +50,7 @@ describe.each([
     expect(requestsOverLibp2p() - before).toBe(requestsCount)
   })
 
-  it('are refused with the error that the store has for it', async () => {
+  it("fail with the store's own error code", async () => {
     const { objects } = asking().transfer
     const { self } = far.network
     const missing = { volume: 'home', hash: objectHash(Buffer.from('missing')) }
@@ -65,10 +65,10 @@ describe.each([
     expect(Buffer.compare(await objects.get(self, name, options), bytes)).toBe(0)
   })
 
-  it('that nobody waits for any more hold up nothing', async () => {
+  it('stay available after many aborted requests', async () => {
     const { objects } = asking().transfer
     const { self } = far.network
-    // More than there may be connections, and buffers at the other end.
+    // Send more requests than there are connections or remote buffers.
     for (let round = 0; round < 3; round++) {
       const ending = new AbortController()
       const given = Array.from({ length: 40 }, () => objects.get(self, name, { ...options, signal: ending.signal }))
@@ -80,7 +80,7 @@ describe.each([
   })
 })
 
-it('small objects that are put at once lie in few packs, and one that is refused is so alone', async () => {
+it('concurrent small objects share a few packs, and a rejected one does not affect the others', async () => {
   const packsCount = async (): Promise<number> =>
     (await readdir(join(directory, 'far'), { recursive: true })).filter((path) => /packs\/\w+\/\d/.test(path)).length
   const before = await packsCount()
@@ -94,11 +94,11 @@ it('small objects that are put at once lie in few packs, and one that is refused
       )
   })
   expect(await Promise.all(outcomes)).toEqual(Array(100).fill('kept').with(7, 'OBJECT_CORRUPT'))
-  // Two batches. Of each one object may wait for a look at the room on the disk.
+  // There are two batches. In each, one object may be delayed by the check for free disk space.
   expect((await packsCount()) - before).toBeOneOf([2, 3, 4])
 })
 
-it('objects are put and got at this node in the same way', async () => {
+it('local objects are stored and fetched through the same interface', async () => {
   const { objects } = near.transfer
   const { self } = near.network
   expect(await objects.put(self, name, bytes, options)).toMatchObject({ store: self })

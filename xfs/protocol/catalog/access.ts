@@ -1,39 +1,43 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import type { Inode } from './rows.ts'
 
-/** What somebody wants to do with an inode, as a bit of its mode. */
+/** The permission bits for each kind of access to an inode. */
 export const RIGHTS = { read: 4, write: 2, enter: 1 } as const
 export type Right = keyof typeof RIGHTS
 
 export const STICKY = 0o1000
 
-/** Members that one list may name. */
+/** The maximum number of members in one ACL. */
 export const ACCESS_COUNT_MAX = 32
 
 export const GROUP = 'group'
 
 const rights = shape.integer(0, 7)
-/** What single members may do, by their numbers in a catalog, or by their ids where they are told; under `GROUP` the group of the file. */
+/**
+ * ACL entries, keyed by member number inside the catalog and by member id in replies. The key `GROUP` is the file's
+ * group.
+ */
 export const memberRights = shape.table(rights, { countMax: ACCESS_COUNT_MAX, keyCharsMax: 64 })
 export type MemberRights = ShapeOf<typeof memberRights>
 
-/** What is new in a directory begins with: nine bits of a mode, and members. */
+/** A directory's default ACL, which new entries inherit: nine mode bits and the member entries. */
 export const defaultAccess = shape.record({ mode: shape.integer(0, 0o777), members: memberRights })
 export type DefaultAccess = ShapeOf<typeof defaultAccess>
 
-/** One change of a list, in the terms of POSIX.1e; `default`: of the one that what is new in a directory begins with. */
+/** One change to an ACL, in POSIX.1e terms. `isDefault` selects the directory's default ACL. */
 export const accessChange = shape.record({
   of: shape.oneOf('owner', 'member', 'group', 'mask', 'other'),
   member: shape.optional(shape.peerId),
   isDefault: shape.boolean,
-  /** Without them it goes: a member from a list, or with `mask` the whole list. */
+  /** If absent, removes the member's entry, or the whole ACL if `of` is `mask`. */
   rights: shape.optional(rights),
 })
 export type AccessChange = ShapeOf<typeof accessChange>
 
 /**
- * Whether a member may do that, as POSIX.1e has it (draft 17, 23.1.5): its owner goes by the owner's bits; who is named in its list, and then who is in its group, by what stands there and no
- * more than the mask; everybody else by the bits of others. The middle digit of the mode is the mask, and without a list what the group may do.
+ * Checks access as in POSIX.1e (draft 17, 23.1.5). The owner gets the owner bits. A member named in the ACL, or failing
+ * that a member of the file's group, gets the rights of that entry limited by the mask. Everyone else gets the bits for
+ * others. The mode's group bits are the mask if there is an ACL, and the group's rights otherwise.
  */
 export function mayUse({ owner, mode, members = {} }: Inode, { by, isInGroup }: Asker, right: Right): boolean {
   const named = members[by] ?? (isInGroup ? groupRights({ mode, members }) : undefined)
@@ -43,11 +47,11 @@ export function mayUse({ owner, mode, members = {} }: Inode, { by, isInGroup }: 
 
 interface Asker {
   readonly by: number
-  /** In that of the inode. */
+  /** Whether the member belongs to the inode's group. */
   readonly isInGroup: boolean
 }
 
-/** Before the mask. */
+/** Returns the group's rights before the mask is applied. */
 function groupRights({ mode, members }: DefaultAccess): number {
   return Object.keys(members).length === 0 ? (mode >> 3) & 7 : (members[GROUP] ?? 0)
 }
@@ -56,8 +60,9 @@ export type Access = Pick<Inode, 'mode' | 'members' | 'defaults' | 'group'>
 type NumberedChange = Omit<AccessChange, 'member'> & { readonly member?: number }
 
 /**
- * What something new is given by the directory in which it is made: its group, as on BSD, and its default list. Nobody may more than its maker wants. Of the middle digit only counts that there is one: how much of it is there, of 0644, was said
- * of groups.
+ * Returns what a new inode inherits from its directory: the group, as on BSD, and the default ACL. The requested mode
+ * limits the result. For the group bits, it only matters whether any is set, because a mode such as 0644 was chosen
+ * with groups in mind and is not meant as a mask.
  */
 export function inherited({ defaults, group }: Inode, { type, mode }: Pick<Inode, 'type' | 'mode'>): Access {
   if (!defaults || type === 'link') return { mode, ...(group && { group }) }
@@ -66,7 +71,10 @@ export function inherited({ defaults, group }: Inode, { type, mode }: Pick<Inode
   return type === 'directory' ? { ...given, defaults } : given
 }
 
-/** A list after some changes. As with `setfacl`, the mask then lets through all that members are given, unless it is given itself. */
+/**
+ * Applies changes to an ACL. Like `setfacl`, recalculates the mask to cover all entries unless the mask is set
+ * explicitly.
+ */
 export function changedAccess(
   { mode, members = {}, defaults, group }: Access,
   changes: readonly NumberedChange[],
@@ -79,7 +87,7 @@ export function changedAccess(
   )
   if (ofDefaults.length === 0) return { ...own, ...(defaults && { defaults }) }
   if (ofDefaults.some(isEnd)) return own
-  // The first entry brings along what every list has.
+  // A new default ACL starts with the directory's owner, group and other entries.
   const first = { mode: mode & 0o777, members: group ? { [GROUP]: groupRights(own) } : {} }
   return { ...own, defaults: changedList(defaults ?? first, ofDefaults, group) }
 }
@@ -95,7 +103,7 @@ function changedList(
   let { mode } = list
   const set = (of: keyof typeof SHIFTS, bits: number): void =>
     void (mode = (mode & ~(7 << SHIFTS[of])) | (bits << SHIFTS[of]))
-  // The group gains nothing where the middle digit becomes a mask, or ceases to be one.
+  // The group must not gain rights when the mode's group bits start or stop being a mask.
   if (group && changes.some(isEnd)) set('mask', groupRights(list) & (mode >> 3))
   if (group && changes.some((change) => change.of === 'member' || (change.of === 'mask' && !isEnd(change))))
     members[GROUP] = groupRights({ mode, members })

@@ -4,8 +4,9 @@ import type { Attested } from './messages.ts'
 import type { Volume } from './rows.ts'
 
 /**
- * An object counts once so many stores have signed for it as the volume wants: no writer can make up that a file is safe. Signatures beyond
- * these are not looked at; a store that is named and lacks an object says so itself (`Collector`).
+ * Throws unless a write quorum of stores has signed for each object, so that a writer cannot falsely claim that a file
+ * is durable. Further signatures are not checked: a listed store that does not have the object reports that itself (see
+ * `Collector`).
  */
 export function requireAttested(
   { stores, extents, signatures = [] }: Attested,
@@ -14,7 +15,7 @@ export function requireAttested(
 ): void {
   for (const [index, { hash, bytes, stores: places }] of extents.entries()) {
     if (places.some((at) => at >= stores.length) || (hash !== '' && new Set(places).size < quorumCount))
-      throw new RoostError('USAGE', `each object is to be on ${quorumCount} stores before it is a file's`)
+      throw new RoostError('USAGE', `each object must be on ${quorumCount} stores before it can be added to a file`)
     if (hash === '' || !isAttested) continue
     const object = { volume, hash, bytesCount: bytes + (keyId ? SEAL_BYTES : 0) }
     const signers = places.slice(0, quorumCount).flatMap((place, at) => {
@@ -22,6 +23,6 @@ export function requireAttested(
       return signature && isAcknowledged({ ...object, store, signature }, crypto) ? [store] : []
     })
     if (new Set(signers).size < quorumCount)
-      throw new RoostError('SIGNATURE_INVALID', `fewer than ${quorumCount} stores have signed for the object ${hash}`)
+      throw new RoostError('SIGNATURE_INVALID', `fewer than ${quorumCount} stores have signed for object ${hash}`)
   }
 }

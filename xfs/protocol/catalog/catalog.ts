@@ -43,31 +43,34 @@ import { makingRequest, policyRequest, policyRequestsOf, type Governed } from '.
 import { Vouching } from './vouching.ts'
 import { ROOT, Tree, type FoundSpot, type Spot } from './tree.ts'
 
-/** Extents that are looked at for one answer. */
+/** The maximum number of extents scanned for one reply. */
 const SEEN_COUNT_MAX = 10_000
 
-/** Rows that `tidy` clears away: what others wait for meanwhile is some milliseconds. */
+/** Rows removed by one garbage collection command. This blocks other commands for a few milliseconds. */
 const TIDIED_COUNT_MAX = 1_000
 
-/** When something happens: by the clock of whoever wants it, and by the group's own time. */
+/** The time of a command, by the sender's wall clock (`atMs`) and by the group's clock (`groupMs`). */
 interface Moment {
   readonly atMs: number
   readonly groupMs: number
 }
 
-/** The node that keeps a replica. It answers for the catalog while it leads, and never touches what the catalog becomes. */
+/**
+ * The node that hosts a catalog replica. It helps to answer queries on the leader, but never affects the replicated
+ * state.
+ */
 export interface CatalogKeeper {
   readonly runtime: Pick<Runtime, 'self' | 'wallMs' | 'crypto'>
-  /** Fingerprint of the grid's authority. */
+  /** The fingerprint of the grid's authority. */
   readonly vo: string
   readonly policy: Pick<Policy, 'authorize'>
-  /** Who keeps this volume's catalog. */
+  /** Returns the nodes that replicate the volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
-  /** How its objects stood when this node last looked. */
+  /** Returns the result of this node's latest repair round. */
   health(volume: VolumeId): Health | undefined
-  /** A store says that it has an object no more. */
+  /** Records a store's report that it has lost an object. */
   damaged(volume: VolumeId, copy: { readonly store: PeerId; readonly hash: string }): void
-  /** Somebody does not want to wait until it looks again. */
+  /** Starts the next repair round early. */
   tend(): void
 }
 
@@ -75,11 +78,11 @@ type Bytes = Pick<Inode, 'sizeBytes' | 'version'> & { readonly map: number | und
 type Of<Type extends CatalogCommand['type']> = Extract<CatalogCommand, { readonly type: Type }>
 
 /**
- * The catalog of a volume: its tree of names, what each thing in it is, and of which objects files are made. It is a state machine that a
- * replica group keeps, so that what was acknowledged is on the disks of most of its members, and every command happens at once and whole.
+ * The metadata of a volume: its directory tree, its inodes, and the objects that make up each file. The catalog is a
+ * replicated state machine, so every command is atomic and is on the disks of a majority once it is acknowledged.
  *
- * Commands and their failures are those of POSIX. Bytes are never here: whoever writes a file has put its objects onto stores before it says so
- * (`write`), and until then the file is what it was.
+ * Commands and errors follow POSIX. File contents never pass through the catalog. A writer first uploads objects to
+ * stores and then commits them with `write`; until then the file is unchanged.
  */
 export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, CatalogQuery> {
   readonly command = catalogCommand
@@ -96,7 +99,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly #vouching = new Vouching(this.rows.vouched)
   readonly #lending = new Lending(this.rows.vouched)
   readonly #keeper: CatalogKeeper
-  /** The group's time at the command that is being applied; for those who only ask, at the last one. */
+  /** The group time of the command being applied. During a query, the time of the last command. */
   #atMs = 0
 
   constructor(keeper: CatalogKeeper) {
@@ -233,7 +236,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }
   }
 
-  /** Undefined before it was made. */
+  /** The volume's record, or undefined if the volume has not been created or was removed. */
   get volume(): Volume | undefined {
     return this.rows.volume.get('')
   }
@@ -244,17 +247,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.volume || id === undefined ? undefined : volumeNameOf(id)
   }
 
-  /** Whether something is left of what is gone, or is to go some time, for `tidy`. */
+  /** Whether any rows are waiting for garbage collection or will expire later. */
   get hasRemains(): boolean {
     return this.rows.retired.size + this.rows.released.size > 0 || this.#retention.isWaiting
   }
 
-  /** Whether the file of this map is to keep all its copies. */
+  /** Reports whether the file with this map is pinned, and so must keep all its replicas. */
   isPinned(map: number): boolean {
     return this.#retention.pins.isOnMap(map, this.#atMs)
   }
 
-  /** What only those know who have a replica. */
+  /** A secret that proves that the sender of a command hosts a catalog replica. */
   get keepersKey(): Uint8Array {
     return this.#keyTo('keepers')
   }
@@ -277,7 +280,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { ...volume, owner: this.peerOf(volume.owner) }
   }
 
-  /** That a node may act for a member, and the VO lets the member do this. */
+  /** Throws unless the node may act for the member and the grid's policy allows the action. */
   #requireAllowed(action: 'fs.read' | 'fs.write', by: PeerId, peer: PeerId): void {
     this.#vouching.require(peer, by, this.#atMs)
     this.#keeper.policy.authorize(policyRequest(by, action, this.#governed()))
@@ -287,7 +290,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     { type: _type, by, atMs, word, ...volume }: Of<'found'>,
     said: Pick<ApplyContext, 'peer' | 'atMs'>,
   ): CatalogReply {
-    if (this.volume) throw new RoostError('CONFLICT', 'this volume was made before')
+    if (this.volume) throw new RoostError('CONFLICT', 'the volume already exists')
     requireQuorum(volume)
     this.#vouching.take(word, by, { name: volumeNameOf(volume.id), ...said }, this.#keeper)
     const owner = this.#peers.numberOf(by)
@@ -327,7 +330,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #removeVolume({ id, atMs }: Of<'remove-volume'>, by: number): CatalogReply {
-    if (this.#requireOwned(by).id !== id) throw new RoostError('CONFLICT', `this volume is not ${id} any more`)
+    if (this.#requireOwned(by).id !== id)
+      throw new RoostError('CONFLICT', `volume ${id} has been replaced by another volume with the same name`)
     this.rows.clear()
     this.#peers.forget()
     this.rows.removed.set(id, atMs)
@@ -337,7 +341,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #requireOwned(by: number): Volume {
     const volume = this.#requireFounded()
     if (by === volume.owner) return volume
-    throw posixError('EPERM', volumeNameOf(volume.id), 'only who made a volume may do that')
+    throw posixError('EPERM', volumeNameOf(volume.id), 'only the owner of the volume can do this')
   }
 
   #make(
@@ -347,14 +351,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   ): CatalogReply {
     const spot = this.tree.find(place, by, { isLink: true })
     const name = this.tree.requireFree(spot, by)
-    if (made.target === '') throw posixError('ENOENT', spot.path, 'a symbolic link leads somewhere')
+    if (made.target === '') throw posixError('ENOENT', spot.path, 'the target of a symbolic link cannot be empty')
     return this.#told(this.#create(spot.directory, name, { ...made, owner: by }, atMs))
   }
 
   #link({ from, to, atMs }: Of<'link'>, by: number): CatalogReply {
     const { inode: number, path } = this.tree.findExisting(from, by, { isLink: true })
     const inode = this.tree.inode(number)
-    if (inode.type === 'directory') throw posixError('EPERM', path, 'a directory has one name')
+    if (inode.type === 'directory') throw posixError('EPERM', path, 'cannot create a hard link to a directory')
     const spot = this.tree.find(to, by, { isLink: true })
     const name = this.tree.requireFree(spot, by)
     this.tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1, changedMs: atMs })
@@ -362,14 +366,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#told(number)
   }
 
-  /** At once: nobody finds neither name, or both. */
+  /** Renames an entry atomically: a reader always sees exactly one of the two names. */
   #rename({ from, to, atMs }: Of<'rename'>, by: number, groupMs: number): CatalogReply {
     for (const place of [from, to]) this.tree.requireOwnName(place, by)
     const source = this.tree.findExisting(from, by, { isLink: true })
     const target = this.tree.find(to, by, { isLink: true })
-    if (source.name === undefined) throw posixError('EINVAL', source.path, 'it has no name of its own there')
-    if (target.name === undefined) throw posixError('EINVAL', target.path, 'that is no name')
-    // Two names of one file stay what they are.
+    if (source.name === undefined) throw posixError('EINVAL', source.path, 'cannot rename "/", "." or ".."')
+    if (target.name === undefined) throw posixError('EINVAL', target.path, 'cannot rename to "/", "." or ".."')
+    // As in POSIX, renaming one hard link onto another of the same file does nothing.
     if (source.inode === target.inode) return this.#told(source.inode)
     const isDirectory = this.tree.inode(source.inode).type === 'directory'
     if (isDirectory && this.tree.isWithin(target.directory, source.inode))
@@ -401,7 +405,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     tree.require('read', source.inode, by, source.path)
     const target = this.#requireWritable(to, by, sizeBytes)
     if (tree === this.tree && target.inode === source.inode)
-      throw posixError('EINVAL', source.path, 'it is the same file')
+      throw posixError('EINVAL', source.path, 'source and destination are the same file')
     if (map !== undefined) this.maps.copy(map, index)
     const bytes = { sizeBytes, map: map && index, version: index }
     return this.#fill(target, bytes, { mode: mode & 0o777, by, atMs, groupMs })
@@ -410,7 +414,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #remove({ place, isDirectory, atMs }: Of<'remove'>, by: number, groupMs: number): CatalogReply {
     this.tree.requireOwnName(place, by)
     const spot = this.tree.findExisting(place, by, { isLink: true })
-    if (spot.name === undefined) throw posixError('EINVAL', spot.path, 'it has no name of its own there')
+    if (spot.name === undefined) throw posixError('EINVAL', spot.path, 'cannot remove "/", "." or ".."')
     this.#requireRemoved(spot, by, isDirectory)
     this.#unlink(spot, { atMs, groupMs })
     return { type: 'done' }
@@ -424,8 +428,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { inode: number, path } = this.tree.findExisting(place, by)
     if ((mode ?? owner ?? group) !== undefined) this.tree.requireOwner(number, by, path)
     if (group && !this.#groups.membersOf(group).includes(by) && by !== this.#requireFounded().owner)
-      throw posixError('EPERM', path, `only who is in the group ${group} gives files to it`)
-    // What a member gives away he cannot have counted as his any more; only who made the volume may.
+      throw posixError('EPERM', path, `you are not a member of group ${group}`)
+    // Only the volume's owner may change ownership. Otherwise members could have their files attributed to others.
     if (owner !== undefined && by !== this.#requireFounded().owner) throw posixError('EPERM', path)
     if (modifiedMs !== undefined || sizeBytes !== undefined || attributes) this.tree.require('write', number, by, path)
     if (sizeBytes !== undefined) this.#truncate(number, sizeBytes, { path, by, atMs, groupMs, index })
@@ -450,7 +454,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const kept = Object.entries(before).filter(([name]) => !gone.includes(name))
     const attributes = { ...Object.fromEntries(kept), ...given }
     if (Object.keys(attributes).length > ATTRIBUTES_COUNT_MAX)
-      throw posixError('EDQUOT', path, `it can have ${ATTRIBUTES_COUNT_MAX} attributes`)
+      throw posixError('EDQUOT', path, `an entry can have at most ${ATTRIBUTES_COUNT_MAX} attributes`)
     this.tree.setInode(number, { ...inode, changedMs: atMs, attributes })
     return this.#told(number)
   }
@@ -460,9 +464,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.tree.requireOwner(number, by, path)
     const { members: _members, defaults: _defaults, ...inode } = this.tree.inode(number)
     if (inode.type !== 'directory' && changes.some(({ isDefault }) => isDefault))
-      throw posixError('ENOTDIR', path, 'only directories have what is new in them begin with something')
+      throw posixError('ENOTDIR', path, 'only directories can have a default ACL')
     if (changes.some(({ of, member }) => (of === 'member') !== (member !== undefined)))
-      throw posixError('EINVAL', path, 'an entry for a member names one, and no other does')
+      throw posixError('EINVAL', path, 'a member entry needs a member id, and other ACL entries must not have one')
     const numbered = changes.map(({ member, ...change }) => ({
       ...change,
       ...(member !== undefined && { member: this.#peers.numberOf(member) }),
@@ -470,7 +474,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const access = changedAccess(this.tree.inode(number), numbered)
     for (const members of [access.members, access.defaults?.members ?? {}])
       if (Object.keys(members).length > ACCESS_COUNT_MAX)
-        throw posixError('EDQUOT', path, `its list can name ${ACCESS_COUNT_MAX} members`)
+        throw posixError('EDQUOT', path, `an ACL can name at most ${ACCESS_COUNT_MAX} members`)
     this.tree.setInode(number, { ...inode, ...access, changedMs: atMs })
     return this.#told(number)
   }
@@ -492,7 +496,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { type, map } = this.tree.inode(number)
     if (type === 'directory') throw posixError('EISDIR', path)
     this.#requireChangeable({ inode: number, path }, sizeBytes, by)
-    // Another map: who reads the file as it was reads on.
+    // Truncate a copy of the map, so that open readers can finish reading the old version.
     if (map !== undefined) {
       this.maps.copy(map, index)
       this.maps.cut(index, sizeBytes)
@@ -514,14 +518,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   #addCopy({ map, block, at, copy, lost, key }: Of<'add-copy'>): CatalogReply {
     const { id, isAttested } = this.#requireFounded()
-    // Or whoever may read a file could put himself in the place of all its stores.
+    // Without this check, any reader of a file could replace all of its stores with its own node.
     if (isAttested && lost !== undefined && key?.join() !== this.keepersKey.join())
-      throw posixError('EPERM', `object ${copy.hash}`, 'only who keeps the catalog says that a copy is lost')
+      throw posixError('EPERM', `object ${copy.hash}`, 'only a catalog replica can declare a copy lost')
     if (copy.volume !== id || !isAcknowledged(copy, this.#keeper.runtime.crypto))
-      throw new RoostError('SIGNATURE_INVALID', `${copy.store} has not signed that it has this object`)
+      throw new RoostError(
+        'SIGNATURE_INVALID',
+        `invalid acknowledgement from store ${copy.store} for object ${copy.hash}`,
+      )
     const stores = { store: this.#peers.numberOf(copy.store), lost: lost === undefined ? lost : this.#peers.find(lost) }
     if (!this.maps.addCopy({ map, block, at }, { hash: copy.hash, ...stores }))
-      throw posixError('ESTALE', `object ${copy.hash}`, 'no file has it there any more')
+      throw posixError('ESTALE', `object ${copy.hash}`, 'the file no longer contains this object')
     return { type: 'done' }
   }
 
@@ -530,7 +537,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { crypto } = this.#keeper.runtime
     const hash = kept[0]?.hash ?? ''
     if (kept.some((copy) => copy.volume !== id || copy.hash !== hash || !isAcknowledged(copy, crypto)))
-      throw new RoostError('SIGNATURE_INVALID', 'these stores have not signed that they have this object')
+      throw new RoostError(
+        'SIGNATURE_INVALID',
+        `invalid acknowledgement from one of the remaining stores for object ${hash}`,
+      )
     if (this.isPinned(map)) throw posixError('EBUSY', `object ${hash}`, 'its file is pinned')
     const numbers = new Set(kept.flatMap((copy) => this.#peers.find(copy.store) ?? []))
     const dropped = { hash, store: this.#peers.find(store) ?? -1, kept: numbers, keptCount: copiesCount }
@@ -557,7 +567,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #requireStaged(map: number, by: number): void {
-    if (!this.maps.isStaged(map, by)) throw posixError('ESTALE', `upload ${map}`, 'it was given up')
+    if (!this.maps.isStaged(map, by))
+      throw posixError('ESTALE', `upload ${map}`, 'the upload has expired or was aborted')
   }
 
   #write(
@@ -569,7 +580,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const target = this.#requireReplaceable({ place, sizeBytes, ifVersion }, by)
     const written = map ?? index
     if (!this.maps.finish(written, this.#numbered(attested), sizeBytes))
-      throw posixError('EINVAL', place.path, `these are not the pieces of ${sizeBytes} bytes`)
+      throw posixError('EINVAL', place.path, `the number of chunks does not match a size of ${sizeBytes} bytes`)
     const bytes = { sizeBytes, map: sizeBytes === 0 ? undefined : written, version: index }
     return this.#fill(target, bytes, { mode, by, atMs, groupMs })
   }
@@ -604,7 +615,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #placed(pieces: readonly number[], attested: Attested): readonly Extent[] {
     const { extents } = attested
     if (pieces.length === extents.length) return this.#numbered(attested)
-    throw new RoostError('USAGE', `${extents.length} pieces have ${pieces.length} places`)
+    throw new RoostError('USAGE', `got ${extents.length} chunks but ${pieces.length} chunk indexes`)
   }
 
   #lock(
@@ -616,7 +627,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (this.tree.inode(inode).type === 'directory') throw posixError('EISDIR', path)
     this.tree.require(isExclusive ? 'write' : 'read', inode, by, path)
     const wanted = { ...rangeOf(range), isExclusive }
-    if (wanted.from >= wanted.until) throw posixError('EINVAL', path, 'a lock is on one byte at least')
+    if (wanted.from >= wanted.until) throw posixError('EINVAL', path, 'a lock must cover at least one byte')
     const holder = this.#holder({ inode, handle }, by, peer)
     if (isMore) this.#locks.require(holder, atMs)
     this.#locks.lock(holder, wanted, { atMs, path })
@@ -627,7 +638,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { inode, handle, member, node: this.#peers.numberOf(peer) }
   }
 
-  /** Where a member may put a whole file, in the place of one of this version. */
+  /**
+   * Resolves the target of a whole-file write. Throws unless it is writable and has the version `ifVersion`, if given.
+   */
   #requireReplaceable(
     {
       place,
@@ -642,7 +655,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     throw posixError(ifVersion === 0 ? 'EEXIST' : 'ESTALE', place.path)
   }
 
-  /** Where a member may put a file of this size: one that is there, or a free name. */
+  /** Resolves an existing file or a free name. Throws unless the member may write a file of this size there. */
   #requireWritable(place: Place, by: number, sizeBytes: number): Spot {
     const spot = this.tree.find(place, by)
     const inode = spot.inode === undefined ? undefined : this.tree.inode(spot.inode)
@@ -653,7 +666,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return spot
   }
 
-  /** Gives other bytes to the file that is there, or to a new one. */
+  /** Replaces the contents of a file, creating the file if necessary. */
   #fill(
     { inode, directory, name }: Spot,
     bytes: Bytes,
@@ -688,7 +701,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.tree.setInode(number, { ...inode, ...bytes, ...times, ...(map !== undefined && { map }) })
   }
 
-  /** What must hold for something to be removed as a directory, or as anything else. */
+  /** Throws unless the member may remove the entry and its type matches `isDirectory`. */
   #requireRemoved(spot: FoundSpot, by: number, isDirectory: boolean): void {
     this.tree.requireRemovable(spot, by)
     const isOne = this.tree.inode(spot.inode).type === 'directory'
@@ -697,7 +710,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.#retention.pins.requireNone(spot.inode, this.#atMs, spot.path)
   }
 
-  /** With the last name goes the thing. */
+  /** Removes a directory entry, and also the inode if this was its last link. */
   #unlink(spot: FoundSpot, { atMs, groupMs }: Moment): void {
     const { directory, name, inode: number } = spot
     this.#retention.setEnd(spot, undefined)
@@ -712,13 +725,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.rows.inodes.delete(String(number))
   }
 
-  /** What must hold for a file, or one that is not there yet, to get other bytes. */
+  /** Throws if a pin, a sealed volume or the quota prevents giving a new or existing file contents of this size. */
   #requireChangeable({ inode, path }: Pick<Spot, 'inode' | 'path'>, sizeBytes: number, by: number): void {
     const { pins, quota } = this.#retention
     if (inode !== undefined) pins.requireNone(inode, this.#atMs, path)
     const hadBytes = inode === undefined ? 0 : this.tree.inode(inode).sizeBytes
     if (hadBytes > 0 && this.#requireFounded().consistency === 'sealed')
-      throw new RoostError('EROFS', `${path}: files of a sealed volume stay as they were written`, {
+      throw new RoostError('EROFS', `${path}: files in a sealed volume cannot be modified`, {
         hint: 'write it under another name, or remove it first',
       })
     quota.require(sizeBytes - hadBytes, { by, atMs: this.#atMs, path })
@@ -729,7 +742,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const hashes: string[] = []
     let [last, seenCount] = [from, 0]
     for (const { key, extent } of this.maps.extentsFrom(from)) {
-      // A block has fewer than half of an answer.
+      // Pages end between blocks. One more block always fits, because it is smaller than half a page.
       const isFull = hashes.length > HELD_COUNT_MAX / 2 || seenCount > SEEN_COUNT_MAX
       if (isFull && key !== last) return { type: 'held', hashes, next: `${last}!` }
       if (store !== undefined && extent.stores.includes(store)) hashes.push(extent.hash)
@@ -745,7 +758,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     holder: PeerId,
   ): CatalogReply {
     const { runtime, members } = this.#keeper
-    // Those who keep the catalog mend its files in nobody's name.
+    // Catalog replicas repair files on their own authority, not on behalf of a member.
     if (by !== holder || !members(id).includes(holder)) this.#requireAllowed(`fs.${right}`, by, holder)
     const untilMs = Math.floor(runtime.wallMs + CAPABILITY_MS)
     return {
@@ -754,13 +767,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }
   }
 
-  /** What a member wants to know, by way of a node. */
+  /** Answers a query about a path, which a node sends on behalf of a member. */
   #readFor(
     query: Extract<CatalogQuery, { type: 'look' | 'list' | 'names' | 'find' | 'open' | 'locks' }>,
     peer: PeerId,
   ): CatalogReply {
     this.#requireAllowed('fs.read', query.by, peer)
-    // Who was never here is nobody's owner.
+    // An unknown member gets a number that matches no owner.
     const by = this.#peers.find(query.by) ?? -1
     const { tree, place } = this.#seen(query.place)
     const spot = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
@@ -772,7 +785,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return query.type === 'list' ? this.#list(tree, spot, query.after) : this.#open(tree, spot)
   }
 
-  /** The tree in which something is that is only read: this one, or that of a snapshot. */
+  /** Selects the tree for reading a path: the live tree or that of a snapshot. */
   #seen(place: Place): { readonly tree: Tree; readonly place: Place } {
     return this.snapshots.lead(place) ?? { tree: this.tree, place }
   }
@@ -814,18 +827,20 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { type, map } = tree.inode(inode)
     if (type === 'directory') throw posixError('EISDIR', path)
     const first = this.#located(map === undefined ? [] : this.maps.block(map, 0))
-    // One of a file that was cut to nothing has no blocks, and no others will come.
+    // The map of a file that was truncated to zero has no blocks, so there are none to fetch later.
     const more = map !== undefined && this.maps.isThere(map) && { map: { map, key: this.#keyTo(map) } }
     return { type: 'file', entry: this.#entry(inode, tree), ...more, ...first }
   }
 
   #block({ map, key, block }: Extract<CatalogQuery, { type: 'block' }>): CatalogReply {
-    if (key.join() !== this.#keyTo(map).join()) throw posixError('EACCES', `map ${map}`, 'that is not the key to it')
-    if (!this.maps.isThere(map)) throw posixError('ESTALE', `map ${map}`, 'it has changed too long ago to be read on')
+    if (key.join() !== this.#keyTo(map).join())
+      throw posixError('EACCES', `map ${map}`, 'invalid key for this file map')
+    if (!this.maps.isThere(map))
+      throw posixError('ESTALE', `map ${map}`, 'this version of the file has expired; open the file again')
     return { type: 'block', ...this.#located(this.maps.block(map, block)) }
   }
 
-  /** What is in a snapshot nobody changes, and nobody locks. */
+  /** Lists the locks on a file. Files in snapshots are immutable and have none. */
   #locksOf(tree: Tree, { inode }: FoundSpot): CatalogReply {
     const held = tree === this.tree ? [...this.#locks.held(inode, this.#atMs)] : []
     const locks = held.slice(0, LOCKS_COUNT_MAX)
@@ -840,7 +855,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }
   }
 
-  /** That to a map has only who was given its first block. */
+  /** Derives the key that allows reading a map's blocks. It is only handed out when the file is opened. */
   #keyTo(map: number | 'keepers'): Uint8Array {
     return this.#keeper.runtime.crypto.hash([this.#requireFounded().secret, map])
   }
@@ -856,7 +871,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return { type: 'entry', entry: { ...this.#entry(spot.inode, this.tree), ...times } }
   }
 
-  /** Whose a pin or a reservation is, and for how much longer: the group's time means nothing to others. */
+  /**
+   * Describes a pin or reservation by its owner and remaining time, since group time has no meaning outside the group.
+   */
   #left({ member, untilMs }: { readonly member: number; readonly untilMs: number }) {
     return { member: this.#peers.peerOf(member), leftMs: this.#leftMs(untilMs) }
   }
@@ -865,7 +882,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return Math.max(0, Math.floor(untilMs - this.#atMs))
   }
 
-  /** Without what may be long. */
+  /** Describes an inode for a listing, without the fields that can be large. */
   #listed(number: number, tree: Tree): Entry {
     const {
       attributes: _attributes,
@@ -917,7 +934,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }
   }
 
-  /** With the numbers that stores have here. */
+  /** Verifies a writer's extents and converts their store references to the catalog's peer numbers. */
   #numbered(attested: Attested): readonly Extent[] {
     requireAttested(attested, this.#requireFounded(), this.#keeper.runtime.crypto)
     const { stores, extents } = attested
@@ -939,7 +956,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #requireFounded(): Volume {
     if (this.volume) return this.volume
     if (this.rows.removed.size > 0) throw new RoostError('VOLUME_NOT_FOUND', 'this volume was removed')
-    throw new RoostError('CONFLICT', 'this volume is still being made', { hint: 'try again in a moment' })
+    throw new RoostError('CONFLICT', 'this volume is still being created', { hint: 'try again in a moment' })
   }
 }
 
@@ -949,5 +966,5 @@ function rangeOf({ from, until = LOCK_END }: { readonly from: number; readonly u
 
 function requireQuorum({ copiesCount, quorumCount }: Pick<Volume, 'copiesCount' | 'quorumCount'>): void {
   if (quorumCount > copiesCount)
-    throw new RoostError('USAGE', `of ${copiesCount} copies ${quorumCount} cannot be there`)
+    throw new RoostError('USAGE', `write quorum ${quorumCount} exceeds the number of copies (${copiesCount})`)
 }

@@ -1,29 +1,30 @@
 import { BLOCK_EXTENTS_COUNT, blockKey, type Extent, type Rows } from './rows.ts'
 import type { FileMaps } from './file-maps.ts'
 
-/** Nothing is said of a piece: in a draft it is what the file has there, and in a file zeros. */
+/** A placeholder extent. It means "unchanged" in a draft and "all zeros" in a file. */
 const NOTHING: Extent = { hash: '', bytes: 0, stores: [] }
 
-/** Pieces by their places in a file. */
+/** Extents, and the index in the file of the chunk that each one holds. */
 export interface Pieces {
   readonly pieces: readonly number[]
   readonly extents: readonly Extent[]
 }
 
 export interface MapChange {
-  /** The map of the file as it was, if it had any bytes. */
+  /** The file's previous map, or undefined if the file was empty. */
   readonly from: number | undefined
-  /** So much of that stays; zeros behind it. */
+  /** How many bytes of the previous contents remain. The rest reads as zeros. */
   readonly keptBytes: number
-  /** Pieces that came before. */
+  /** The draft that holds the chunks sent earlier, if any. */
   readonly draft: number | undefined
   readonly last: Pieces
   readonly sizeBytes: number
 }
 
 /**
- * Maps of files of which a part has changed. Where many pieces change they come one after another, into a *draft*: a map that belongs to nobody and says something of these pieces
- * alone. So it fits also a file that others have written meanwhile.
+ * Builds the maps of partially rewritten files. A large change is collected over several commands in a draft: a map
+ * that belongs to no file and lists only the changed chunks. A draft therefore still applies if another writer changes
+ * the file in the meantime.
  */
 export class ChangedMaps {
   readonly #rows: Rows
@@ -34,13 +35,16 @@ export class ChangedMaps {
     this.#maps = maps
   }
 
-  /** Adds pieces to a draft, which is a new one where there is none of this number. */
+  /** Adds chunks to a draft, creating the draft if necessary. */
   draft(map: number, pieces: Pieces, upload: { readonly by: number; readonly atMs: number }): void {
     this.#maps.keepUpload(map, upload)
     this.#lay(map, pieces)
   }
 
-  /** Makes the map of the changed file, and ends the draft. What that costs is cleared away of others' at once. */
+  /**
+   * Builds the file's new map and deletes the draft. Garbage-collects as many blocks as it copies, so garbage cannot
+   * pile up.
+   */
   make(map: number, { from, keptBytes, draft, last, sizeBytes }: MapChange, atMs: number): void {
     const copiedCount = from === undefined ? 0 : this.#maps.copy(from, map)
     this.#maps.cut(map, keptBytes)
@@ -53,7 +57,7 @@ export class ChangedMaps {
     }
     this.#lay(map, last)
     this.#maps.cut(map, sizeBytes)
-    // The first block says that the map is there.
+    // A map only exists if it has a first block.
     if (this.#maps.block(map, 0).length === 0) this.#rows.blocks.set(blockKey(map, 0), [NOTHING])
     this.#maps.sweep(atMs, copiedCount)
   }

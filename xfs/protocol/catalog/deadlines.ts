@@ -1,6 +1,6 @@
 import { shape, SortedTable } from '../../../overlay/index.ts'
 
-/** When things end, in whole milliseconds of the group's time: found by their keys, and in the order in which they do. */
+/** Deadlines in whole milliseconds of group time, indexed both by key and by time. */
 export class Deadlines {
   readonly #byKey = new SortedTable<number>(shape.integer())
   readonly #byTime = new SortedTable<number>(shape.integer())
@@ -17,7 +17,7 @@ export class Deadlines {
     return this.#byKey.get(key)
   }
 
-  /** Without a time it has none any more. */
+  /** Sets a key's deadline, or removes it if `untilMs` is undefined. */
   set(key: string, untilMs: number | undefined): void {
     const before = this.get(key)
     if (before !== undefined) {
@@ -30,7 +30,7 @@ export class Deadlines {
     this.#byTime.set(timeKey(wholeMs, key), wholeMs)
   }
 
-  /** Those whose keys begin so, by the rest of their keys. */
+  /** Returns the deadlines whose keys start with a prefix, with the prefix removed. */
   below(prefix: string): [rest: string, untilMs: number][] {
     const found: [string, number][] = []
     for (const [key, untilMs] of this.#byKey.entriesFrom(prefix)) {
@@ -40,7 +40,7 @@ export class Deadlines {
     return found
   }
 
-  /** Takes away up to so many that are over, and gives their keys. */
+  /** Removes up to `countMax` expired deadlines and returns their keys. */
   takeEnded(atMs: number, countMax: number): string[] {
     const keys: string[] = []
     for (const [key, untilMs] of this.#byTime.entriesFrom('')) {

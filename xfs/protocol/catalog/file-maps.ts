@@ -4,22 +4,27 @@ import { COPIES_COUNT_MAX } from './policy.ts'
 import { BLOCK_EXTENTS_COUNT, blockKey, type Extent, type Rows, type Upload } from './rows.ts'
 import { holderOf } from './snapshots.ts'
 
-/** Uploads under way; and how long one may stand still, of the group's time, before its objects are given up. */
+/** The maximum number of uploads in progress. One that stalls for `UPLOAD_MS` of group time loses its objects. */
 export const UPLOADS_COUNT_MAX = 1_024
 export const UPLOAD_MS = 24 * 3_600_000
-/** How long the map of a file that is gone or has other bytes now is kept: who reads it reads on. */
+/** How long the map of a deleted or overwritten file is kept, so that open readers can finish. */
 export const RETIRED_MS = 3_600_000
-/** Blocks that one command clears away, whatever else it does: no command takes long for what others have left. */
+/**
+ * Blocks that every command garbage-collects on the side. The limit keeps commands fast however much garbage there is.
+ */
 const SWEPT_COUNT_MAX = 8
 
-/** Where an extent stands. */
+/** The position of an extent in a map. */
 export interface ExtentPlace {
   readonly map: number
   readonly block: number
   readonly at: number
 }
 
-/** Which objects files are made of. A map is a list of blocks of extents; it is written once, and then belongs to one file. */
+/**
+ * Records which objects make up each file. A map is a list of blocks of extents. It is written once and belongs to one
+ * file.
+ */
 export class FileMaps {
   readonly #rows: Rows
 
@@ -31,30 +36,30 @@ export class FileMaps {
     return this.#rows.blocks.get(blockKey(map, block)) ?? []
   }
 
-  /** Whether this map can still be read: who reads a file that is gone may come too late. */
+  /** Reports whether a map can still be read. The map of a deleted file is eventually garbage-collected. */
   isThere(map: number): boolean {
     return this.#rows.blocks.get(blockKey(map, 0)) !== undefined
   }
 
-  /** Adds the next extents to a map that is being written, which is a new one, under this number, where there is none yet. */
+  /** Appends extents to an upload's map, creating the map if necessary. */
   stage(map: number, extents: readonly Extent[], upload: Omit<Upload, 'blocksCount'>): void {
     const stagedCount = this.#stagedCount(map)
     this.keepUpload(map, upload, Math.ceil((stagedCount + extents.length) / BLOCK_EXTENTS_COUNT))
     this.#append(map, stagedCount, extents)
   }
 
-  /** Somebody goes on writing a map, or begins to. */
+  /** Registers an upload, or records that it is still active. */
   keepUpload(map: number, upload: Omit<Upload, 'blocksCount'>, blocksCount = 0): void {
     if (!this.#rows.uploads.get(String(map))) this.#requireRoom(upload.atMs)
     this.#rows.uploads.set(String(map), { ...upload, blocksCount })
   }
 
-  /** Whether this member has such a map under way. */
+  /** Reports whether the map is an unfinished upload by this member. */
   isStaged(map: number, by: number): boolean {
     return this.#rows.uploads.get(String(map))?.by === by
   }
 
-  /** Ends an upload with its last extents: the map is a file's from now on. False where it is not one of a file of this size. */
+  /** Completes an upload with its last extents. Returns false if the number of extents does not match the file size. */
   finish(map: number, extents: readonly Extent[], sizeBytes: number): boolean {
     const stagedCount = this.#stagedCount(map)
     if (!fits(stagedCount + extents.length, sizeBytes)) return false
@@ -63,14 +68,14 @@ export class FileMaps {
     return true
   }
 
-  /** The same extents under another number: blocks are never changed, and so are shared. Gives how many there are. */
+  /** Copies a map and returns its number of blocks. Blocks are immutable, so the two maps share them. */
   copy(from: number, to: number): number {
     const blocks = this.#blocksOf(from)
     for (const [block, extents] of blocks) this.#rows.blocks.set(blockKey(to, block), extents)
     return blocks.length
   }
 
-  /** Ends an upload that is to be no file's map, and gives what it had. */
+  /** Deletes an upload that will not become a file's map, and returns its blocks. */
   take(map: number): readonly (readonly [block: number, extents: readonly Extent[]])[] {
     const blocks = this.#blocksOf(map)
     for (const [block] of blocks) this.#rows.blocks.delete(blockKey(map, block))
@@ -78,7 +83,7 @@ export class FileMaps {
     return blocks
   }
 
-  /** Cuts a file of this map: what comes back when it grows again is zeros. */
+  /** Truncates a map. If the file grows again, the removed range reads as zeros. */
   cut(map: number, sizeBytes: number): void {
     const extentsCount = Math.ceil(sizeBytes / OBJECT_BYTES_MAX)
     const keptCount = Math.ceil(extentsCount / BLOCK_EXTENTS_COUNT)
@@ -93,7 +98,10 @@ export class FileMaps {
     this.#rows.blocks.set(blockKey(map, keptCount - 1), cut)
   }
 
-  /** One store more has an object, and another perhaps is lost. False where there is no such object any more. */
+  /**
+   * Records a new replica of an object, optionally replacing a lost one. Returns false if the extent no longer holds
+   * the object or has the maximum number of replicas.
+   */
   addCopy(
     { map, block, at }: ExtentPlace,
     { hash, store, lost }: { readonly hash: string; readonly store: number; readonly lost: number | undefined },
@@ -107,7 +115,9 @@ export class FileMaps {
     return true
   }
 
-  /** One store less has an object, if so many others of those that are given do. */
+  /**
+   * Removes a replica of an object. Returns false unless at least `keptCount` of the stores in `kept` still have it.
+   */
   dropCopy(
     { map, block, at }: ExtentPlace,
     {
@@ -131,7 +141,7 @@ export class FileMaps {
     return true
   }
 
-  /** Every object of every file, from a block on; those of uploads and of files that are still read among them. */
+  /** Yields every extent that has an object, starting at a block key. Includes uploads and retired maps. */
   *extentsFrom(key: string): Generator<{ readonly key: string; readonly place: ExtentPlace; readonly extent: Extent }> {
     for (const [blockAt, extents] of this.#rows.blocks.entriesFrom(key)) {
       const [map, block] = blockAt.split('/').map(Number) as [number, number]
@@ -140,19 +150,21 @@ export class FileMaps {
     }
   }
 
-  /** No file has it any more; a snapshot may, of those from this one back. */
+  /**
+   * Retires a map that no file uses any more, or assigns it to a snapshot (`from` or older) that may still refer to it.
+   */
   retire(map: number, atMs: number, from = ''): void {
     const holder = holderOf(this.#rows.snapshots, map, from)
     if (holder !== undefined) this.#rows.kept.set(`${holder}/${map}`, map)
     else this.#rows.retired.set(`${String(Math.floor(atMs)).padStart(16, '0')}/${map}`, map)
   }
 
-  /** Clears some of what is over away; false where there is more. */
+  /** Garbage-collects a limited number of expired rows. Returns false if more remain. */
   sweep(atMs: number, countMax = SWEPT_COUNT_MAX): boolean {
     return this.#release(atMs, countMax) && this.#clear(atMs, countMax)
   }
 
-  /** Extents that an upload has so far. */
+  /** Returns the number of extents that an upload has so far. */
   #stagedCount(map: number): number {
     const last = (this.#rows.uploads.get(String(map))?.blocksCount ?? 0) - 1
     return last < 0 ? 0 : last * BLOCK_EXTENTS_COUNT + this.block(map, last).length
@@ -164,7 +176,7 @@ export class FileMaps {
     while (left.length > 0) this.#rows.blocks.set(blockKey(map, block++), left.splice(0, BLOCK_EXTENTS_COUNT))
   }
 
-  /** Maps that a snapshot had which is gone are the next older one's that has them, or nobody's. */
+  /** Passes the maps of a deleted snapshot to the next older snapshot that refers to them, or retires them. */
   #release(atMs: number, countMax: number): boolean {
     const { released, kept } = this.#rows
     const holder = released.entriesFrom('').next().value?.[0]
@@ -193,7 +205,7 @@ export class FileMaps {
     return false
   }
 
-  /** From a block on. A file that was written far behind its end has none in between. */
+  /** Returns a map's blocks, starting at `from`. A sparse file may have gaps in the block numbers. */
   #blocksOf(map: number, from = 0): readonly (readonly [block: number, extents: readonly Extent[]])[] {
     const blocks: [number, readonly Extent[]][] = []
     for (const [key, extents] of this.#rows.blocks.entriesFrom(blockKey(map, from))) {
@@ -210,7 +222,10 @@ export class FileMaps {
       this.retire(Number(map), atMs)
     }
     if (this.#rows.uploads.size >= UPLOADS_COUNT_MAX)
-      throw new RoostError('BUSY', `${UPLOADS_COUNT_MAX} large files are being written to this volume already`)
+      throw new RoostError(
+        'BUSY',
+        `too many large uploads to this volume are in progress (limit: ${UPLOADS_COUNT_MAX})`,
+      )
   }
 }
 

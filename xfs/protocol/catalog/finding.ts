@@ -11,46 +11,47 @@ import { PATH_BYTES_MAX } from './path.ts'
 import type { Tree } from './tree.ts'
 
 /**
- * Names that are looked at for one answer, and steps that evaluation may take for it: 10 ms in which the catalog does nothing else, and 40 where an expression costs as much
- * as it may.
+ * The entries examined and the evaluation steps allowed for one reply. These block the catalog for about 10 ms, or 40
+ * ms with the most expensive expression.
  */
 const SEEN_COUNT_MAX = 2_000
 const STEPS_MAX = 2 * EVALUATION_STEPS_MAX
-/** What the things in one answer may weigh, found or listed. */
+/** The maximum estimated size of one page of search results or directory entries. */
 export const PAGE_WEIGHT_MAX = 60_000
-/** What one weighs beside its path, at most. */
+/** An upper bound on the size of an entry, excluding its path. */
 const ENTRY_WEIGHT = 450
 
 export interface FindQuestion {
   readonly directory: number
-  /** Where that is, for expressions that ask for paths. */
+  /** The path of the directory, for expressions that refer to `path`. */
   readonly above: string
   readonly where: string
-  /** Only what comes behind this path. */
+  /** The search resumes after this path. */
   readonly after: string
 }
 
 export interface FindRuntime {
   readonly wallMs: number
   ownerOf(inode: number): PeerId
-  /** Whether whoever asks may look into a directory. */
+  /** Reports whether the caller may list and enter a directory. */
   isOpen(directory: number): boolean
 }
 
 export interface Found {
-  /** Paths from the directory in which it was looked, and what they lead to. */
+  /** The matches, with paths relative to the searched directory. */
   readonly found: readonly { readonly path: string; readonly inode: number }[]
-  /** Directories that were passed by. */
+  /** The number of directories skipped because access was denied. */
   readonly closedCount: number
-  /** The last path that was looked at, where there are more. */
+  /** The last path examined, if the search is not finished. */
   readonly next?: string
 }
 
 const expressions = new ExpressionCache()
 
 /**
- * Goes through what is below a directory, each thing before what is in it, and gives that for which an expression holds. Where one answer ends the next
- * begins behind its last path, by names alone: what comes and goes meanwhile is found or not, and what stays where it is is found once.
+ * Walks a directory tree in pre-order and returns one page of the entries that match an expression. Each page resumes
+ * after the last path of the previous one. An entry that stays in place is found exactly once; one that is created or
+ * removed during the search may be missed.
  */
 export function findBelow(tree: Tree, { directory, above, where, after }: FindQuestion, around: FindRuntime): Found {
   const expression = expressions.parse(where)
@@ -91,7 +92,7 @@ function* walk(
     void levels.push({ above, entries: tree.entriesAfter(at, behind) })
   const mayEnter = (inode: number | undefined): inode is number =>
     inode !== undefined && tree.inode(inode).type === 'directory' && isOpen(inode)
-  // Back to where the last answer ended, as far as that is there.
+  // Descend to the path at which the previous page ended, as far as it still exists.
   let [at, above]: [number | undefined, string] = [directory, '']
   for (const name of after.split('/')) {
     if (!mayEnter(at)) break
@@ -112,7 +113,7 @@ function* walk(
     const isDirectory = tree.inode(inode).type === 'directory'
     const isClosed = isDirectory && !isOpen(inode)
     yield { path, name, inode, isClosed }
-    // What is below a longer path has none that could be told.
+    // Anything deeper would have a path that is too long to return.
     if (isDirectory && !isClosed && path.length < PATH_BYTES_MAX) enter(inode, `${path}/`, '')
   }
 }

@@ -1,27 +1,29 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { COPIES_COUNT_MAX } from './policy.ts'
 
-/** Stores that are named as those whose copies are being replaced. */
+/** How many of the stores whose replicas are being replaced a report lists. */
 export const REPLACED_COUNT_MAX = 8
 
 const count = shape.integer()
 
-/** How the objects of a volume stand: what a round through its catalog has found. */
+/** The replication status of a volume's objects, as found by one repair round. */
 export const healthShape = shape.record({
-  /** Unix time at its end. */
+  /** When the round ended, in Unix milliseconds. */
   atMs: count,
-  /** The same at its beginning. */
+  /** When the round started, in Unix milliseconds. */
   fromMs: shape.optional(count),
   objectsCount: count,
   bytes: count,
-  /** Objects with so many copies at nodes that are there: first those with none. */
+  /** Element `n` is the number of objects with `n` replicas on live nodes. */
   byCopies: shape.list(count, COPIES_COUNT_MAX + 1),
-  /** Copies that were made in that round, and those that could not be. */
+  /** The replicas that the round created. `failedCount` counts those that it could not create. */
   repairedCount: count,
   failedCount: count,
-  /** Copies at nodes that are to be emptied, and that have no other place yet. */
+  /** Replicas on draining nodes that have not been moved yet. */
   leavingCount: shape.optional(count),
-  /** While the round goes on: copies that are still to be made, how long that takes once one is, and whose place they take. */
+  /**
+   * Present during a repair: the remaining work, a time estimate after the first copy, and the stores being replaced.
+   */
   repairing: shape.optional(
     shape.record({
       leftCount: count,

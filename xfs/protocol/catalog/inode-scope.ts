@@ -11,13 +11,13 @@ import type { Inode } from './rows.ts'
 
 export interface NamedInode {
   readonly inode: Inode
-  /** From the root of the volume. */
+  /** The absolute path within the volume. */
   readonly path: string
   readonly name: string
   readonly owner: PeerId
 }
 
-/** What an expression may ask of everything that has a name; the rest are attributes that people have set. */
+/** The built-in fields of a search expression. Any other name refers to a user-defined attribute. */
 const FIELDS: Readonly<Record<string, (named: NamedInode) => Value>> = {
   name: ({ name }) => name,
   path: ({ path }) => path,
@@ -36,7 +36,7 @@ export function isFieldName(name: string): boolean {
   return Object.hasOwn(FIELDS, name.toLowerCase())
 }
 
-/** An inode under one of its names, as an expression sees it. */
+/** Returns the scope in which an expression is evaluated for one directory entry. */
 export function scopeOfInode(named: NamedInode): Scope {
   let attributes: Scope | undefined
   return {
@@ -49,7 +49,7 @@ export function scopeOfInode(named: NamedInode): Scope {
   }
 }
 
-/** As people wrote them; what is no text says nothing here. */
+/** Parses user-defined attributes into expression values. Ignores those that are not text. */
 function valuesOf(attributes: Readonly<Record<string, Uint8Array>>): Readonly<Record<string, AttributeValue>> {
   return Object.fromEntries(
     Object.entries(attributes).flatMap(([name, bytes]) => {
@@ -59,7 +59,7 @@ function valuesOf(attributes: Readonly<Record<string, Uint8Array>>): Readonly<Re
   )
 }
 
-/** UTF-8, with what the language alone has; undefined for what is none. */
+/** Decodes UTF-8 without `TextDecoder`, which protocol code cannot use. Returns undefined for invalid input. */
 function textOf(bytes: Uint8Array): string | undefined {
   try {
     return decodeURIComponent(Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, '0')}`).join(''))

@@ -9,9 +9,11 @@ import {
 import { VOUCHED_MS, type Vouched } from './vouching.ts'
 
 const DAY_MS = 24 * 3_600_000
-/** How long a loan is good, by the group's time: what it is for may have to wait, and then runs. */
+/**
+ * How long a volume grant is valid, in group time. It has to cover a job's time in the queue as well as its run time.
+ */
 export const LENT_MS = 30 * DAY_MS
-/** Days of one member with loans that are still good. */
+/** The maximum number of distinct signing days among one member's valid grants. */
 const DAYS_COUNT_MAX = 64
 
 export interface LendingPorts {
@@ -22,14 +24,15 @@ export interface LendingPorts {
 }
 
 /**
- * Lets those act for a member to whom he has lent the volume: any node that has the loan, again and again, since the member is not there when it is
- * needed. It has to end all the same, and a group has no calendar: so loans that were signed on one day end together, `LENT_MS` after the group saw the
- * first of them. Of days that are over it remembers the last, and takes nothing from before.
+ * Accepts volume grants, which let a job use a volume on its owner's behalf. Any node that has the grant may present it
+ * repeatedly, because the member is not available to sign when the job runs. Grants must still expire, but the group
+ * has no wall clock. All grants signed on the same day therefore expire together, `GRANT_MS` after the group saw the
+ * first of them. The group remembers the last expired day and rejects new grants from that day or earlier.
  */
 export class Lending {
   readonly #rows: SortedTable<Vouched>
 
-  /** Its rows are among those that say who may act for whom, under names that no node has. */
+  /** Shares the table of node authorisations, using keys that cannot be node ids. */
   constructor(rows: SortedTable<Vouched>) {
     this.#rows = rows
   }
@@ -40,10 +43,10 @@ export class Lending {
     ports: LendingPorts,
   ): void {
     if (loan.volume !== ports.name || !verifyVolumeGrant(by, loan, ports))
-      throw new RoostError('SIGNATURE_INVALID', `member ${by} has not lent volume ${ports.name}`)
+      throw new RoostError('SIGNATURE_INVALID', `member ${by} has not granted access to volume ${ports.name}`)
     const lentUntilMs = this.#untilMs(by, Math.floor(loan.atMs / DAY_MS), atMs)
     if (atMs >= lentUntilMs)
-      throw new RoostError('STATEMENT_STALE', `what member ${by} has lent of ${ports.name} was lent too long ago`, {
+      throw new RoostError('STATEMENT_STALE', `the grant from member ${by} for volume ${ports.name} has expired`, {
         hint: `a job may use volumes for ${LENT_MS / DAY_MS} days; submit it again`,
       })
     const { untilMs, saidMs } = this.#rows.get(`${to}/${by}`) ?? { untilMs: 0, saidMs: 0 }
@@ -51,7 +54,7 @@ export class Lending {
     this.#rows.set(`${to}/${by}`, { untilMs: Math.max(untilMs, nextMs), saidMs })
   }
 
-  /** Until when the loans of one day are good; 0 where that is over. */
+  /** Returns when the grants signed on a day expire, or 0 if that day has already been retired. */
   #untilMs(by: PeerId, day: number, atMs: number): number {
     const prefix = `lent/${by}/`
     const known = this.#rows.get(prefix + day)
@@ -64,7 +67,8 @@ export class Lending {
     }
     if (lastOver >= 0) this.#rows.set(prefix, { untilMs: 0, saidMs: lastOver })
     if (day <= lastOver) return 0
-    if (daysCount >= DAYS_COUNT_MAX) throw new RoostError('BUSY', `member ${by} has lent this volume too often`)
+    if (daysCount >= DAYS_COUNT_MAX)
+      throw new RoostError('BUSY', `member ${by} has too many active grants for this volume`)
     this.#rows.set(prefix + day, { untilMs: atMs + LENT_MS, saidMs: day })
     return atMs + LENT_MS
   }

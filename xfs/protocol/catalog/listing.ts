@@ -3,7 +3,10 @@ import { PAGE_WEIGHT_MAX } from './finding.ts'
 import { posixError } from './posix.ts'
 import type { FoundSpot, Tree } from './tree.ts'
 
-/** What `tell` says of each thing in a directory, in the order of names from behind `after`, as far as one answer holds. `ENOTDIR` for what is none. */
+/**
+ * Returns one page of a directory's entries after the name `after`, in order, each mapped by the callback. Throws
+ * `ENOTDIR` if the inode is not a directory.
+ */
 export function pageOf<Item>(
   tree: Tree,
   { inode, path }: FoundSpot,

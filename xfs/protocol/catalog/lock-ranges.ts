@@ -1,15 +1,15 @@
-/** Bytes of a file that one handle has locked: from the first on, up to the one before `until`. */
+/** A byte range locked by one handle. `until` is exclusive. */
 export interface LockedRange {
   readonly from: number
   readonly until: number
-  /** Nobody else has any lock there; otherwise others may read there too, and lock as this one does. */
+  /** An exclusive lock conflicts with every other lock. A shared lock only conflicts with exclusive ones. */
   readonly isExclusive: boolean
 }
 
-/** Where a lock ends that goes to the end of a file, however long that becomes. */
+/** The end offset of a lock that extends to the end of the file, however much the file grows. */
 export const LOCK_END = Number.MAX_SAFE_INTEGER
 
-/** The locks of one handle after it has locked a range: what it had there is replaced, and neighbours of one kind become one. */
+/** Returns a handle's locks with a range added. Replaces any overlap and merges adjacent ranges of the same kind. */
 export function locked(ranges: readonly LockedRange[], added: LockedRange): LockedRange[] {
   const merged: LockedRange[] = []
   for (const range of [...unlocked(ranges, added), added].sort((one, other) => one.from - other.from)) {
@@ -21,7 +21,7 @@ export function locked(ranges: readonly LockedRange[], added: LockedRange): Lock
   return merged
 }
 
-/** The same after it has given a range up: what reaches over its ends stays. */
+/** Returns a handle's locks with a range removed. The parts outside the range stay locked. */
 export function unlocked(
   ranges: readonly LockedRange[],
   { from, until }: Pick<LockedRange, 'from' | 'until'>,
@@ -34,7 +34,7 @@ export function unlocked(
   )
 }
 
-/** What of these another handle would have to give up first. */
+/** Returns the first of another handle's locks that conflicts with the requested one. */
 export function conflicting(ranges: readonly LockedRange[], wanted: LockedRange): LockedRange | undefined {
   return ranges.find(
     ({ from, until, isExclusive }) => from < wanted.until && wanted.from < until && (isExclusive || wanted.isExclusive),

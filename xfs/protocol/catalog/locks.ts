@@ -2,23 +2,23 @@ import { shape, type SortedTable } from '../../../overlay/index.ts'
 import { conflicting, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 import { posixError } from './posix.ts'
 
-/** How long locks are kept of a handle that is not heard of, by the group's time: a machine that dies keeps others from its files for as long. */
+/** The lease of a lock, in group time. A crashed node blocks other users of its locked files for this long. */
 export const LOCK_MS = 30_000
-/** Handles with locks, of the whole volume, and ranges that one of them may have. */
+/** The maximum number of handles with locks in a volume. Each may lock up to `RANGES_COUNT_MAX` ranges. */
 const HANDLES_COUNT_MAX = 10_000
 export const RANGES_COUNT_MAX = 256
 
-/** Who has locks: a file that a node has open for a member. */
+/** The owner of locks: a file handle that a node has opened for a member. */
 export interface LockHolder {
   readonly inode: number
   readonly node: number
   readonly member: number
-  /** As the node calls it. */
+  /** The handle's number, chosen by the node. */
   readonly handle: number
 }
 
 export interface HeldLocks {
-  /** The group's time. */
+  /** When the lease expires, in group time. */
   readonly untilMs: number
   readonly ranges: readonly LockedRange[]
 }
@@ -30,8 +30,9 @@ export const heldLocksShape: shape.Shape<HeldLocks> = shape.record({
 })
 
 /**
- * Locks on ranges of files, as `fcntl` has them: they bind who asks for locks, and nobody else. A lock is there as long as its holder says so every now and then, and ends
- * with the first command that finds it over: that stands in the log, so that all replicas see it end at the same place, and whoever writes under a lock is refused from there on.
+ * Advisory byte-range locks with `fcntl` semantics. A lock lasts as long as its holder renews it, and ends at the first
+ * command that finds it expired. All replicas therefore see it end at the same log position, and reject writes made
+ * under it from then on.
  */
 export class Locks {
   readonly #rows: SortedTable<HeldLocks>
@@ -40,7 +41,7 @@ export class Locks {
     this.#rows = rows
   }
 
-  /** `EAGAIN` while others have a lock there that does not go with it. */
+  /** Acquires a lock. Throws `EAGAIN` if another handle has a conflicting one. */
   lock(
     holder: LockHolder,
     wanted: LockedRange,
@@ -52,12 +53,13 @@ export class Locks {
       else if (key !== own && conflicting(ranges, wanted)) throw posixError('EAGAIN', path)
     }
     const ranges = locked(this.#rows.get(own)?.ranges ?? [], wanted)
-    if (ranges.length > RANGES_COUNT_MAX) throw posixError('ENOLCK', path, `it has ${RANGES_COUNT_MAX} locks already`)
+    if (ranges.length > RANGES_COUNT_MAX)
+      throw posixError('ENOLCK', path, `a handle can lock at most ${RANGES_COUNT_MAX} ranges`)
     if (!this.#rows.get(own)) this.#requireRoom(atMs, path)
     this.#rows.set(own, { untilMs: atMs + LOCK_MS, ranges })
   }
 
-  /** Of what is not locked too. */
+  /** Unlocks a range, which need not be locked. */
   unlock(holder: LockHolder, range: Pick<LockedRange, 'from' | 'until'>): void {
     const own = keyOf(holder)
     const held = this.#rows.get(own)
@@ -70,18 +72,16 @@ export class Locks {
     this.#rows.set(keyOf(holder), { ...this.require(holder, atMs), untilMs: atMs + LOCK_MS })
   }
 
-  /** `ENOLCK` where its locks are over, and others may have been there since. */
+  /**
+   * Returns a handle's locks. Throws `ENOLCK` if they have expired, since another handle may have used the file since.
+   */
   require(holder: LockHolder, atMs: number): HeldLocks {
     const held = this.#rows.get(keyOf(holder))
     if (held && atMs < held.untilMs) return held
-    throw posixError(
-      'ENOLCK',
-      `inode ${holder.inode}`,
-      'its lock is over: whoever had it was not heard of for too long',
-    )
+    throw posixError('ENOLCK', `inode ${holder.inode}`, 'the lock expired because it was not renewed in time')
   }
 
-  /** All of a file at a time. */
+  /** Yields the locks on a file that are valid at the given time. */
   *held(inode: number, atMs: number): Generator<{ readonly holder: LockHolder; readonly range: LockedRange }, void> {
     for (const [key, { untilMs, ranges }] of this.#of(inode))
       if (atMs < untilMs) for (const range of ranges) yield { holder: holderOf(key), range }
@@ -99,7 +99,7 @@ export class Locks {
     if (this.#rows.size < HANDLES_COUNT_MAX) return
     for (const [key, { untilMs }] of [...this.#rows.entriesFrom('')]) if (untilMs <= atMs) this.#rows.delete(key)
     if (this.#rows.size >= HANDLES_COUNT_MAX)
-      throw posixError('ENOLCK', path, `${HANDLES_COUNT_MAX} files of this volume are locked already`)
+      throw posixError('ENOLCK', path, `too many locked files in this volume (limit: ${HANDLES_COUNT_MAX})`)
   }
 }
 

@@ -1,15 +1,15 @@
 import { RoostError, shape, type SortedTable } from '../../../overlay/index.ts'
 import { posixError } from './posix.ts'
 
-/** Of one volume, and of one group: all of either fit into an answer. */
+/** The limits on groups per volume and members per group. Either list fits in one reply. */
 export const GROUPS_COUNT_MAX = 1_000
 export const GROUP_MEMBERS_COUNT_MAX = 1_000
 
 export const groupName = shape.text(32)
 
 /**
- * Groups of members, to which files can belong. They are a volume's own, as those of AFS are their maker's: nobody has to ask who runs the
- * grid. One is there as long as somebody is in it.
+ * The groups that files can belong to. As in AFS, users manage them without the grid's administrator: each volume has
+ * its own. A group exists as long as it has members.
  */
 export class MemberGroups {
   readonly #rows: SortedTable<readonly number[]>
@@ -22,25 +22,25 @@ export class MemberGroups {
     return Array.from(this.#rows.entriesFrom(''), ([name]) => name)
   }
 
-  /** `EINVAL` where there is none of this name. */
+  /** Returns the members of a group. Throws `EINVAL` if the group does not exist. */
   membersOf(name: string): readonly number[] {
     const members = this.#rows.get(name)
     if (members) return members
     throw new RoostError('EINVAL', `this volume has no group ${name}`, {
-      hint: '`roost fs group VOLUME` lists those that it has; `roost fs group VOLUME NAME MEMBER` makes one',
+      hint: 'list groups with `roost fs group VOLUME`, or create one with `roost fs group VOLUME NAME MEMBER`',
     })
   }
 
   change(name: string, { given, gone }: Record<'given' | 'gone', readonly number[]>): void {
     if (!/^[a-z][a-z0-9_-]*$/.test(name))
-      throw posixError('EINVAL', `group ${name}`, 'its name is a letter of a-z, and then more of them, digits, - and _')
+      throw posixError('EINVAL', `group ${name}`, 'a group name must start with a-z and contain only a-z, 0-9, - and _')
     const before = this.#rows.get(name)
     const members = [...new Set([...(before ?? []), ...given])].filter((member) => !gone.includes(member))
     if (members.length > GROUP_MEMBERS_COUNT_MAX || (!before && this.#rows.size === GROUPS_COUNT_MAX))
       throw posixError(
         'EDQUOT',
         `group ${name}`,
-        `a volume has up to ${GROUPS_COUNT_MAX} groups of ${GROUP_MEMBERS_COUNT_MAX} members`,
+        `a volume can have at most ${GROUPS_COUNT_MAX} groups of ${GROUP_MEMBERS_COUNT_MAX} members`,
       )
     if (members.length > 0) this.#rows.set(name, members)
     else this.#rows.delete(name)

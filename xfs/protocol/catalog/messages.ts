@@ -21,45 +21,56 @@ import {
 } from './rows.ts'
 import { wordShape } from './vouching.ts'
 
-/** What a catalog is told, asked, and answers. Each command and query says for which member it is. */
+/**
+ * The catalog's commands, queries and replies. `by` is the member on whose behalf a request is made.
+ *
+ * These names are sent and stored, so some keep an older vocabulary:
+ * - `found` creates the volume, `tidy` collects garbage, and `tend` starts a repair round;
+ * - `vouch` authorises a node, and `word` is the member's signed authorisation;
+ * - `borrow` presents a volume grant, which is called `loan`;
+ * - `pieces` are chunk indexes, and `isWhole` marks the last page of a listing;
+ * - `given` and `gone` are the items to add and to remove.
+ */
 
 const number = shape.integer()
 const text = shape.text(TARGET_CHARS_MAX)
 const mode = shape.integer(0, 0o7777)
 
-/** More than a path may have, so that one that is too long is told so. */
+/** Larger than the real path limit, so that a long path gets `ENAMETOOLONG` rather than a decoding error. */
 export const PATH_CHARS_MAX = 8_192
 
 /**
- * Where something is: a path from a directory on, the root where none is given. `/` begins at the root all the same, and an empty path is the inode
- * itself.
+ * A path relative to the inode `at`, which defaults to the root. An absolute path ignores `at`, and an empty path
+ * refers to `at` itself.
  */
 export const place = shape.record({ at: shape.optional(number), path: shape.text(PATH_CHARS_MAX) })
 export type Place = ShapeOf<typeof place>
 
-/** Of an expression that files are looked for with. */
+/** The maximum length of a search expression. */
 export const WHERE_CHARS_MAX = 8_192
 
-/** Bytes of a file: without `until` to its end, wherever that will be. */
+/** A byte range. Without `until`, it extends to the end of the file, however much the file grows. */
 const range = { from: number, until: shape.optional(number) }
 
 /** The longest pin, lifetime or reservation: ten years. */
 export const RETENTION_MS_MAX = 3_650 * 86_400_000
 const forMs = shape.integer(1, RETENTION_MS_MAX)
 
-/** Who asks, and what time it is there. */
+/** The requesting member and the sender's wall-clock time. */
 const by = { by: shape.peerId, atMs: number }
 
-/** Stores that the objects of one block lie on: a message has each of them once, and extents their places in this list. */
+/** The maximum number of stores for one block. A message lists each store once, and extents refer to them by index. */
 export const BLOCK_STORES_COUNT_MAX = 64
 const located = { stores: shape.list(shape.peerId, BLOCK_STORES_COUNT_MAX), extents }
 export interface Located {
   readonly stores: readonly PeerId[]
   readonly extents: readonly Extent[]
 }
-/** Objects that a writer names at once: with all their signatures they fit into a command. A block has a whole number of these. */
+/**
+ * Objects that a writer registers per command, so that they fit with all their signatures. It divides the block size.
+ */
 export const ATTESTED_COUNT_MAX = 64
-/** The same as a writer says it: for each extent the signatures of its stores, in their order. */
+/** Extents as a writer sends them, with the signatures of each extent's stores in the same order. */
 const attested = {
   ...located,
   signatures: shape.optional(shape.list(shape.list(shape.bytes(64), COPIES_COUNT_MAX), ATTESTED_COUNT_MAX)),
@@ -67,24 +78,24 @@ const attested = {
 export interface Attested extends Located {
   readonly signatures?: readonly (readonly Uint8Array[])[]
 }
-/** The same with the places that they have in a file, counted in pieces. */
+/** Signed extents with the index of each chunk in the file. */
 const placed = { pieces: shape.list(number, BLOCK_EXTENTS_COUNT), ...attested }
 
-/** To one map, or to what only keepers may do: a hash. */
+/** A hash that grants access to one map, or to the operations reserved for catalog replicas. */
 const key = shape.bytes(32)
 
 const groupMembers = shape.list(shape.peerId, GROUP_MEMBERS_COUNT_MAX)
 
-/** What changes names alone, with these fields besides. */
+/** Returns the shapes of the commands that only change the directory tree, with extra fields added to each. */
 const naming = <Said extends Record<string, shape.Shape<any>>>(said: Said) => ({
   'make-directory': shape.record({ ...said, place, mode }),
   'make-link': shape.record({ ...said, place, target: text }),
-  /** Another name for a file. */
+  /** Creates a hard link. */
   link: shape.record({ ...said, from: place, to: place }),
   rename: shape.record({ ...said, from: place, to: place }),
   remove: shape.record({ ...said, place, isDirectory: shape.boolean }),
 })
-/** Changes of one batch: others wait a millisecond or two for them. */
+/** The maximum number of changes in a batch, which blocks other commands for 1 to 2 ms. */
 export const BATCH_COUNT_MAX = 100
 
 export const catalogCommand = shape.union({
@@ -96,12 +107,12 @@ export const catalogCommand = shape.union({
     copiesCount: shape.integer(1, COPIES_COUNT_MAX),
     quorumCount: shape.integer(1, COPIES_COUNT_MAX),
     quotaBytes: shape.optional(number),
-    /** Of one whose objects are encrypted, which stays so. */
+    /** Identifies the key of an encrypted volume. It cannot be changed later. */
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
     ...tuning,
     isAttested: shape.optional(shape.boolean),
   }),
-  /** Other promises from now on: copies are made, or go, after that. A quota of 0 is none. */
+  /** Changes the policy. Replicas are added or removed in the background. A quota of 0 means no quota. */
   'set-policy': shape.record({
     ...by,
     ...tuning,
@@ -109,42 +120,45 @@ export const catalogCommand = shape.union({
     quorumCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
     quotaBytes: shape.optional(number),
   }),
-  /** The volume of this id, with all that is in it. */
+  /** Deletes the volume with this id and all its contents. */
   'remove-volume': shape.record({ ...by, id: text }),
-  /** Capabilities that were given so far count no more. */
+  /** Invalidates all capabilities issued so far. */
   revoke: shape.record(by),
-  /** The node that sends this may act for `by`, who has signed for it. */
+  /** Authorises the sending node to act for `by`, who has signed the request. */
   vouch: shape.record({ ...by, word: wordShape }),
-  /** The same, since `by` has lent the volume to whoever has this. */
+  /** Authorises the sending node to act for `by`, based on a volume grant. */
   borrow: shape.record({ ...by, loan: volumeGrantShape }),
   ...naming(by),
-  /** One after another, for the price of one commit. It fails with the first that does: those before it are done. */
+  /** Applies changes in order in one commit. Stops at the first failure and keeps the earlier changes. */
   batch: shape.record({ ...by, changes: shape.list(shape.union(naming({})), BATCH_COUNT_MAX) }),
-  /** A file with the same bytes, none of which move. */
+  /** Copies a file by sharing its objects. */
   copy: shape.record({ ...by, from: place, to: place }),
   set: shape.record({
     ...by,
     place,
     mode: shape.optional(mode),
     owner: shape.optional(shape.peerId),
-    /** Empty for none. */
+    /** An empty string removes the group. */
     group: shape.optional(groupName),
     modifiedMs: shape.optional(number),
     sizeBytes: shape.optional(number),
     attributes: shape.optional(attributes),
   }),
-  /** Gives something attributes, and takes others away: the rest of them stay. */
+  /** Sets and removes attributes, leaving the others unchanged. */
   'set-attributes': shape.record({
     ...by,
     place,
     given: attributes,
     gone: shape.list(shape.text(ATTRIBUTE_NAME_CHARS_MAX), ATTRIBUTES_COUNT_MAX),
   }),
-  /** Says what single members may do, and what is new in a directory begins with: all of these changes, or none. */
+  /** Changes the ACL and the default ACL atomically. */
   'set-access': shape.record({ ...by, place, changes: shape.list(accessChange, 2 * ACCESS_COUNT_MAX) }),
-  /** Members come into a group, and others leave it. */
+  /** Adds and removes members of a group. */
   'set-group': shape.record({ ...by, name: groupName, given: groupMembers, gone: groupMembers }),
-  /** Another store has an object of a file too, by its signed word; and one that was lost is counted on no more, by the keepers' `key`. */
+  /**
+   * Records a new replica with the store's acknowledgement. Also dropping a `lost` one needs the catalog replicas'
+   * `key`.
+   */
   'add-copy': shape.record({
     ...by,
     map: number,
@@ -154,7 +168,7 @@ export const catalogCommand = shape.union({
     lost: shape.optional(shape.peerId),
     key: shape.optional(key),
   }),
-  /** A store need not keep an object of a file any more: as many others as the volume wants have just signed that they do. */
+  /** Drops a replica. `kept` has fresh acknowledgements from as many other stores as the volume's policy requires. */
   'drop-copy': shape.record({
     ...by,
     map: number,
@@ -163,21 +177,21 @@ export const catalogCommand = shape.union({
     store: shape.peerId,
     kept: shape.list(parseAcknowledgement, COPIES_COUNT_MAX),
   }),
-  /** Nothing has more copies than it is to have. */
+  /** Records that all surplus replicas have been removed. */
   trimmed: shape.record(by),
-  /** Copies are to be spread anew; and they have been. */
+  /** Requests rebalancing. `rebalanced` records that it has finished. */
   rebalance: shape.record(by),
   rebalanced: shape.record(by),
-  /** The tree as it is now stays to be read under this name, and all that is in it. */
+  /** Creates a named, read-only snapshot of the whole tree. */
   'make-snapshot': shape.record({ ...by, name: text }),
   'remove-snapshot': shape.record({ ...by, name: text }),
-  /** What is over is cleared away, more of it at once than other commands do beside what they are for. */
+  /** Garbage-collects expired rows, in a larger batch than other commands do on the side. */
   tidy: shape.record(by),
-  /** The next extents of a map that is being written. Without `map` the first, which make one. */
+  /** Appends extents to an upload. Without `map`, starts a new upload. */
   stage: shape.record({ ...by, map: shape.optional(number), ...attested }),
   /**
-   * What a file holds from now on: the extents that were staged, and these after them. Nobody ever sees a part of it. `ifVersion` is the one
-   * that it must have now, 0 where it must not be there.
+   * Atomically replaces a file's contents with the staged extents followed by these. With `ifVersion`, the file must
+   * have that version; 0 means that it must not exist.
    */
   write: shape.record({
     ...by,
@@ -188,11 +202,12 @@ export const catalogCommand = shape.union({
     ...attested,
     ifVersion: shape.optional(number),
   }),
-  /** Pieces of a file that is to change in part, which is told later. Without `map` the first, which begin a draft. */
+  /** Adds chunks to a draft for a later `amend`. Without `map`, starts a new draft. */
   draft: shape.record({ ...by, map: shape.optional(number), ...placed }),
   /**
-   * Other pieces of a file: those of a draft, and these. Of what it had `keptBytes` stay, with zeros behind them, and `sizeBytes` is how long it is then. `ifVersion` is the
-   * one that it must have now, 0 where it must not be there, and is made with this `mode`. `handle` says that whoever writes has locked it, and refuses it where that is over.
+   * Replaces some chunks of a file with those of a draft and those given here. The first `keptBytes` of the old
+   * contents remain, followed by zeros up to `sizeBytes`. The file must have the version `ifVersion`; 0 means that it
+   * must not exist and is created with `mode`. With `handle`, the command fails if that handle's locks have expired.
    */
   amend: shape.record({
     ...by,
@@ -205,7 +220,9 @@ export const catalogCommand = shape.union({
     ifVersion: number,
     handle: shape.optional(number),
   }),
-  /** Locks bytes of a file for a handle of the node that asks. `isMore`: it has others there, and has none where these are over. */
+  /**
+   * Locks a range for a handle of the sending node. With `isMore`, fails if the handle's earlier locks have expired.
+   */
   lock: shape.record({
     ...by,
     place,
@@ -214,69 +231,69 @@ export const catalogCommand = shape.union({
     isExclusive: shape.boolean,
     isMore: shape.optional(shape.boolean),
   }),
-  /** Gives them up, also of a file that is gone. */
+  /** Unlocks a range, even if the file has been deleted. */
   unlock: shape.record({ ...by, inode: number, handle: number, ...range }),
-  /** The handle is still there, and wants to keep its locks. */
+  /** Renews the lease on a handle's locks. */
   'renew-locks': shape.record({ ...by, inode: number, handle: number }),
-  /** A file stays as it is, with all its copies, for so long at least. */
+  /** Protects a file and all its replicas from changes for at least `forMs`. */
   pin: shape.record({ ...by, place, forMs }),
-  /** The member's own pin ends; `isAll`: everybody's, for who owns the file. */
+  /** Removes the member's pin. With `isAll`, the file's owner removes all pins. */
   unpin: shape.record({ ...by, place, isAll: shape.boolean }),
-  /** This name goes after so long; without a time, never. */
+  /** Deletes this name after `forMs`. Without `forMs`, cancels the expiry. */
   'set-lifetime': shape.record({ ...by, place, forMs: shape.optional(forMs) }),
-  /** So much of the quota is kept for a member who may write there. */
+  /** Reserves part of the quota for a member who can write to `place`. */
   reserve: shape.record({ ...by, place, bytes: shape.integer(1), forMs }),
-  /** No longer; `isAll`: for nobody, by the word of who owns the volume. */
+  /** Releases the member's reservation. With `isAll`, the volume's owner releases all reservations. */
   unreserve: shape.record({ ...by, place, isAll: shape.boolean }),
 })
 export type CatalogCommand = ShapeOf<typeof catalogCommand>
 
-/** Hashes of one answer. */
+/** The maximum number of hashes in one reply. */
 export const HELD_COUNT_MAX = 800
 
-/** Locks of one answer. */
+/** The maximum number of locks in one reply. */
 export const LOCKS_COUNT_MAX = 256
 
 export const catalogQuery = shape.union({
   volume: shape.record({}),
-  /** A capability for the node that asks, for a member. */
+  /** Issues a capability to the sending node, on behalf of a member. */
   permit: shape.record({ by: shape.peerId, right: shape.oneOf('read', 'write') }),
-  /** Who may sign them. */
+  /** Lists the nodes that may sign capabilities. */
   signers: shape.record({}),
-  /** Objects that the node that asks is to have, from a key on. */
+  /** Lists the objects that the sending node should have, starting at a key. */
   held: shape.record({ from: text }),
-  /** The node that asks has lost an object, or its disk has changed it. */
+  /** Reports that the sending node's replica of an object is missing or corrupt. */
   damaged: shape.record({ hash }),
-  /** How many copies everything has, as its keeper last looked. */
+  /** Returns the result of the leader's latest repair round. */
   health: shape.record({}),
-  /** To look again, and make what is missing, now. */
+  /** Starts a repair round now. */
   tend: shape.record({}),
-  /** Those of the volume, the newest first, from where the answer before ended. */
+  /** Lists snapshots, newest first, starting at the previous reply's `next`. */
   snapshots: shape.record({ from: text }),
   groups: shape.record({}),
   group: shape.record({ name: groupName }),
-  /** Whether the volume of this id was removed. */
+  /** Reports whether the volume with this id has been removed. */
   fate: shape.record({ id: text }),
-  /** `isLink`: of a symbolic link itself, and not of what it leads to. */
+  /** Returns an entry's metadata. With `isLink`, does not follow a final symbolic link. */
   look: shape.record({ by: shape.peerId, place, isLink: shape.boolean }),
-  /** Entries of a directory after this name, in the order of names, with what they are. */
+  /** Lists a directory's entries with their metadata, sorted by name and starting after `after`. */
   list: shape.record({ by: shape.peerId, place, after: text }),
-  /** The same without what is known of each, of which an answer holds twenty times as many. */
+  /** Lists only the names in a directory, which fits about 20 times as many in a reply as `list`. */
   names: shape.record({ by: shape.peerId, place, after: text }),
-  /** What is below a directory and fits an expression, behind a path that the answer before gave. */
+  /** Finds the entries below a directory that match an expression, resuming after the previous reply's `next`. */
   find: shape.record({
     by: shape.peerId,
     place,
     where: shape.text(WHERE_CHARS_MAX),
     after: shape.text(PATH_CHARS_MAX),
   }),
-  /** Refused as a `write` of so many bytes would be now. */
+  /** Fails if a `write` of this size would fail now. */
   writable: shape.record({ by: shape.peerId, place, sizeBytes: number, ifVersion: shape.optional(number) }),
-  /** A file for reading, with its first block. */
+  /** Opens a file for reading and returns the first block of its map. */
   open: shape.record({ by: shape.peerId, place }),
-  /** The next ones, by the key that came with the first: also of a file that is gone or another one meanwhile. */
+  /** Returns another block, using the key from `open`. Works even if the file has since been deleted or overwritten. */
   block: shape.record({ map: number, key, block: number }),
-  /** Who has locked what of a file. */
+  /** Lists the locks on a file. */
   locks: shape.record({ by: shape.peerId, place }),
 })
 export type CatalogQuery = ShapeOf<typeof catalogQuery>
@@ -296,11 +313,11 @@ const entry = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
-  /** What is left of its lifetime, under the name that was asked for. */
+  /** The time until the requested name expires. */
   lifetimeMs: shape.optional(number),
   pins: shape.optional(shape.list(shape.record({ member: shape.peerId, leftMs: number }), PINS_COUNT_MAX)),
 })
-/** An inode as it is told. */
+/** An inode as it appears in replies. */
 export type Entry = ShapeOf<typeof entry>
 
 export const catalogReply = shape.union({
@@ -322,13 +339,13 @@ export const catalogReply = shape.union({
   }),
   permit: shape.record({ capability: capabilityShape }),
   signers: shape.record({ id: text, signers: shape.list(shape.peerId, VOTERS_MAX), epoch: shape.optional(number) }),
-  /** When, by the clock of who leads the catalog. */
+  /** When the repair round was requested, by the leader's wall clock. */
   tended: shape.record({ atMs: number }),
   groups: shape.record({ names: shape.list(groupName, GROUPS_COUNT_MAX) }),
   group: shape.record({ members: groupMembers }),
   fate: shape.record({ isRemoved: shape.boolean }),
   health: shape.record({ health: shape.optional(healthShape) }),
-  /** `next` is where more of them are. */
+  /** `next` is the key at which the next page starts. */
   held: shape.record({ hashes: shape.list(hash, HELD_COUNT_MAX), next: shape.optional(text) }),
   entry: shape.record({ entry }),
   names: shape.record({ names: shape.list(text, 16_384), isWhole: shape.boolean }),
@@ -338,7 +355,7 @@ export const catalogReply = shape.union({
   }),
   found: shape.record({
     found: shape.list(shape.record({ path: shape.text(PATH_CHARS_MAX), entry }), 1_024),
-    /** Directories that this member may not list. */
+    /** The number of directories that the member may not list. */
     closedCount: number,
     next: shape.optional(shape.text(PATH_CHARS_MAX)),
   }),
@@ -346,12 +363,12 @@ export const catalogReply = shape.union({
     snapshots: shape.list(shape.record({ name: text, atMs: number, usedBytes: number, inodesCount: number }), 1_024),
     next: shape.optional(text),
   }),
-  /** Whether nothing is left that is over already. */
+  /** `isAll` is true if no expired rows remain. */
   tidied: shape.record({ isAll: shape.boolean }),
   staged: shape.record({ map: number }),
   file: shape.record({ entry, map: shape.optional(shape.record({ map: number, key })), ...located }),
   block: shape.record(located),
-  /** The first of them. */
+  /** The first `LOCKS_COUNT_MAX` locks. */
   locks: shape.record({
     locks: shape.list(
       shape.record({ node: shape.peerId, member: shape.peerId, ...range, isExclusive: shape.boolean }),

@@ -1,16 +1,17 @@
 import { shape, type DefinedValue, type SortedTable } from '../../../overlay/index.ts'
 import type { Inode } from './rows.ts'
 
-/** What a tree is made of. */
+/** The tables that make up a directory tree. */
 export interface TreeTables {
   readonly inodes: SortedTable<Inode>
-  /** `directory/name` to the inode. */
+  /** Maps `directory/name` to an inode number. */
   readonly entries: SortedTable<number>
 }
 
 /**
- * The tree of a volume as it was when snapshots were made: clones of its tables, which share all that has not changed since with it and with each other. In a snapshot of the
- * catalog each stands as what makes it of the next newer one, so that they share it again in the replica that takes that.
+ * The directory trees of a volume's snapshots. Each is a copy-on-write clone that shares unchanged rows with the live
+ * tree and with other snapshots. A Raft snapshot encodes each tree as a delta from the next newer one, so that the
+ * replica that restores it shares those rows too.
  */
 export class PastTrees {
   readonly #trees = new Map<string, TreeTables>()
@@ -33,7 +34,7 @@ export class PastTrees {
     this.#trees.clear()
   }
 
-  /** These of them, the newest first, as they follow from the present tree. */
+  /** Serialises the given trees, newest first, as deltas that start from the live tree. */
   snapshot(keys: readonly string[], present: TreeTables): Generator<DefinedValue, void, void> {
     const trees = keys.map((past) => ({ past, tree: this.#trees.get(past)! }))
     const first = { inodes: present.inodes.clone(), entries: present.entries.clone() }
@@ -48,7 +49,7 @@ export class PastTrees {
     })()
   }
 
-  /** Takes that, once the present tree is whole. */
+  /** Returns a function that restores serialised trees. The live tree must be restored first. */
   restore(present: TreeTables): (chunk: DefinedValue) => void {
     this.clear()
     let newest = present

@@ -1,18 +1,20 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { posixError } from './posix.ts'
 
-/** As POSIX has them: bytes in UTF-8. */
+/** The POSIX limits for names and paths, in UTF-8 bytes. */
 export const NAME_BYTES_MAX = 255
 export const PATH_BYTES_MAX = 4_096
-/** Symbolic links that one path may lead through. */
+/** The maximum number of symbolic links followed while resolving one path. */
 export const LINKS_COUNT_MAX = 40
-/** What the root of a volume has its snapshots under. It is not among the names there, so that nobody copies them all with the rest. */
+/**
+ * The directory in a volume's root that holds its snapshots. Listings omit it, so recursive copies do not include it.
+ */
 export const SNAPSHOTS_NAME = '.snap'
 
-/** The names on a path, `.` and `..` among them. */
+/** Validates a path and splits it into components, keeping `.` and `..`. */
 export function namesOf(path: string): string[] {
-  if (path.includes('\0')) throw posixError('EINVAL', JSON.stringify(path), 'a path has no zero bytes')
-  if (!path.isWellFormed()) throw posixError('EINVAL', JSON.stringify(path), 'a path is UTF-8')
+  if (path.includes('\0')) throw posixError('EINVAL', JSON.stringify(path), 'a path cannot contain NUL bytes')
+  if (!path.isWellFormed()) throw posixError('EINVAL', JSON.stringify(path), 'a path must be valid UTF-8')
   if (utf8Bytes(path) > PATH_BYTES_MAX) throw posixError('ENAMETOOLONG', `${path.slice(0, 40)}...`)
   const names = path.split('/').filter((name) => name !== '')
   const long = names.find((name) => utf8Bytes(name) > NAME_BYTES_MAX)
@@ -20,23 +22,23 @@ export function namesOf(path: string): string[] {
   return names
 }
 
-/** A name that came from another machine, and is to stand behind a path of this one. */
+/** Returns a name received from another machine if it is safe to append to a local path, and throws otherwise. */
 export function safeName(name: string): string {
   if (name !== '' && name !== '.' && name !== '..' && !/[/\0]/.test(name)) return name
-  throw new RoostError('MESSAGE_MALFORMED', `${JSON.stringify(name)} is no name for a file`)
+  throw new RoostError('MESSAGE_MALFORMED', `invalid file name ${JSON.stringify(name)}`)
 }
 
-/** Whether a path can only mean a directory. */
+/** Reports whether a path can only refer to a directory. */
 export function wantsDirectory(path: string): boolean {
   return path.endsWith('/')
 }
 
-/** The path of a name in a directory. Dots stay: where they lead after a link only a walk can tell. */
+/** Appends a name to a directory path. Does not normalise `.` and `..`, whose meaning depends on symbolic links. */
 export function below(directory: string, name: string): string {
   return `${withoutSlash(directory).replace(/^\/$/, '')}/${name}`
 }
 
-/** Without those at its end; a root keeps its own. */
+/** Removes trailing slashes, except from the root. */
 export function withoutSlash(path: string): string {
   let length = path.length
   while (length > 1 && path[length - 1] === '/') length--

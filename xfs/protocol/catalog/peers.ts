@@ -1,16 +1,16 @@
 import type { PeerId, SortedTable } from '../../../overlay/index.ts'
 
-/** Members and stores, and the numbers that rows have for them. */
+/** Maps the ids of members and stores to the compact numbers used in rows. */
 export class Peers {
   readonly #rows: SortedTable<PeerId>
-  /** Made from the rows when it is wanted after a snapshot. */
+  /** The reverse index, rebuilt on demand after a restore. */
   #numbers: Map<PeerId, number> | undefined
 
   constructor(rows: SortedTable<PeerId>) {
     this.#rows = rows
   }
 
-  /** The rows are about to be others. */
+  /** Drops the reverse index. Call it when the rows are replaced. */
   forget(): void {
     this.#numbers = undefined
   }
@@ -19,13 +19,13 @@ export class Peers {
     return this.#rows.get(String(number))!
   }
 
-  /** Undefined for one that was never named here. */
+  /** Returns a peer's number, or undefined if the catalog has never seen the peer. */
   find(peer: PeerId): number | undefined {
     this.#numbers ??= new Map([...this.#rows.entriesFrom('')].map(([number, known]) => [known, Number(number)]))
     return this.#numbers.get(peer)
   }
 
-  /** The same, and a number for one that is new. */
+  /** Returns a peer's number, assigning one if necessary. */
   numberOf(peer: PeerId): number {
     const known = this.find(peer)
     if (known !== undefined) return known

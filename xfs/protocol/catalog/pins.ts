@@ -2,7 +2,7 @@ import type { Deadlines } from './deadlines.ts'
 import { posixError } from './posix.ts'
 import type { Tree } from './tree.ts'
 
-/** Members who can have pinned one file at a time. */
+/** The maximum number of members that can pin one file at the same time. */
 export const PINS_COUNT_MAX = 32
 
 export interface Pin {
@@ -11,8 +11,9 @@ export interface Pin {
 }
 
 /**
- * A pin keeps a file as it is and where it is, for a time and for one member (the Storage Resource Manager's pin: OGF GFD.129). Times are the group's. A pinned
- * file has one map all along, so that its pins are kept under that: who gives up copies knows nothing else of it.
+ * A pin protects a file's contents and replicas for one member until a deadline in group time, as in the Storage
+ * Resource Manager (OGF GFD.129). Pins are keyed by the file's map, which cannot change while the file is pinned and is
+ * all that the code that drops replicas knows about a file.
  */
 export class Pins {
   readonly #ends: Deadlines
@@ -23,7 +24,7 @@ export class Pins {
     this.#tree = tree
   }
 
-  /** Those of a file that are not over. */
+  /** Returns a file's unexpired pins. */
   of(inode: number, atMs: number): Pin[] {
     return this.#below(this.#prefixOf(inode), atMs)
   }
@@ -32,10 +33,10 @@ export class Pins {
     return this.#below(`${map}/`, atMs).length > 0
   }
 
-  /** Never shorter than the member has it already: two of their programs may each count on theirs. */
+  /** Adds or extends a pin. Never shortens one, because another of the member's programs may rely on it. */
   pin(inode: number, { member, untilMs }: Pin, { atMs, path }: { readonly atMs: number; readonly path: string }): void {
     if (this.of(inode, atMs).filter((pin) => pin.member !== member).length >= PINS_COUNT_MAX)
-      throw posixError('EDQUOT', path, `${PINS_COUNT_MAX} members have pinned it already`)
+      throw posixError('EDQUOT', path, `a file can be pinned by at most ${PINS_COUNT_MAX} members`)
     const key = this.#prefixOf(inode) + member
     this.#ends.set(key, Math.max(untilMs, this.#ends.get(key) ?? 0))
   }
@@ -44,7 +45,7 @@ export class Pins {
     this.#ends.set(this.#prefixOf(inode) + member, undefined)
   }
 
-  /** `EBUSY` where it is pinned. */
+  /** Throws `EBUSY` if the file is pinned. */
   requireNone(inode: number, atMs: number, path: string): void {
     if (this.of(inode, atMs).length > 0) throw posixError('EBUSY', path)
   }

@@ -1,22 +1,22 @@
 import { shape } from '../../../overlay/index.ts'
 
-/** Stores of one extent. */
+/** The maximum number of replicas of an object. */
 export const COPIES_COUNT_MAX = 8
 export const STRIPE_COUNT_MAX = 64
 
 /**
- * When others see what is written to an open file: once it is synced or closed; at once (`strict`); or once, after which a file that has bytes gets no
- * others (`sealed`).
+ * When writes to an open file become visible: on sync or close (`close-to-open`) or immediately (`strict`). In a
+ * `sealed` volume, a file cannot be changed once it has contents.
  */
 export const CONSISTENCIES = ['close-to-open', 'strict', 'sealed'] as const
 
-/** What a volume may have beside its copies and its quota. */
+/** Optional volume settings besides replication and the quota. */
 export interface Tuning {
-  /** `close-to-open` without it. */
+  /** Default: `close-to-open`. */
   readonly consistency?: (typeof CONSISTENCIES)[number]
-  /** Stores over which one copy of a file is spread; without it, or with 0, all. */
+  /** The number of stores that one copy of a file is striped across. Default: 0, which means all. */
   readonly stripeCount?: number
-  /** Copies beyond those that it is to have, which a file may get at nodes where jobs wait for it. */
+  /** The number of extra replicas allowed on nodes where queued jobs need the file. */
   readonly spareCount?: number
 }
 

@@ -1,10 +1,10 @@
 import { posixError } from './posix.ts'
 import type { Reservation, Rows, Volume } from './rows.ts'
 
-/** Members who can have room reserved in one volume: each write looks at all of them. */
+/** The maximum number of reservations in a volume. Every write scans all of them. */
 export const RESERVATIONS_COUNT_MAX = 64
 
-/** For whom room is wanted, when by the group's time, and for which path. */
+/** The member, group time and path of a request for space. */
 interface Want {
   readonly by: number
   readonly atMs: number
@@ -12,8 +12,8 @@ interface Want {
 }
 
 /**
- * What the files of a volume have together, and what is left of its quota. A member may reserve some of that for a time (the Storage Resource Manager's space
- * reservation: OGF GFD.129): nobody else gets it, and what they write comes out of it first.
+ * Tracks a volume's usage against its quota. A member can reserve part of the quota for a limited time, as in the
+ * Storage Resource Manager (OGF GFD.129). Others cannot use that space, and the member's own writes use it first.
  */
 export class Quota {
   readonly #rows: Rows
@@ -22,30 +22,30 @@ export class Quota {
     this.#rows = rows
   }
 
-  /** Those that are not over, by member. */
+  /** Returns the unexpired reservations. */
   reservations(atMs: number): readonly (Reservation & { readonly member: number })[] {
     return [...this.#rows.reservations.entriesFrom('')]
       .map(([member, reservation]) => ({ member: Number(member), ...reservation }))
       .filter(({ untilMs }) => untilMs > atMs)
   }
 
-  /** `EDQUOT` where so much more is not there for this member. */
+  /** Throws `EDQUOT` unless `moreBytes` are available to the member. */
   require(moreBytes: number, { by, atMs, path }: Want): void {
     const { usedBytes, quotaBytes } = this.#volume
     if (moreBytes <= 0 || quotaBytes === undefined) return
     if (usedBytes + moreBytes > quotaBytes) throw posixError('EDQUOT', path)
     if (usedBytes + moreBytes + this.#reservedBytes(atMs, by) > quotaBytes)
-      throw posixError('EDQUOT', path, 'the room that the volume has left is reserved for others')
+      throw posixError('EDQUOT', path, 'the remaining quota is reserved by other members')
   }
 
-  /** `EDQUOT` where with this quota reservations could not be kept. */
+  /** Throws `EDQUOT` if a new quota would be too small for the existing reservations. */
   requireKept(quotaBytes: number, { atMs, path }: Omit<Want, 'by'>): void {
     const reservedBytes = this.#reservedBytes(atMs)
     if (reservedBytes > 0 && this.#volume.usedBytes + reservedBytes > quotaBytes)
-      throw posixError('EDQUOT', path, `${reservedBytes} bytes are reserved, which that would not leave`)
+      throw posixError('EDQUOT', path, `the new quota is too small for the ${reservedBytes} bytes that are reserved`)
   }
 
-  /** Files have so many bytes more, or fewer, by what a member did. */
+  /** Records a change in usage, and charges any growth to the member's reservation. */
   use(bytes: number, by?: number): void {
     this.#rows.volume.set('', { ...this.#volume, usedBytes: this.#volume.usedBytes + bytes })
     if (by === undefined || bytes <= 0) return
@@ -54,14 +54,14 @@ export class Quota {
     else this.#rows.reservations.set(String(by), { ...own, bytes: own.bytes - bytes })
   }
 
-  /** In the place of what the member had. */
+  /** Sets a member's reservation, replacing any earlier one. */
   reserve(reservation: Reservation, want: Want): void {
     const { by, atMs, path } = want
     if (this.#volume.quotaBytes === undefined)
-      throw posixError('EINVAL', path, 'room is reserved out of a quota, and the volume has none')
+      throw posixError('EINVAL', path, 'cannot reserve space in a volume without a quota')
     this.require(reservation.bytes, want)
     if (this.reservations(atMs).filter(({ member }) => member !== by).length >= RESERVATIONS_COUNT_MAX)
-      throw posixError('EDQUOT', path, `${RESERVATIONS_COUNT_MAX} members have reserved room already`)
+      throw posixError('EDQUOT', path, `a volume can have at most ${RESERVATIONS_COUNT_MAX} reservations`)
     this.#rows.reservations.set(String(by), reservation)
   }
 
@@ -69,7 +69,7 @@ export class Quota {
     this.#rows.reservations.delete(String(member))
   }
 
-  /** Forgets those that are over. */
+  /** Removes expired reservations. */
   sweep(atMs: number): void {
     for (const { member, untilMs } of this.reservations(0)) if (untilMs <= atMs) this.release(member)
   }

@@ -11,8 +11,8 @@ export type RetentionCommand = Extract<
 >
 
 /**
- * What members ask of a volume for a time: that a file stays, that a name goes, that room is kept free. All of it ends by the group's own time, which no clock
- * can make jump, and which stands still while the catalog has no leader: so nothing ends early.
+ * Manages pins, file expiry and space reservations. Deadlines use group time, which does not jump with any node's clock
+ * and pauses while the catalog has no leader, so nothing expires early.
  */
 export class Retention {
   readonly pins: Pins
@@ -27,13 +27,13 @@ export class Retention {
     this.quota = new Quota(rows)
   }
 
-  /** Whether anything is to end some time. */
+  /** Whether any deadline is pending. */
   get isWaiting(): boolean {
     const { pins, lifetimes, reservations } = this.#rows
     return pins.size + lifetimes.size + reservations.size > 0
   }
 
-  /** Does what a member asks, if they may, and gives what it was about. */
+  /** Checks permissions, applies a command, and returns the entry that it refers to. */
   apply(command: RetentionCommand, by: number, atMs: number): FoundSpot {
     const tree = this.#tree
     const spot = tree.findExisting(command.place, by, { isLink: command.type === 'set-lifetime' })
@@ -66,7 +66,7 @@ export class Retention {
     return spot
   }
 
-  /** When a name is to go. */
+  /** Returns when a name expires, if it does. */
   endOf({ directory, name }: Spot): number | undefined {
     return name === undefined ? undefined : this.#rows.lifetimes.get(`${directory}/${name}`)
   }
@@ -75,7 +75,10 @@ export class Retention {
     this.#rows.lifetimes.set(`${directory}/${name}`, untilMs)
   }
 
-  /** Ends up to so many of each kind that are over; false where there may be more. A name of what is pinned lives as long as the pins were to. */
+  /**
+   * Expires up to `countMax` pins and names each, and returns false if more may remain. The expiry of a pinned file is
+   * postponed until its pins end.
+   */
   sweep(atMs: number, countMax: number, remove: (spot: FoundSpot) => void): boolean {
     this.quota.sweep(atMs)
     const pinsCount = this.#rows.pins.takeEnded(atMs, countMax).length

@@ -9,99 +9,105 @@ import { COPIES_COUNT_MAX, tuning, type Tuning } from './policy.ts'
 import { vouchedShape, type Vouched } from './vouching.ts'
 
 /**
- * What a catalog keeps, row by row. Inodes, maps and peers have numbers that are never used again. Members and stores are written as
- * numbers too: a peer id takes 52 bytes, and a large file has it ten thousand times.
+ * The rows of a catalog. The numbers of inodes, maps and peers are never reused. Members and stores are stored as
+ * numbers because a peer id takes 52 bytes and a large file would repeat it 10,000 times.
  */
 
-/** A volume, as it was made. */
+/** A volume's settings and counters. */
 export interface Volume extends Tuning {
   readonly id: string
-  /** Known to its keepers alone: from it follow the keys to maps. */
+  /** Known only to the catalog replicas. The keys to maps are derived from it. */
   readonly secret: Uint8Array
   readonly owner: number
-  /** How many stores are to have each object, and how many must before a write counts. */
+  /** The number of replicas of each object. `quorumCount` of them must exist before a write succeeds. */
   readonly copiesCount: number
   readonly quorumCount: number
-  /** What all its files may have together. */
+  /** The limit on the total size of all files. */
   readonly quotaBytes?: number
-  /** Of the key that its objects are encrypted with, where they are: it tells keys apart, and nothing else of them. */
+  /** Identifies the key of an encrypted volume without revealing anything about it. */
   readonly keyId?: Uint8Array
-  /** Signatures of stores and the key of keepers are asked for. Not of volumes of earlier versions, whose logs have neither and are read again at each start. */
+  /**
+   * Whether commands must carry store signatures and the catalog replicas' key. Unset in volumes created by older
+   * versions, whose logs have neither and are replayed at every start.
+   */
   readonly isAttested?: boolean
-  /** How often its capabilities were revoked; absent where never. */
+  /** The number of times that capabilities have been revoked. Absent if zero. */
   readonly epoch?: number
   readonly usedBytes: number
   readonly nextInode: number
-  /** Fewer copies are wanted than before: those that are too many are to go. */
+  /** Set when the replica count was lowered, until the surplus replicas have been removed. */
   readonly hasSurplus?: boolean
-  /** Copies are to be spread anew over the stores that there are now. */
+  /** Set while rebalancing is pending. */
   readonly isUneven?: boolean
 }
 
 export interface Inode {
   readonly type: InodeType
-  /** Permissions, and the set-user-id, set-group-id and sticky bits: twelve in all. */
+  /** Twelve bits: the permissions, set-user-id, set-group-id and sticky. */
   readonly mode: number
   readonly owner: number
   readonly group?: string
-  /** Names that it has; of a directory its own `.`, and the `..` of those in it too. */
+  /** The number of hard links. For a directory, includes its own `.` and the `..` of each subdirectory. */
   readonly linksCount: number
   readonly sizeBytes: number
-  /** Unix time, as whoever changed it believed it to be. */
+  /** Unix time, by the clock of the node that made the change. */
   readonly modifiedMs: number
   readonly changedMs: number
-  /** Where in the group's log its bytes were last changed: they are the same as long as this is. */
+  /** The log index of the last change to the contents. The same version implies the same contents. */
   readonly version: number
-  /** Of a directory: the one that it is in. */
+  /** A directory's parent. */
   readonly parent?: number
-  /** Of a symbolic link: where it leads. */
+  /** A symbolic link's target. */
   readonly target?: string
-  /** Of a file that is not empty: the number of its map. */
+  /** The map number of a file that is not empty. */
   readonly map?: number
   /** Extended attributes. */
   readonly attributes?: Readonly<Record<string, Uint8Array>>
-  /** What single members may do, as far as the middle digit of the mode lets them. */
+  /** The ACL entries. The mode's group bits are their mask. */
   readonly members?: MemberRights
-  /** Of a directory: what is new in it begins with that. */
+  /** A directory's default ACL. */
   readonly defaults?: DefaultAccess
 }
 
 export type InodeType = 'file' | 'directory' | 'link'
 
-/** Where a piece of `OBJECT_BYTES_MAX` of a file lies. What is beyond `bytes` is zeros; a piece of nothing but zeros has no object. */
+/**
+ * The location of one chunk (`OBJECT_BYTES_MAX`) of a file. Data past `bytes` is zeros. An all-zero chunk has no
+ * object.
+ */
 export interface Extent {
   readonly hash: string
   readonly bytes: number
   readonly stores: readonly number[]
 }
 
-/** Extents of one row: a map is cut into blocks of as many. */
+/** The number of extents in a block, which is one row of a map. */
 export const BLOCK_EXTENTS_COUNT = 256
-/** What a block covers of a file. */
+/** The number of file bytes that one block covers. */
 export const BLOCK_BYTES = BLOCK_EXTENTS_COUNT * OBJECT_BYTES_MAX
 
-/** A map that is being written, before it is that of a file. */
+/** A map that is still being written and does not belong to a file yet. */
 export interface Upload {
   readonly by: number
-  /** The group's time at its last block. */
+  /** The group time of the last activity. */
   readonly atMs: number
   readonly blocksCount: number
 }
 
-/** The tree as it was at one moment. */
+/** The metadata of a volume snapshot. */
 export interface Snapshot {
   readonly name: string
-  /** Unix time, as whoever made it believed it to be. */
+  /** The creation time in Unix milliseconds, by the clock of the requesting node. */
   readonly atMs: number
-  /** What all files had together then. */
+  /** The total size of all files in the snapshot. */
   readonly usedBytes: number
 }
 
-/** Room of the quota that is kept for one member. */
+/** A part of the quota that is reserved for one member. */
 export interface Reservation {
-  /** What is left of it. */
+  /** The unused part of the reservation. */
   readonly bytes: number
-  /** By the group's time. */
+  /** The expiry, in group time. */
   readonly untilMs: number
 }
 
@@ -114,10 +120,10 @@ export const TARGET_CHARS_MAX = 4_096
 
 const number = shape.integer()
 const text = shape.text(TARGET_CHARS_MAX)
-/** 64 hexadecimal digits; none for a piece without an object. */
+/** An object hash: 64 hexadecimal digits, or an empty string for a chunk without an object. */
 export const hash: shape.Shape<string> = (value, path) => {
   if (typeof value === 'string' && /^([0-9a-f]{64})?$/.test(value)) return value
-  throw shape.malformed(path, 'a SHA-256 in hexadecimal digits')
+  throw shape.malformed(path, 'a hexadecimal SHA-256 hash')
 }
 const extent = shape.record({
   hash,
@@ -166,44 +172,44 @@ export const inodeShape = shape.record({
 const upload = shape.record({ by: number, atMs: shape.real, blocksCount: number })
 const snapshot = shape.record({ name: text, atMs: number, usedBytes: number })
 
-/** All tables of a catalog. Their keys say what they are found by, with numbers in digits. */
+/** All tables of a catalog. Numbers in keys are written in decimal. */
 export class Rows {
-  /** One row. */
+  /** Has a single row, with the empty key. */
   readonly volume = new SortedTable<Volume>(volume)
   readonly inodes = new SortedTable<Inode>(inodeShape)
-  /** `directory/name` to the inode. */
+  /** Maps `directory/name` to an inode number. */
   readonly entries = new SortedTable<number>(number)
-  /** `map/block`, in the order of blocks. */
+  /** Keyed by `map/block`, so that a map's blocks are in order. */
   readonly blocks = new SortedTable<readonly Extent[]>(extents)
   readonly uploads = new SortedTable<Upload>(upload)
-  /** Maps that no file has any more, by `time/map`. */
+  /** Maps that no file uses any more, keyed by `time/map`. */
   readonly retired = new SortedTable<number>(number)
   readonly peers = new SortedTable<PeerId>(shape.peerId)
-  /** By `node/member`. */
+  /** Node authorisations, keyed by `node/member`. */
   readonly vouched = new SortedTable<Vouched>(vouchedShape)
-  /** Ids of volumes that had this name and were removed: stores that still have objects of theirs ask for them. */
+  /** The ids of removed volumes that had this name. Stores check them before deleting leftover objects. */
   readonly removed = new SortedTable<number>(number)
-  /** By `snapshotKey`: the newest first. */
+  /** Keyed by `snapshotKey`, so the newest comes first. */
   readonly snapshots = new SortedTable<Snapshot>(snapshot)
-  /** Maps that no file has any more but in snapshots, by `snapshot/map`, with the newest that has them. */
+  /** Maps that only snapshots use, keyed by `snapshot/map` under the newest snapshot that refers to them. */
   readonly kept = new SortedTable<number>(number)
-  /** Snapshots that are gone, as long as there are maps that are theirs. */
+  /** Deleted snapshots whose maps have not all been reassigned yet. */
   readonly released = new SortedTable<number>(number)
-  /** The trees of snapshots, by the same keys. */
+  /** The trees of snapshots, keyed by `snapshotKey`. */
   readonly past = new PastTrees()
 
-  /** By `inode/node/member/handle`. */
+  /** Keyed by `inode/node/member/handle`. */
   readonly locks = new SortedTable<HeldLocks>(heldLocksShape)
-  /** By `map/member`. */
+  /** Keyed by `map/member`. */
   readonly pins = new Deadlines()
-  /** Of names, by the keys of `entries`. */
+  /** The expiry of names, with the same keys as `entries`. */
   readonly lifetimes = new Deadlines()
-  /** By member. */
+  /** Keyed by member number. */
   readonly reservations = new SortedTable<Reservation>(shape.record({ bytes: number, untilMs: shape.real }))
-  /** Their members, by name. */
+  /** The members of each group, keyed by group name. */
   readonly groups = new SortedTable<readonly number[]>(shape.list(number, GROUP_MEMBERS_COUNT_MAX))
 
-  /** In the order in which snapshots of the catalog have them: what is new comes last. */
+  /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
     const { volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed } = this
     const first = [volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed]
@@ -211,7 +217,7 @@ export class Rows {
     return [...first, this.snapshots, this.kept, this.released, this.locks, ...timed, this.groups]
   }
 
-  /** All that goes with the volume. */
+  /** Deletes all rows that belong to the volume when it is removed. */
   clear(): void {
     for (const table of this.#all) if (table !== this.vouched && table !== this.removed) table.clear()
     this.past.clear()
@@ -243,5 +249,5 @@ export function blockKey(map: number, block: number): string {
   return `${map}/${String(block).padStart(BLOCK_DIGITS, '0')}`
 }
 
-/** A petabyte has four million blocks. */
+/** Enough for very large files: 1 PB has about 4 million blocks. */
 const BLOCK_DIGITS = 8

@@ -5,17 +5,18 @@ import type { CatalogReply, Place } from './messages.ts'
 import { inodeShape, type Inode, type Rows, type Snapshot } from './rows.ts'
 import { ROOT, Tree } from './tree.ts'
 
-/** So many that there can be one for each hour of a month, and for each week of some years. */
+/** Allows hourly snapshots for a month plus weekly ones for several years. */
 export const SNAPSHOTS_COUNT_MAX = 1_000
-/** Of one answer: with the longest names it still weighs less than a reply may. */
+/** Snapshots per reply. A page stays within the reply size limit even with the longest names. */
 const LISTED_COUNT_MAX = 100
 
 type Listed = Omit<Extract<CatalogReply, { readonly type: 'snapshots' }>, 'type'>
 
 /**
- * Snapshots of a volume: its tree as it was. One is made at once however much is in the volume, since its tables are clones (`past-trees.ts`), and shares
- * the maps of files, which are never changed. What is needed for that is that no map goes which a snapshot has: one that a file has no longer is then kept for
- * the newest snapshot made since it was begun, and when that goes for the one before (Bonwick and others, "The Zettabyte File System", 2003, has the same lists of the dead).
+ * The snapshots of a volume. Creating one takes constant time, because it clones the tables (`snapshot-trees.ts`) and
+ * shares the immutable file maps. A map must then outlive every snapshot that refers to it. When a file drops a map,
+ * the map is assigned to the newest snapshot taken since the map was created, and passes to the previous snapshot when
+ * that one is deleted. These are the dead lists of ZFS (Bonwick et al., "The Zettabyte File System", 2003).
  */
 export class Snapshots {
   readonly #rows: Rows
@@ -27,10 +28,10 @@ export class Snapshots {
   make(name: string, { index, atMs, usedBytes }: Omit<Snapshot, 'name'> & { readonly index: number }): void {
     const [only, ...others] = namesOf(name)
     if (only !== name || others.length > 0 || name === '.' || name === '..')
-      throw posixError('EINVAL', name, 'a snapshot has a name like a file')
+      throw posixError('EINVAL', name, 'a snapshot name must be a valid file name')
     if (this.#find(name) !== undefined) throw posixError('EEXIST', name)
     if (this.#rows.snapshots.size >= SNAPSHOTS_COUNT_MAX)
-      throw posixError('EDQUOT', name, `a volume can have ${SNAPSHOTS_COUNT_MAX} snapshots`)
+      throw posixError('EDQUOT', name, `a volume can have at most ${SNAPSHOTS_COUNT_MAX} snapshots`)
     const key = snapshotKey(index)
     this.#rows.snapshots.set(key, { name, atMs, usedBytes })
     this.#rows.past.keep(key, this.#rows)
@@ -43,7 +44,7 @@ export class Snapshots {
     this.#rows.released.set(key, 0)
   }
 
-  /** What there is, the newest first, as from a key on it fits into one answer. */
+  /** Returns one page of snapshots, newest first, starting at a key. */
   list(from: string): Listed {
     const snapshots: Listed['snapshots'][number][] = []
     for (const [key, snapshot] of this.#rows.snapshots.entriesFrom(from)) {
@@ -53,7 +54,9 @@ export class Snapshots {
     return { snapshots }
   }
 
-  /** The tree that a path leads into which begins with `/.snap`, and the rest of it; undefined for any other. */
+  /**
+   * Splits a path under `/.snap` into a snapshot's tree and the path within it. Returns undefined for any other path.
+   */
   lead({ at = ROOT, path }: Place): { readonly tree: Tree; readonly place: Place } | undefined {
     const [first, name, ...rest] = at === ROOT || path.startsWith('/') ? namesOf(path) : []
     if (first !== SNAPSHOTS_NAME) return undefined
@@ -66,7 +69,7 @@ export class Snapshots {
     }
   }
 
-  /** A directory of their names, each with what the root was then. */
+  /** Builds the virtual `/.snap` directory, which has the root of each snapshot as an entry. */
   #listed(): Tree {
     const { past, snapshots, volume } = this.#rows
     const tables = { inodes: new SortedTable<Inode>(inodeShape), entries: new SortedTable<number>(shape.integer()) }
@@ -82,7 +85,7 @@ export class Snapshots {
 
   #require(name: string): string {
     const key = this.#find(name)
-    if (key === undefined) throw posixError('ENOENT', `/${SNAPSHOTS_NAME}/${name}`, 'there is no such snapshot')
+    if (key === undefined) throw posixError('ENOENT', `/${SNAPSHOTS_NAME}/${name}`, 'no such snapshot')
     return key
   }
 
@@ -92,14 +95,15 @@ export class Snapshots {
   }
 }
 
-/** So that the newest comes first. A snapshot is known by where it stands in the group's log. */
+/** Returns the key of the snapshot created at a log index. Newer snapshots sort first. */
 function snapshotKey(index: number): string {
   return String(Number.MAX_SAFE_INTEGER - index).padStart(16, '0')
 }
 
 /**
- * The newest snapshot that may have a map, of those from a key back: one that was made since the map was begun, whose number says when. (It may have become a file's only after
- * that; then it is kept for longer than it need be.)
+ * Returns the newest snapshot, `from` or older, that may refer to a map: one taken after the map was created. A map's
+ * number is the log index of its creation. If the map only became part of a file after the snapshot, it is kept for
+ * longer than necessary.
  */
 export function holderOf(snapshots: SortedTable<Snapshot>, map: number, from: string): string | undefined {
   const [newest] = snapshots.entriesFrom(from).next().value ?? []

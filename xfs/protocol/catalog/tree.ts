@@ -7,14 +7,14 @@ import type { Inode, Rows, Volume } from './rows.ts'
 
 export const ROOT = 1
 
-/** Where a path leads. */
+/** The result of resolving a path. */
 export interface Spot {
-  /** The directory in which it ends, and the name there. `.`, `..` and `/` have no name. */
+  /** The directory that contains the last component. `name` is undefined for `.`, `..` and `/`. */
   readonly directory: number
   readonly name: string | undefined
-  /** What has this name, if anything has. */
+  /** The inode with this name, or undefined if the name is free. */
   readonly inode: number | undefined
-  /** As it was asked for, for who is told of a failure. */
+  /** The path as requested, for error messages. */
   readonly path: string
 }
 
@@ -22,12 +22,12 @@ export interface FoundSpot extends Spot {
   readonly inode: number
 }
 
-/** Directories and the names in them, as POSIX has them: every directory but the root is in exactly one, and none in itself. */
+/** A POSIX directory tree. Every directory except the root has exactly one parent, and there are no cycles. */
 export class Tree {
   readonly #rows: TreeTables & Pick<Rows, 'volume' | 'groups'>
   readonly #above: string
 
-  /** `above`: what stands before its paths, where it is one of a snapshot. */
+  /** For a snapshot's tree, `above` is the prefix of its paths. */
   constructor(rows: TreeTables & Pick<Rows, 'volume' | 'groups'>, above = '') {
     this.#rows = rows
     this.#above = above
@@ -41,12 +41,16 @@ export class Tree {
     this.#rows.inodes.set(String(number), inode)
   }
 
-  /** Follows a path for a member. The last name may be free; where it is a symbolic link, `isLink` says that the link itself is meant. */
+  /**
+   * Resolves a path with a member's permissions. The last component need not exist. With `isLink`, a final symbolic
+   * link is not followed.
+   */
   find({ at = ROOT, path: below }: Place, by: number, { isLink = false } = {}): Spot {
     const path = this.#above + below
     const names = namesOf(below).reverse()
     let directory = below.startsWith('/') ? ROOT : at
-    if (!this.#rows.inodes.get(String(directory))) throw posixError('ESTALE', path, 'its directory is gone')
+    if (!this.#rows.inodes.get(String(directory)))
+      throw posixError('ESTALE', path, 'the file or its directory no longer exists')
     for (let linksCount = 0; names.length > 0;) {
       const name = names.pop()!
       const { type, parent } = this.inode(directory)
@@ -81,21 +85,23 @@ export class Tree {
     return { directory, name: undefined, inode: directory, path }
   }
 
-  /** The same of what must be there. */
+  /** Resolves a path, and throws `ENOENT` if it does not exist. */
   findExisting(place: Place, by: number, options?: { readonly isLink?: boolean }): FoundSpot {
     const spot = this.find(place, by, options)
     if (spot.inode === undefined) throw posixError('ENOENT', spot.path)
     return { ...spot, inode: spot.inode }
   }
 
-  /** `ENOTDIR` where a name that is to go is written with a slash and is a link: what goes would be the directory that it leads to. */
+  /**
+   * Throws `ENOTDIR` for a link with a trailing slash. Removing or renaming that path would affect the link's target.
+   */
   requireOwnName(place: Place, by: number): void {
     if (!wantsDirectory(place.path)) return
     const { inode } = this.find({ ...place, path: withoutSlash(place.path) }, by, { isLink: true })
     if (inode !== undefined && this.inode(inode).type === 'link') throw posixError('ENOTDIR', place.path)
   }
 
-  /** Who made the volume may do everything. */
+  /** Reports whether a member has a right on an inode. The volume's owner has all rights. */
   may(right: Right, number: number, by: number): boolean {
     if (by === this.#volumeOwner) return true
     const inode = this.inode(number)
@@ -103,24 +109,24 @@ export class Tree {
     return mayUse(inode, { by, isInGroup }, right)
   }
 
-  /** `EACCES` where a member may not do that. */
+  /** Throws `EACCES` unless the member has the right. */
   require(right: Right, number: number, by: number, path: string): void {
     if (!this.may(right, number, by)) throw posixError('EACCES', path)
   }
 
-  /** `EPERM` for whoever is neither its owner nor the volume's. */
+  /** Throws `EPERM` unless the member owns the inode or the volume. */
   requireOwner(number: number, by: number, path: string): void {
     if (by !== this.inode(number).owner && by !== this.#volumeOwner) throw posixError('EPERM', path)
   }
 
-  /** Where something may be put that is not there yet. */
+  /** Returns the name for a new entry. Throws unless the name is free and the member may write to the directory. */
   requireFree({ inode, name, path, directory }: Spot, by: number): string {
     if (inode !== undefined || name === undefined) throw posixError('EEXIST', path)
     this.require('write', directory, by, path)
     return name
   }
 
-  /** What has this name in a directory. */
+  /** Looks up a name in a directory and returns its inode number. */
   entry(directory: number, name: string): number | undefined {
     return this.#rows.entries.get(`${directory}/${name}`)
   }
@@ -130,7 +136,7 @@ export class Tree {
     return !next?.[0].startsWith(`${directory}/`)
   }
 
-  /** Names of a directory after this one, in order. */
+  /** Yields a directory's entries after a given name, in order. */
   *entriesAfter(directory: number, after: string): Generator<[string, number], void> {
     const prefix = `${directory}/`
     for (const [key, inode] of this.#rows.entries.entriesFrom(prefix + after)) {
@@ -140,7 +146,7 @@ export class Tree {
     }
   }
 
-  /** Gives something a name; a directory has none yet. */
+  /** Adds a directory entry for an inode. If the inode is a directory, it must not have another entry. */
   attach(directory: number, name: string, number: number, atMs: number): void {
     this.#rows.entries.set(`${directory}/${name}`, number)
     const isDirectory = this.inode(number).type === 'directory'
@@ -148,7 +154,7 @@ export class Tree {
     this.#touch(directory, isDirectory ? 1 : 0, atMs)
   }
 
-  /** Takes a name away; what it was of stays. */
+  /** Removes a directory entry but keeps the inode. */
   detach(directory: number, name: string, atMs: number): void {
     const key = `${directory}/${name}`
     const isDirectory = this.inode(this.#rows.entries.get(key)!).type === 'directory'
@@ -156,14 +162,17 @@ export class Tree {
     this.#touch(directory, isDirectory ? -1 : 0, atMs)
   }
 
-  /** What must hold for a name to be taken away: the right to change its directory, and in a sticky one to be an owner. */
+  /**
+   * Throws unless the member may remove an entry. This needs write access to the directory, and ownership if it is
+   * sticky.
+   */
   requireRemovable({ directory, inode, path }: FoundSpot, by: number): void {
     this.require('write', directory, by, path)
     const { mode, owner } = this.inode(directory)
     if ((mode & STICKY) !== 0 && by !== owner) this.requireOwner(inode, by, path)
   }
 
-  /** Whether a directory is another, or somewhere in it. */
+  /** Reports whether `directory` is `other` or one of its descendants. */
   isWithin(directory: number, other: number): boolean {
     for (let at = directory; ; at = this.inode(at).parent!) {
       if (at === other) return true
@@ -171,7 +180,9 @@ export class Tree {
     }
   }
 
-  /** Another entry in a directory, or one less; `linksCount` counts the `..` of what came. */
+  /**
+   * Updates a directory after an entry was added or removed. `linksCount` is the change due to a subdirectory's `..`.
+   */
   #touch(directory: number, linksCount: number, atMs: number): void {
     const inode = this.inode(directory)
     const times = { modifiedMs: atMs, changedMs: atMs }

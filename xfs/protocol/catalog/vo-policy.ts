@@ -3,7 +3,7 @@ import { volumeNameOf } from '../objects.ts'
 import type { CatalogCommand } from './messages.ts'
 import type { Volume } from './rows.ts'
 
-/** What a VO's policy may say of volumes: a Cedar schema. */
+/** The Cedar schema for the rules about volumes in a VO's policy. */
 export const FILES_POLICY_SCHEMA = `
 entity Volume {
   name: String,
@@ -19,7 +19,7 @@ action "fs.make", "fs.configure", "fs.read", "fs.write", "fs.remove"
 
 export type FileAction = `fs.${'make' | 'configure' | 'read' | 'write' | 'remove'}`
 
-/** A volume as a policy sees it. */
+/** The attributes of a volume that a policy can refer to. */
 export interface Governed extends Pick<Volume, 'id' | 'copiesCount' | 'quorumCount' | 'quotaBytes' | 'keyId'> {
   readonly owner: PeerId
 }
@@ -39,7 +39,7 @@ export function makingRequest(command: CatalogCommand & { type: 'found' }): Poli
   return policyRequest(command.by, 'fs.make', { ...command, owner: command.by })
 }
 
-/** What a command asks of the policy. A volume that is changed is judged as it would be afterwards. */
+/** Returns the policy checks that a command must pass. A change of settings is checked against the new values. */
 export function policyRequestsOf(
   command: Exclude<CatalogCommand, { type: 'found' }>,
   volume: Governed,
@@ -51,7 +51,7 @@ export function policyRequestsOf(
   return [...actions].map((action) => policyRequest(by, action, volume))
 }
 
-/** Nothing for what keeps a volume in order, which goes on whatever its members may, nor for giving up a lock. */
+/** The policy action for each command. Maintenance and unlocking have none, so no policy can block them. */
 const ACTIONS: Readonly<
   Record<Exclude<CatalogCommand['type'], 'found' | 'set-policy' | 'batch'>, FileAction | undefined>
 > = {

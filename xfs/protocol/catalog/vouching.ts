@@ -10,9 +10,9 @@ import {
   type SortedTable,
 } from '../../../overlay/index.ts'
 
-/** What a member signs, with the body `{ volume, node }`, so that this node may use the volume for them. */
+/** The action that a member signs, with the body `{ volume, node }`, to let a node use a volume on their behalf. */
 export const USE_ACTION = 'fs.use'
-/** How long a node may, by the group's time, without another word. */
+/** How long an authorisation lasts without renewal, in group time. */
 export const VOUCHED_MS = 24 * 3_600_000
 
 const nonce: shape.Shape<Uint8Array> = (value, path) => {
@@ -21,7 +21,9 @@ const nonce: shape.Shape<Uint8Array> = (value, path) => {
   return bytes
 }
 
-/** Such a statement, as far as a catalog needs it: who is still a member is asked where the statement comes in. */
+/**
+ * The parts of a signed `fs.use` request that the catalog needs. Membership is checked by the node that receives it.
+ */
 export const wordShape = shape.record({
   volume: shape.text(64),
   node: shape.peerId,
@@ -31,7 +33,7 @@ export const wordShape = shape.record({
 })
 export type Word = ShapeOf<typeof wordShape>
 
-/** Until when a node may act for a member, and when the member said so last. */
+/** When a node's authorisation expires, and when the member last signed one (`saidMs`). */
 export interface Vouched {
   readonly untilMs: number
   readonly saidMs: number
@@ -39,8 +41,9 @@ export interface Vouched {
 export const vouchedShape = shape.record({ untilMs: shape.real, saidMs: shape.integer() })
 
 /**
- * For whom which nodes may act. Nodes of a grid forward what their users want, and one that lies could want anything in anybody's name; here it can
- * do so only for members who have used it. A word is taken once: one that is kept and sent again later is none.
+ * Tracks which nodes may act for which members. Nodes forward their users' requests, so a malicious node could
+ * otherwise impersonate anyone. With this check it can only impersonate members who have used it. Each authorisation is
+ * accepted once, which prevents replay.
  */
 export class Vouching {
   readonly #rows: SortedTable<Vouched>
@@ -49,11 +52,11 @@ export class Vouching {
     this.#rows = rows
   }
 
-  /** `SIGNATURE_REQUIRED` where a node has no member's word. */
+  /** Throws `SIGNATURE_REQUIRED` unless the member has authorised the node. */
   require(node: PeerId, member: PeerId, atMs: number): void {
     if (atMs < (this.#rows.get(`${node}/${member}`)?.untilMs ?? 0)) return
-    throw new RoostError('SIGNATURE_REQUIRED', `node ${node} has no word of member ${member} for this volume`, {
-      hint: 'any `roost fs` command signs, which is good for a day',
+    throw new RoostError('SIGNATURE_REQUIRED', `member ${member} has not authorised node ${node} to use this volume`, {
+      hint: 'run any `roost fs` command on the volume; it authorises the node for one day',
     })
   }
 
@@ -65,10 +68,13 @@ export class Vouching {
   ): void {
     const signed = statementToSign(vo, { action: USE_ACTION, body: { volume, node }, atMs: saidMs, nonce: drawn })
     if (volume !== name || node !== peer || !runtime.crypto.verify(member, STATEMENT_CONTEXT, signed, signature))
-      throw new RoostError('SIGNATURE_INVALID', `member ${member} has not signed for node ${peer} and volume ${name}`)
+      throw new RoostError(
+        'SIGNATURE_INVALID',
+        `invalid authorisation from member ${member} for node ${peer} and volume ${name}`,
+      )
     const key = `${node}/${member}`
     if (saidMs <= (this.#rows.get(key)?.saidMs ?? 0))
-      throw new RoostError('STATEMENT_STALE', 'a newer word of this member is known')
+      throw new RoostError('STATEMENT_STALE', 'the catalog already has a newer authorisation from this member')
     this.#rows.set(key, { untilMs: atMs + VOUCHED_MS, saidMs })
   }
 }

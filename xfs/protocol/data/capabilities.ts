@@ -5,13 +5,13 @@ import type { DataHost } from './data-host.ts'
 import type { CheckCapability } from './objects.ts'
 import type { Volumes } from './volumes.ts'
 
-/** How long it is believed who keeps a catalog, and its epoch: a capability that was revoked is taken for so long at most. */
+/** How long a catalog's signers and epoch are cached. A revoked capability is accepted for at most this long. */
 const SIGNERS_MS = 60_000
-/** How often a volume is asked for signers that it did not have, at most: whoever brings false ones makes no more work than this. */
+/** The minimum interval between refreshes caused by an unknown signer. It limits the work that forgeries can cause. */
 const AGAIN_MS = 1_000
-/** Volumes of which that is known; beyond it the one that was asked first is asked again. */
+/** The size of the signer cache, in volumes. The oldest entry is evicted first. */
 const VOLUMES_COUNT_MAX = 1_000
-/** Capabilities whose signatures are known to be good; beyond it the first one is looked at anew. */
+/** The size of the cache of verified signatures. The oldest entry is evicted first. */
 const VERIFIED_COUNT_MAX = 1_000
 
 interface Signers {
@@ -19,7 +19,10 @@ interface Signers {
   readonly epoch: number
 }
 
-/** Checks what other nodes show to use objects of this one: a word of the volume's catalog, by one who keeps it. */
+/**
+ * Verifies the capabilities that nodes present to this node's store. The signer must be a replica of the volume's
+ * catalog.
+ */
 export class Capabilities {
   readonly #host: Pick<DataHost, 'runtime'>
   readonly #volumes: Volumes
@@ -38,11 +41,14 @@ export class Capabilities {
     const { signer, volume, epoch = 0 } = capability
     let known = await this.#signersOf(volume, SIGNERS_MS)
     if (!known.signers.includes(signer)) known = await this.#signersOf(volume, AGAIN_MS)
-    if (!known.signers.includes(signer)) throw denied(volume, 'whoever signed it does not keep the catalog')
+    if (!known.signers.includes(signer)) throw denied(volume, 'the signer is not a catalog replica')
     if (epoch < known.epoch) throw denied(volume, 'it was revoked')
   }
 
-  /** A node shows the same one with each object, for minutes. */
+  /**
+   * Verifies a signature and caches the result, since a node presents the same capability with every object for
+   * minutes.
+   */
   readonly #verify: Crypto['verify'] = (signer, context, granted, signature) => {
     const shown = `${JSON.stringify(granted)} ${signature.join()}`
     if (this.#verified.has(shown)) return true
@@ -63,10 +69,12 @@ export class Capabilities {
     return signers
   }
 
-  /** A volume that was made anew under its name has another id, and says nothing for the former. */
+  /**
+   * Fetches a volume's signers. A new volume with the same name has a different id and cannot answer for the old one.
+   */
   async #ask(volume: VolumeId): Promise<Signers> {
     const { id, signers, epoch = 0 } = await this.#volumes.of(volumeNameOf(volume)).ask('signers', { type: 'signers' })
-    if (id !== volume) throw denied(volume, 'there is no such volume any more')
+    if (id !== volume) throw denied(volume, 'the volume no longer exists')
     return { signers, epoch }
   }
 }
@@ -75,6 +83,6 @@ function read(shown: unknown, volume: VolumeId): Capability {
   try {
     return capabilityShape(shown, 'capability')
   } catch {
-    throw denied(volume, 'it is none')
+    throw denied(volume, 'it is malformed')
   }
 }

@@ -7,12 +7,17 @@ import type { Repair } from './repair.ts'
 import type { Stores } from './stores.ts'
 import type { Volume, Volumes } from './volumes.ts'
 
-/** How soon a volume is looked after when this node has come to lead its catalog, and when another node has come, or is gone. */
+/** How soon a volume is checked after this node becomes its leader, or after a node joins or fails. */
 const SOON_MS = 2_000
-/** Between two looks after a volume of which all is well; a large one is given longer, to be forgotten. */
+/**
+ * The interval between checks of a healthy volume. A large volume waits `REST_FACTOR` times the duration of a check.
+ */
 const TEND_MS = 60_000
 const REST_FACTOR = 20
-/** The same where copies were missing: others may have gone while they were made, and to wait for machines is no work. */
+/**
+ * The interval after a round that found missing replicas. More may have been lost since, and waiting for nodes is
+ * cheap.
+ */
 const AGAIN_MS = 5_000
 
 export interface CaretakerDependencies {
@@ -23,12 +28,12 @@ export interface CaretakerDependencies {
   readonly stores: Stores
 }
 
-/** Sees to it that volumes whose catalogs this node leads have their keepers, and files their copies. */
+/** The background loop that maintains the catalog replicas and object replicas of the volumes that this node leads. */
 export class Caretaker {
   readonly #dependencies: CaretakerDependencies
   readonly #absences: Absences
   readonly #unwatch: () => void
-  /** When it is a volume's turn again, by name: at once, where there is none. */
+  /** When each volume is next due, by name. A volume without an entry is due now. */
   #dueMs = new Map<string, number>()
   #isStopped = false
 
@@ -43,7 +48,7 @@ export class Caretaker {
     void this.#lookAgain()
   }
 
-  /** Looks after all volumes again, soon. */
+  /** Makes all volumes due for a check. */
   hurry(): void {
     this.#dueMs = new Map()
   }
@@ -67,7 +72,7 @@ export class Caretaker {
     for (const name of this.#dueMs.keys()) if (!led.some(({ volume }) => volume.name === name)) this.#dueMs.delete(name)
     for (const { volume, catalog } of led) {
       const startMs = runtime.nowMs
-      // What changes while it is looked after makes another map.
+      // A request during the check replaces the map, so the volume stays due.
       const dueMs = this.#dueMs
       if (this.#isStopped || startMs < (dueMs.get(volume.name) ?? 0)) continue
       const restMs = await this.#tend(volume, catalog)
@@ -75,11 +80,11 @@ export class Caretaker {
     }
   }
 
-  /** Gives how long the volume may be left alone. */
+  /** Checks and repairs one volume, and returns the delay until its next check. */
   async #tend(volume: Volume, catalog: Catalog): Promise<number> {
     const { host, repair, copies, stores } = this.#dependencies
     try {
-      // Keepers first: health that names no copy on a node is to mean that the node can go.
+      // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
       if (await tendKeepers({ host, absences: this.#absences, stores }, volume)) return 0
       if (catalog.hasRemains) await this.#tidy(volume)
       const startMs = host.runtime.nowMs
@@ -89,12 +94,12 @@ export class Caretaker {
       const isWell = isComplete && !catalog.volume?.hasSurplus
       return isWell ? Math.max(TEND_MS, REST_FACTOR * tookMs) : Math.max(AGAIN_MS, tookMs)
     } catch (thrown) {
-      host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'a volume could not be looked after')
+      host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'volume maintenance failed')
       return AGAIN_MS
     }
   }
 
-  /** Has the catalog end what is over, and forget what is gone. */
+  /** Runs the catalog's garbage collection until no expired rows remain. */
   async #tidy(volume: Volume): Promise<void> {
     const { self, runtime } = this.#dependencies.host
     for (let isAll = false; !isAll && !this.#isStopped;) {

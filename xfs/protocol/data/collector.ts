@@ -7,23 +7,27 @@ import type { ObjectStore } from './object-store.ts'
 import type { ReplyOf, Volumes } from './volumes.ts'
 
 /**
- * How long an object stays that no file has, as this node has seen it by its monotonic clock: what the wall clock says may be wrong by days, of all machines at once where
- * they slept together. Whoever writes a file puts its objects first and names them then: within `UNNAMED_MS_MAX`, which is half of this.
+ * How long an unreferenced object is kept. It is measured on the monotonic clock, because wall clocks can be off by
+ * days, even on all machines at once if they were suspended together. A writer uploads objects first and must register
+ * them with the catalog within half of this time.
  */
 export const ORPHAN_MS = 6 * 3_600_000
-/** Objects that are waited for so; others are when these have gone. */
+/** The maximum number of unreferenced objects tracked. Further ones are tracked once these have been deleted. */
 const UNWANTED_COUNT_MAX = 100_000
-/** How old the news may be that everything has its copies. */
+/** The maximum age of the health report that allows garbage collection. */
 const HEALTH_MS_MAX = 3_600_000
-/** How long reading a catalog may take: files that go meanwhile stay in it for longer, so that nothing is missed that has moved. */
+/**
+ * The time limit for scanning a catalog. Deleted maps are kept for longer, so the scan cannot miss an object that
+ * moves.
+ */
 const READ_MS_MAX = 30 * 60_000
-/** Digits of a hash by which objects are told apart here: 48 bits. Two that begin alike are both kept. */
+/** Objects are compared by this many hex digits (48 bits). A collision only keeps an object unnecessarily. */
 const DIGITS_COUNT = 12
-/** How soon a node that has begun looks, how often after that, and how soon again where it has lost something. */
+/** The delay before the first pass. Later passes run every `COLLECT_MS`, or sooner after a loss. */
 const SOON_MS = 60_000
 const AGAIN_MS = 5 * 60_000
 const COLLECT_MS = 3_600_000
-/** Missing objects that are told in one go: as many as who mends them remembers. */
+/** The maximum number of missing objects reported per pass. The leader does not remember more than this. */
 const MISSING_COUNT_MAX = 10_000
 
 export interface CollectorDependencies {
@@ -34,20 +38,21 @@ export interface CollectorDependencies {
 }
 
 /**
- * Holds what this node keeps against what catalogs say that it has. What is missing, since its disk is another one or has lost what it said that it had, it says, so that it is
- * brought back before anybody needs it. And it takes away what nobody wants from it: objects of writes that never came to their end, of files that are gone, and copies that others
- * have taken over. Not while anything of the volume lacks copies: any of these might be the last.
+ * Reconciles this node's store with the catalogs. Reports missing objects, for example after a disk was replaced, so
+ * that they are restored before they are needed. Deletes unreferenced objects: those of aborted writes and deleted
+ * files, and replicas that have moved elsewhere. Deletes nothing while the volume is under-replicated, because any
+ * object might be the last replica.
  */
 export class Collector {
   readonly #dependencies: CollectorDependencies
-  /** Since when nobody wants them, by name: whoever puts one again makes it younger than that. */
+  /** When each object was first seen unreferenced. An object that is uploaded again after that time is not deleted. */
   readonly #unwanted = new Map<string, { readonly nowMs: number; readonly wallMs: number }>()
 
   constructor(dependencies: CollectorDependencies) {
     this.#dependencies = dependencies
   }
 
-  /** Until the node stops. */
+  /** Runs periodic passes until the node stops. */
   async run(): Promise<void> {
     const { host, losses } = this.#dependencies
     await host.sleep(SOON_MS)
@@ -72,11 +77,14 @@ export class Collector {
         await this.#tell(volume, missing)
         await this.#collectOf(volume, wanted, orphanMs)
       } catch (thrown) {
-        host.log.debug({ volume, error: asRoostError(thrown) }, 'it is not known what of a volume is still wanted')
+        host.log.debug(
+          { volume, error: asRoostError(thrown) },
+          'skipped garbage collection: could not determine which objects are in use',
+        )
       }
   }
 
-  /** Those of which something is here, and those that can be found: an empty disk knows of none. */
+  /** Returns the volumes with objects in this store, plus all that can be found, since an empty disk lists none. */
   async #volumes(): Promise<ReadonlySet<VolumeId>> {
     const { store, volumes } = this.#dependencies
     const names = await volumes.list().catch(() => [])
@@ -88,7 +96,7 @@ export class Collector {
   async #tell(volume: VolumeId, missing: readonly string[]): Promise<void> {
     const { losses, host } = this.#dependencies
     if (missing.length === 0) return
-    host.log.warn({ volume, missingCount: missing.length }, 'this node lacks objects of files; they are fetched again')
+    host.log.warn({ volume, missingCount: missing.length }, 'objects are missing from this store; requesting repair')
     for (const hash of missing) await losses.tell({ volume, hash })
   }
 
@@ -101,7 +109,7 @@ export class Collector {
       const key = `${volume}/${name.hash}`
       const { nowMs, wallMs } = runtime
       const seen = this.#unwanted.get(key)
-      // By a clock that was set back, what was put since would look older than that.
+      // If the clock was set back, a newly uploaded object would look older than the recorded time.
       const isSetBack = seen && wallMs - seen.wallMs < nowMs - seen.nowMs - CLOCKS_APART_MS
       const since = seen && !isSetBack ? seen : { nowMs, wallMs }
       this.#unwanted.delete(key)
@@ -110,10 +118,10 @@ export class Collector {
       if (isOver && (await store.deleteOlder(name, { beforeMs: since.wallMs }))) removedCount++
       else if (this.#unwanted.size < UNWANTED_COUNT_MAX) this.#unwanted.set(key, isOver ? { nowMs, wallMs } : since)
     }
-    if (removedCount > 0) host.log.info({ volume, removedCount }, 'objects were removed that no file has here')
+    if (removedCount > 0) host.log.info({ volume, removedCount }, 'deleted unreferenced objects')
   }
 
-  /** Whether somebody has said so: that nothing is known of a volume says nothing. */
+  /** Asks the catalog whether a volume was removed. Failing to find a volume is not evidence of that. */
   async #isRemoved(volume: VolumeId): Promise<boolean> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     return (await catalog.ask('fate', { type: 'fate', id: volume })).isRemoved
@@ -122,10 +130,10 @@ export class Collector {
   async #dropAll(volume: VolumeId): Promise<void> {
     const { store, host } = this.#dependencies
     for await (const name of store.names(volume)) await store.delete(name)
-    host.log.info({ volume }, 'what was left of a volume that was removed is gone')
+    host.log.info({ volume }, 'deleted the remaining objects of a removed volume')
   }
 
-  /** Whether every object of a volume had all of its copies a moment ago. */
+  /** Reports whether a recent health report shows the volume as fully replicated. */
   async #isComplete(volume: VolumeId): Promise<boolean> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     const [{ id, copiesCount }, { health }] = await Promise.all([
@@ -137,7 +145,7 @@ export class Collector {
     return isKnown && health.byCopies.slice(0, copiesCount).every((count) => count === 0)
   }
 
-  /** All that the catalog says this node has; and what of it is not here. */
+  /** Returns the objects that the catalog expects on this node, and those of them that are missing. */
   async #wanted(
     volume: VolumeId,
   ): Promise<{ readonly wanted: ReadonlySet<number>; readonly missing: readonly string[] }> {
@@ -153,7 +161,7 @@ export class Collector {
         wanted.add(numberOf(hash))
         if (missing.length < MISSING_COUNT_MAX && !(await store.has({ volume, hash }))) missing.push(hash)
       }
-      if (runtime.nowMs > untilMs) throw new Error('reading the catalog takes too long')
+      if (runtime.nowMs > untilMs) throw new Error('timed out scanning the catalog')
       from = next
     }
     return { wanted, missing }

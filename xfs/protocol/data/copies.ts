@@ -9,7 +9,7 @@ import type { UsedVolume } from './used-volume.ts'
 import type { Volume } from './volumes.ts'
 
 const COPY_MS = 30_000
-/** Extents that are looked at before others have their turn on this node. */
+/** The number of extents scanned before yielding to other work. */
 const SLICE_COUNT = 1_000
 
 export interface CopiesDependencies {
@@ -18,14 +18,14 @@ export interface CopiesDependencies {
   readonly stores: Stores
 }
 
-/** A piece of a file, and who has it. */
+/** A chunk of a file and the stores that have it. */
 interface Piece {
   readonly place: ExtentPlace
   readonly hash: string
   readonly stores: readonly PeerId[]
 }
 
-/** Copies that people want or do not want. Those that are missing are `Repair`'s. */
+/** Adds and removes replicas at a user's request. `Repair` restores missing ones. */
 export class Copies {
   readonly #dependencies: CopiesDependencies
 
@@ -33,13 +33,16 @@ export class Copies {
     this.#dependencies = dependencies
   }
 
-  /** Has a store keep a file too, but for pieces that have so many copies; gives how many pieces it did not have. */
+  /**
+   * Replicates a file to a store, skipping chunks that have `copiesCountMax` replicas. Returns the number of chunks
+   * copied.
+   */
   async add(volume: UsedVolume, path: string, store: PeerId, copiesCountMax = Infinity): Promise<number> {
     const { objects, stores } = this.#dependencies
     let addedCount = 0
     for await (const { place, hash, stores: those } of piecesOf(volume, path)) {
       if (those.includes(store) || those.length >= copiesCountMax) continue
-      // In this order: the first says whether capabilities were revoked.
+      // Order matters: refreshing the volume's information discards revoked capabilities.
       const { id } = await volume.known()
       const options = { capability: await volume.capability('write'), timeoutMs: COPY_MS }
       const bytes = await firstCopy(objects, stores.goodFirst(those), { volume: id, hash }, options)
@@ -50,7 +53,7 @@ export class Copies {
     return addedCount
   }
 
-  /** Has a store keep a file no longer; `EINVAL` where too few others would. */
+  /** Removes a store's replica of a file. Throws `EINVAL` if too few replicas would remain. */
   async remove(volume: UsedVolume, path: string, store: PeerId): Promise<number> {
     let removedCount = 0
     for await (const piece of piecesOf(volume, path)) {
@@ -58,9 +61,13 @@ export class Copies {
       const { id, copiesCount } = await volume.known()
       const capability = await volume.capability('write')
       if (piece.stores.length <= copiesCount)
-        throw new RoostError('EINVAL', `${path} has ${piece.stores.length} copies, and is to have ${copiesCount}`, {
-          hint: '`roost fs replica add` makes one elsewhere first; `roost fs policy` says how many there are to be',
-        })
+        throw new RoostError(
+          'EINVAL',
+          `cannot remove a copy of ${path}: it has ${piece.stores.length} and the volume requires ${copiesCount}`,
+          {
+            hint: 'add a copy elsewhere with `roost fs replica add`, or lower the number with `roost fs policy`',
+          },
+        )
       const others = piece.stores.filter((one) => one !== store)
       const kept = await this.#confirm(piece, others, { volume: id, capability })
       await volume.tell('done', { type: 'drop-copy', ...piece.place, store, kept })
@@ -69,7 +76,7 @@ export class Copies {
     return removedCount
   }
 
-  /** Takes away what is more than a volume is to have, now that this is less than before. */
+  /** Removes surplus replicas after a volume's replica count was lowered. */
   async trim(volume: Volume, catalog: Catalog): Promise<void> {
     const { host, stores } = this.#dependencies
     const offers = await stores.offers()
@@ -90,20 +97,21 @@ export class Copies {
           }
         } catch (thrown) {
           failedCount++
-          host.log.debug({ volume: volume.name, error: asRoostError(thrown) }, 'a copy too many stays for now')
+          host.log.debug({ volume: volume.name, error: asRoostError(thrown) }, 'failed to remove a surplus replica')
         }
       }
       await host.sleep(0)
       from = next
     }
-    if (droppedCount > 0) host.log.info({ volume: volume.name, droppedCount }, 'copies are given up that are too many')
+    if (droppedCount > 0) host.log.info({ volume: volume.name, droppedCount }, 'removed surplus replicas')
     const said = { by: host.self, atMs: Math.floor(host.runtime.wallMs) }
     if (failedCount === 0) await volume.tell('done', { type: 'trimmed', ...said })
   }
 
   /**
-   * Stores look at what they have and sign for it anew, which they do when they are given it again: the last good copy is never the one that goes. It comes from
-   * any that has it, since those that stay may have lost it, and nobody else mends what has copies enough.
+   * Uploads a chunk again to the stores that will keep it, which makes them verify and acknowledge it. This ensures
+   * that the last good replica is never the one dropped. The data may come from any store, because the remaining ones
+   * may have lost it, and repair ignores objects that have enough replicas.
    */
   async #confirm(
     { hash, stores: those }: Piece,
@@ -117,7 +125,7 @@ export class Copies {
   }
 }
 
-/** The pieces of a file that have an object. */
+/** Yields the chunks of a file, except all-zero chunks, which have no object. */
 async function* piecesOf(volume: UsedVolume, path: string): AsyncGenerator<Piece, void, void> {
   const { entry, map: opened, ...first } = await volume.ask('file', { type: 'open', place: { path } })
   if (!opened) return

@@ -3,8 +3,8 @@ import { OBJECT_BYTES_MAX } from '../objects.ts'
 const NOTHING = new Uint8Array()
 
 /**
- * Bytes as they come, in pieces as files are made of: all of the same length but for the last. `makePiece` gives room for a whole one, which may
- * hold what it held before.
+ * Splits a stream into chunks of `OBJECT_BYTES_MAX`; only the last may be shorter. The callback allocates a buffer for
+ * a full chunk, which need not be zeroed.
  */
 export async function* cut(
   body: AsyncIterable<Uint8Array>,
@@ -17,7 +17,7 @@ export async function* cut(
       const part = bytes.subarray(taken, taken + OBJECT_BYTES_MAX - filled)
       if (filled + part.length > piece.length) {
         const begun = piece.subarray(0, filled)
-        // A small file comes in one part, and takes no more than that.
+        // A small file arrives in one part, so allocate only what it needs.
         piece = filled === 0 && part.length < OBJECT_BYTES_MAX ? new Uint8Array(part.length) : makePiece()
         piece.set(begun)
       }

@@ -1,20 +1,20 @@
 import type { Groups, Log, Nodes, PeerId, Policy, Runtime } from '../../../overlay/index.ts'
 import type { Cipher } from './sealer.ts'
 
-/** What those who decide about files know of the world: a part of what a plugin is given, and a way to wait. */
+/** The dependencies of the file protocols: a subset of the plugin host, plus sleeping, hashing and encryption. */
 export interface DataHost {
   readonly self: PeerId
   readonly runtime: Runtime
   readonly nodes: Nodes
   readonly groups: Groups
   readonly log: Log
-  /** `vo`: fingerprint of the grid's authority. */
+  /** `vo` is the fingerprint of the grid's authority. */
   readonly trust: { readonly vo: string }
   readonly policy: Pick<Policy, 'authorize'>
-  /** Resolves after so long; rejects with `CANCELLED` when the node stops. */
+  /** Resolves after the delay. Rejects with `CANCELLED` when the node stops. */
   sleep(delayMs: number): Promise<void>
-  /** SHA-256 in hexadecimal digits, as it stands in names of objects. */
+  /** Returns the hexadecimal SHA-256 hash that names an object. */
   hash(bytes: Uint8Array): string
-  /** For volumes that are encrypted. */
+  /** The cipher for encrypted volumes. */
   readonly cipher: Cipher
 }

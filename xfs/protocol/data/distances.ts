@@ -1,15 +1,18 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
 
-/** How long a measure holds; then the store is tried again as if it were near. */
+/** How long a measurement is valid. After that the store counts as near, so that it is measured again. */
 const MEASURED_MS = 300_000
-/** Stores that take no more than this beside the nearest are as near: a file is read from all of them at once. */
+/** Stores within this margin of the nearest one count as equally near, so reads are spread across them. */
 const NEAR = { factor: 2, slackMs: 10 } as const
-/** Answers after which a store is judged: the first may have waited for a connection. */
+/** The number of replies needed to rank a store. The first may include the time to connect. */
 const ANSWERS_COUNT_MIN = 3
-/** Beyond it the one that was measured first is forgotten. */
+/** The maximum number of stores tracked. The oldest entry is evicted first. */
 const MEASURED_COUNT_MAX = 1_000
 
-/** How far stores are: the least that an answer took lately, which is what the way costs when nobody waits on it (as BBR's RTprop: Cardwell and others, 2016). */
+/**
+ * Estimates the distance to each store as its minimum recent response time, which excludes queueing delay (like RTprop
+ * in BBR: Cardwell et al., 2016).
+ */
 export class Distances {
   readonly #runtime: Pick<Runtime, 'nowMs'>
   readonly #measures = new Map<PeerId, { leastMs: number; count: number; readonly sinceMs: number }>()
@@ -26,7 +29,7 @@ export class Distances {
     if (this.#measures.size > MEASURED_COUNT_MAX) this.#measures.delete(this.#measures.keys().next().value!)
   }
 
-  /** The same ones: those that are near, or not measured yet, in their order, and then the others by distance. */
+  /** Sorts stores: near and unmeasured ones first, in their given order, then the rest by distance. */
   nearFirst(stores: readonly PeerId[]): PeerId[] {
     const distancesMs = new Map<PeerId, number>()
     for (const store of stores) {

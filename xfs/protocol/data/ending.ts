@@ -1,6 +1,6 @@
 import { Abort, type AbortSignalLike } from '../../../overlay/index.ts'
 
-/** The end of a part of something: by itself, or with the whole. */
+/** An abort signal that can be triggered directly and also follows a parent signal. */
 export class Ending extends Abort {
   constructor(whole: AbortSignalLike) {
     super()

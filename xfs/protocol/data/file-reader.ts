@@ -8,9 +8,9 @@ import type { Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
 import type { UsedVolume } from './used-volume.ts'
 
-/** Objects that are fetched before they are wanted: what a reader holds in memory at most, in MiB. */
+/** The number of chunks read ahead, which is also a reader's memory limit in MiB. */
 const AHEAD_COUNT = 8
-/** How long a store may take for one object, before another is asked. */
+/** The timeout for fetching one object from a store, after which the next store is tried. */
 const GET_MS = 10_000
 
 export interface FileReaderDependencies {
@@ -19,18 +19,20 @@ export interface FileReaderDependencies {
   readonly stores: Stores
 }
 
-/** A file as it was when it was opened: what is written meanwhile is another one. */
+/** A file as it was when it was opened. Later writes are not visible. */
 export interface OpenFile {
   readonly entry: Entry
-  /** Its bytes from an offset on, up to another. */
+  /** Streams the bytes from `from` up to, but excluding, `until`. */
   read(from: number, until: number, signal: AbortSignalLike): AsyncGenerator<Uint8Array, void, void>
-  /** One of the pieces that it is cut into, by number. */
+  /** Fetches one chunk by its index. */
   piece(number: number, signal: AbortSignalLike): Promise<Uint8Array>
-  /** The same for the same bytes there, now and later. */
+  /** Returns a tag that identifies a chunk's contents, and is comparable across versions of the file. */
   tagOf(number: number): Promise<string>
 }
 
-/** Reads files from whichever stores have them: this node's own first, and the next where one is slow, fails or gives other bytes. */
+/**
+ * Reads files from stores. Prefers the local store, and tries another if one is slow, fails or returns corrupt data.
+ */
 export class FileReader {
   readonly hedging: Hedging
   readonly #dependencies: FileReaderDependencies
@@ -46,14 +48,14 @@ export class FileReader {
 
   async openAt(volume: UsedVolume, place: Place): Promise<OpenFile> {
     const { entry, map, ...first } = await volume.ask('file', { type: 'open', place })
-    // Before anybody is told that it can be read.
+    // Fail on a missing encryption key now, before the caller starts a response.
     if (map !== undefined) await volume.sealer()
     const blocks = new Map<number, Promise<Located>>([[0, Promise.resolve(first)]])
     const blockAt = (block: number): Promise<Located> => {
       const known = blocks.get(block)
       if (known || map === undefined) return known ?? Promise.resolve({ stores: [], extents: [] })
       const asked = volume.ask('block', { type: 'block', ...map, block })
-      // Read in order, so that one block is enough; the first is there for who begins anew.
+      // Reads are sequential, so cache only the current block, plus the first for a reader that starts again.
       for (const other of blocks.keys()) if (other > 0) blocks.delete(other)
       blocks.set(block, asked)
       return asked
@@ -82,7 +84,7 @@ export class FileReader {
     }
   }
 
-  /** A piece of a file, as it was written, from the first store that gives its object. */
+  /** Fetches and decrypts a chunk from the first store that returns it. */
   async get(
     volume: UsedVolume,
     { hash, stores: places }: { readonly hash: string; readonly stores: readonly PeerId[] },
@@ -97,24 +99,29 @@ export class FileReader {
       )
     const onFailure = (store: PeerId, thrown: unknown): void => {
       const error = asRoostError(thrown)
-      // One bad object is no reason to send its new copy, and all that is written meanwhile, to another zone.
+      // One bad object should not mark the store as failed, which would divert its repair and new writes to another
+      // zone.
       if (error.code !== 'OBJECT_CORRUPT' && error.code !== 'OBJECT_NOT_FOUND') stores.failed(store)
-      host.log.warn({ volume: volume.name, hash, store, error }, 'a store did not give an object')
+      host.log.warn({ volume: volume.name, hash, store, error }, 'failed to fetch an object from a store')
     }
     let stored: Uint8Array
     try {
       stored = await this.hedging.first(this.nearestFirst(places), get, { signal, onFailure })
     } catch (cause) {
       if (signal.aborted || asRoostError(cause).code === 'DENIED') throw cause
-      throw new RoostError('STORES_UNREACHABLE', `none of ${places.length} stores gives a piece of this file`, {
-        cause,
-        hint: '`roost fs where` names them; it can be read again when one of them is back',
-      })
+      throw new RoostError(
+        'STORES_UNREACHABLE',
+        `cannot read a file in volume ${volume.name}: 0 of ${places.length} stores returned one of its chunks`,
+        {
+          cause,
+          hint: 'list the stores with `roost fs where`, and try again when one of them is back',
+        },
+      )
     }
     return (await volume.sealer()).open(stored)
   }
 
-  /** In the order in which they would be asked now. */
+  /** Sorts stores into the order in which a read would try them now. */
   nearestFirst(places: readonly PeerId[]): PeerId[] {
     const { host, stores } = this.#dependencies
     const others = shuffle([...places], host.runtime.rng).filter((store) => store !== host.self)
@@ -123,7 +130,7 @@ export class FileReader {
   }
 }
 
-/** Pieces in order, some of them fetched while those before are read. */
+/** Yields chunks in order while prefetching the following ones. */
 async function* readAhead(
   piece: (number: number, signal: AbortSignalLike) => Promise<Uint8Array>,
   { from, until }: { readonly from: number; readonly until: number },
@@ -137,7 +144,7 @@ async function* readAhead(
     for (let number = next; number < end; number++) {
       while (next < end && ahead.length < AHEAD_COUNT) {
         const fetched = piece(next++, ending)
-        // Whoever comes to it hears of its failure.
+        // A failure is reported when the reader reaches this chunk.
         fetched.catch(() => {})
         ahead.push(fetched)
       }

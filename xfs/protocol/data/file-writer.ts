@@ -1,6 +1,6 @@
 import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
-import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, type VolumeId } from '../objects.ts'
+import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { placesFor, stripedPlacesFor, type StoreOffer } from '../placement.ts'
 import { ORPHAN_MS } from './collector.ts'
 import { cut } from './cut.ts'
@@ -11,21 +11,25 @@ import { Resumption } from './resumption.ts'
 import type { Stores } from './stores.ts'
 import type { UsedVolume } from './used-volume.ts'
 
-/** Objects that are under way at once, of all files that this node writes: what they take in memory, in MiB, whatever their sizes. */
+/**
+ * The limit on concurrent object uploads from this node, which also bounds their memory in MiB for files of any size.
+ */
 const UNDER_WAY_COUNT_MAX = 16
-/** Small ones beside these. */
+/** A separate limit for small objects. */
 const SMALL_UNDER_WAY_COUNT_MAX = 64
-/** How long a store may take for one object, before another gets it. */
+/** The timeout for uploading one object to a store, after which the next store is tried. */
 const PUT_MS = 30_000
-/** How long a store is given that has too much to do, and how often for one object. */
+/** The delay before retrying a busy store. Each object gets up to `BUSY_COUNT_MAX` such retries. */
 const BUSY_MS = 200
 const BUSY_COUNT_MAX = 50
 /**
- * How long objects may wait to be named to the catalog. Stores keep what nobody has named for `ORPHAN_MS`:
+ * The time within which uploaded objects must be registered with the catalog. Stores keep unregistered objects for
  * twice as long.
  */
 const UNNAMED_MS_MAX = ORPHAN_MS / 2
-/** How long the last copies are waited for, once as many are there as must be. What comes later is not known to the catalog. */
+/**
+ * How long to wait for the remaining replicas once the quorum is reached. Later ones are not recorded in the catalog.
+ */
 const LATE_COPIES_MS = 2_000
 
 const FULL_CODES: ReadonlySet<string> = new Set(['STORE_FULL', 'DISK_FULL'])
@@ -37,49 +41,49 @@ export interface FileWriterDependencies {
 }
 
 export interface WriteOptions {
-  /** Of a new file. */
+  /** The mode, if the file is created. */
   readonly mode: number
-  /** The version that it must have now; 0 where it must not be there. */
+  /** The version that the file must have. 0 means that it must not exist. */
   readonly ifVersion?: number | undefined
-  /** How long it is going to be, where that is known: what cannot fit is refused before it is sent. */
+  /** The file's size, if known. A file that would exceed the quota is then rejected before it is uploaded. */
   readonly expectedBytes?: number | undefined
   readonly signal: AbortSignalLike
 }
 
-/** Where objects may go, and until when. */
+/** The candidate stores and the abort signal for an object upload. */
 export interface Way {
-  /** Of their file. */
+  /** The path of the file that the object belongs to. */
   readonly path: string
   readonly offers: readonly StoreOffer[]
   readonly resumption?: Resumption | undefined
   readonly signal: AbortSignalLike
 }
 
-/** An object, and those that have it on their disks, with their signatures for that. */
+/** An object, with the signature of each store that has written it to disk. */
 export interface Kept {
   readonly hash: string
   readonly bytes: number
   readonly stores: ReadonlyMap<PeerId, Uint8Array>
 }
 
-/** One that is on its way to its stores: those that have it so far. */
+/** An object upload in progress. `stores` grows as acknowledgements arrive. */
 export interface Sent extends Kept {
   readonly sinceMs: number
-  /** Enough have it; rejects where too few can. */
+  /** Resolves when the write quorum is reached, and rejects if it cannot be. */
   readonly enough: Promise<void>
-  /** All have it that were to. */
+  /** Resolves when the attempts for all replicas have finished. */
   readonly all: Promise<void>
 }
 
 /**
- * Writes whole files: cuts them into objects, has each kept by as many stores as the volume wants, and then tells the catalog, once. Whatever
- * goes wrong before that leaves the file as it was.
+ * Writes whole files. Splits the data into objects, replicates each according to the volume's policy, and then commits
+ * the file to the catalog in one command. Any failure before that leaves the file unchanged.
  */
 export class FileWriter {
   readonly #dependencies: FileWriterDependencies
   readonly #underWay = new Semaphore(UNDER_WAY_COUNT_MAX)
   readonly #smallUnderWay = new Semaphore(SMALL_UNDER_WAY_COUNT_MAX)
-  /** Memory of pieces that are on their stores, for those that come. */
+  /** The buffers of uploaded chunks, kept for reuse. */
   readonly #free: Uint8Array[] = []
 
   constructor(dependencies: FileWriterDependencies) {
@@ -94,10 +98,10 @@ export class FileWriter {
   ): Promise<Entry> {
     const ending = new Ending(signal)
     let failure: unknown
-    // Before anything is read of what is to be written.
+    // Fail on a missing encryption key before consuming any input.
     await volume.sealer()
     const { stores } = this.#dependencies
-    // The same for a whole block: it may name only so many stores.
+    // Use the same candidates for a whole block, because a block can only refer to a limited number of stores.
     let offers = await stores.offers()
     let unnamed: Sent[] = []
     let map: number | undefined
@@ -111,7 +115,7 @@ export class FileWriter {
           unnamed = []
           if (sizeBytes % BLOCK_BYTES === 0) offers = await stores.offers()
         }
-        // For a small file to ask first costs as much as to try.
+        // Only check large files in advance. For a small one, the check costs as much as the write.
         if (unnamed.length === 0 && bytes.length === OBJECT_BYTES_MAX) {
           await requireWritable(volume, {
             path,
@@ -146,7 +150,7 @@ export class FileWriter {
     }
   }
 
-  /** Resolves when it is the object's turn to be sent. */
+  /** Queues an object upload, and resolves once it has started. */
   begin(volume: UsedVolume, bytes: Uint8Array, way: Way): Promise<Sent> {
     const { promise, resolve, reject } = Promise.withResolvers<Sent>()
     const send = async (): Promise<void> => {
@@ -154,19 +158,19 @@ export class FileWriter {
       resolve(sent)
       await sent.all
     }
-    // The short end of a long file may hold the memory of a whole piece.
+    // Go by the buffer's size: the short last chunk of a large file may occupy a full buffer.
     const underWay = bytes.buffer.byteLength <= SMALL_OBJECT_BYTES_MAX ? this.#smallUnderWay : this.#underWay
     underWay.run(send).catch(reject)
     return promise
   }
 
-  /** No store reads it any more. */
+  /** Returns a buffer to the pool once no upload uses it. */
   #takeBack({ buffer }: Uint8Array): void {
     if (buffer.byteLength === OBJECT_BYTES_MAX && this.#free.length < UNDER_WAY_COUNT_MAX)
       this.#free.push(new Uint8Array(buffer))
   }
 
-  /** Gives an object to its stores, the next ones in turn where some fail. What is nothing but zeros needs none. */
+  /** Uploads an object to its stores, moving to the next candidate if one fails. An all-zero chunk is not uploaded. */
   async #send(volume: UsedVolume, bytes: Uint8Array, { path, offers, resumption, signal }: Way): Promise<Sent> {
     const { objects, stores, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
@@ -175,7 +179,7 @@ export class FileWriter {
       volume.sealer(),
       volume.capability('write'),
     ])
-    // Of an encrypted file nobody learns where it is empty.
+    // Encrypted volumes store zeros too, so that the holes in a file are not revealed.
     if (sealer.isPlain && isZeros(bytes)) {
       const done = Promise.resolve()
       return { hash: '', bytes: bytes.length, sinceMs, stores: new Map(), enough: done, all: done }
@@ -213,7 +217,7 @@ export class FileWriter {
           }
           if (FULL_CODES.has(asRoostError(thrown).code)) full.add(place)
           stores.failed(place)
-          host.log.debug({ store: place, error: asRoostError(thrown) }, 'a store did not take an object')
+          host.log.debug({ store: place, error: asRoostError(thrown) }, 'failed to upload an object to a store')
         }
     }
     const explain = async (): Promise<RoostError> => {
@@ -228,7 +232,7 @@ export class FileWriter {
     return { hash, bytes: bytes.length, sinceMs, stores: kept, enough, all }
   }
 
-  /** Resolves once enough stores have each of them. */
+  /** Waits until each object has reached its write quorum. */
   async settle<Some extends Sent>(unnamed: readonly Some[]): Promise<readonly Some[]> {
     await Promise.all(unnamed.map(({ enough }) => enough))
     const { runtime, sleep } = this.#dependencies.host
@@ -237,13 +241,13 @@ export class FileWriter {
     if (unnamed[0] && nowMs - unnamed[0].sinceMs > UNNAMED_MS_MAX)
       throw new RoostError(
         'TIMEOUT',
-        `${ATTESTED_COUNT_MAX} MiB of a file may take ${UNNAMED_MS_MAX / 3_600_000} hours, and took longer`,
+        `upload too slow: ${ATTESTED_COUNT_MAX} MiB took more than ${UNNAMED_MS_MAX / 3_600_000} hours`,
       )
     return unnamed
   }
 }
 
-/** Fails as the file would at its end, if it were as long as this. */
+/** Throws the error that committing a file of this size would cause, if any. */
 async function requireWritable(
   volume: UsedVolume,
   {
@@ -257,16 +261,17 @@ async function requireWritable(
     await volume.ask('done', query)
   } catch (thrown) {
     const { code } = asRoostError(thrown)
-    // A catalog of an earlier version does not know the question.
+    // Older catalogs do not support this query.
     if (code === 'MESSAGE_MALFORMED') return
     if (code !== 'EBUSY' && code !== 'EDQUOT') throw thrown
-    // The pin or the reservation may be over: a catalog's time goes on with commands alone.
+    // The pin or reservation may have expired. Only commands advance the catalog's time, so send an empty one and
+    // retry.
     await volume.tell('done', { type: 'batch', changes: [] })
     await volume.ask('done', query)
   }
 }
 
-/** Where objects lie, as a catalog is told. */
+/** Converts stored objects to the signed extents that the catalog expects. */
 export function attestedOf(objects: readonly Kept[]): Attested {
   const stores = [...new Set(objects.flatMap((object) => [...object.stores.keys()]))]
   const places = new Map(stores.map((store, place) => [store, place]))
@@ -290,19 +295,19 @@ function tooFew(
   if (keptCount + fullCount >= quorumCount)
     return new RoostError(
       'ENOSPC',
-      `${quorumCount} stores are to have what is written to ${volume}, and ${fullCount} have no room left`,
+      `not enough space for volume ${volumeNameOf(volume)}: the write quorum is ${quorumCount}, and ${fullCount} ${fullCount === 1 ? 'store is' : 'stores are'} full`,
       { cause },
     )
   const last = cause === undefined ? '' : `: ${asRoostError(cause).message}`
   return new RoostError(
     'STORES_UNREACHABLE',
-    `${keptCount} stores have taken an object that ${quorumCount} are to have in ${volume}${last}`,
-    { cause, hint: 'nothing was changed; `roost fs df` shows who has room' },
+    `write quorum not reached on volume ${volumeNameOf(volume)}: ${keptCount} of ${quorumCount} required replicas acknowledged${last}`,
+    { cause, hint: 'the file was not changed; `roost fs df` shows which nodes are up and have free space' },
   )
 }
 
 function cancelled(): RoostError {
-  return new RoostError('CANCELLED', 'the file was given up before it was whole')
+  return new RoostError('CANCELLED', 'the write was cancelled before it completed')
 }
 
 function isZeros(bytes: Uint8Array): boolean {

@@ -12,7 +12,10 @@ export interface GridObjectsDependencies {
 
 const NOTHING = new Uint8Array()
 
-/** Believes no other node: its word for what it keeps has to be signed, and what it gives is held against the name. */
+/**
+ * Accesses objects on any node without trusting it: verifies the signature of each upload and the hash of each
+ * download.
+ */
 export class GridObjects implements Objects {
   readonly #dependencies: GridObjectsDependencies
 
@@ -33,17 +36,18 @@ export class GridObjects implements Objects {
     const { volume, hash } = name
     const acknowledgement = { volume, hash, store, bytesCount: bytes.length, signature }
     if (isAcknowledged(acknowledgement, host.runtime.crypto)) return acknowledgement
-    throw new RoostError('SIGNATURE_INVALID', `${store} did not sign for the object ${hash}`)
+    throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for object ${hash}`)
   }
 
   async get(store: PeerId, name: ObjectName, { capability, ...options }: TransferOptions): Promise<Uint8Array> {
     const { host, own, ask } = this.#dependencies
     if (store === host.self) return own.get(store, capability, name)
-    // To hash it there too would double what a read costs a store. It is asked to where that would tell it something.
+    // Hashing on the store too would double its cost per read. Only ask for that after a mismatch, so that it detects
+    // the damage.
     for (const isUnchecked of [true, false]) {
       const bytes = await ask(store, { method: 'get', name, capability, isUnchecked }, NOTHING, options)
       if (host.hash(bytes) === name.hash) return bytes
     }
-    throw new RoostError('OBJECT_CORRUPT', `${store} gave other bytes than those of the object ${name.hash}`)
+    throw new RoostError('OBJECT_CORRUPT', `store ${store} returned corrupt data for object ${name.hash}`)
   }
 }

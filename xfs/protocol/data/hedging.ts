@@ -4,22 +4,22 @@ import { Distances } from './distances.ts'
 import { Ending } from './ending.ts'
 import { RecentTimes } from './recent-times.ts'
 
-/** A store is late when it takes so many times as long as half of all answers did lately; */
+/** A store counts as late after this multiple of the recent median response time. */
 const LATE_FACTOR = 3
-/** but never sooner than this, which nobody notices; */
+/** The minimum hedging delay. Users do not notice shorter waits. */
 const LATE_MS_MIN = 20
-/** and after this while too few answers are known. */
+/** The hedging delay until enough response times have been measured. */
 const LATE_MS_UNKNOWN = 500
-/** Requests to second stores, for each to a first one; and how many may come at once when there were none for long. */
+/** The budget of hedged requests per ordinary request. Unused budget accumulates up to the burst size below. */
 const SECOND_SHARE = 0.05
 const SECONDS_COUNT_MAX = 10
-/** How long a store that was late comes after the others. */
+/** How long a late store is tried last. */
 const PROBATION_MS = 15_000
-/** Stores on probation; beyond it the one that was late first is forgotten. */
+/** The maximum number of stores on probation. The oldest entry is evicted first. */
 const PROBATION_COUNT_MAX = 1_000
 
 export interface HedgingOptions {
-  /** Waits for one store at a time, however long it takes. */
+  /** Disables hedging, so that a read waits for one store at a time. */
   readonly isOff?: boolean
 }
 
@@ -33,17 +33,19 @@ type Outcome<Result> =
   | { readonly store: PeerId; readonly thrown: unknown }
 
 /**
- * Asks one store after another for what all of them have. Where one is late the next is asked as well, and the first answer counts: among many machines one is always slow
- * just now, and whoever reads a large file meets it. Whoever was late comes last for a while. (Hedged requests, and latency-induced probation: Dean and Barroso, "The Tail
- * at Scale", CACM 2013. There the wait is what 95 of 100 answers take, so that few are sent twice. That learns nothing where more than five are slow; here few are sent twice since only so
- * many may be.)
+ * Hedged reads with latency-induced probation (Dean and Barroso, "The Tail at Scale", CACM 2013). Among many machines
+ * one is always slow, and a large read will hit it. If a store is late, the next is asked too and the first reply wins.
+ * The late store is then tried last for a while.
+ *
+ * The paper hedges after the 95th percentile, which stops working if more than 5% of requests are slow. We derive the
+ * delay from the median instead, and limit duplicate requests with a budget.
  */
 export class Hedging {
   readonly #host: Pick<DataHost, 'runtime' | 'sleep'>
   readonly #isOff: boolean
   readonly #distances: Distances
   readonly #times = new RecentTimes()
-  /** When stores were late last, the last one last. */
+  /** When each store was last late, oldest first. */
   readonly #lateAtMs = new Map<PeerId, number>()
   #leftCount = SECONDS_COUNT_MAX
   #secondsCount = 0
@@ -54,12 +56,12 @@ export class Hedging {
     this.#distances = new Distances(host.runtime)
   }
 
-  /** Requests that went to a second store because the first was late. */
+  /** The number of hedged requests sent. */
   get secondsCount(): number {
     return this.#secondsCount
   }
 
-  /** The same ones, near ones first, and those last that were late lately. */
+  /** Sorts stores by distance, with those on probation last. */
   quickFirst(stores: readonly PeerId[]): PeerId[] {
     const sinceMs = this.#host.runtime.nowMs - PROBATION_MS
     const lateAtMs = (store: PeerId): number => Math.max(sinceMs, this.#lateAtMs.get(store) ?? sinceMs)
@@ -67,8 +69,9 @@ export class Hedging {
   }
 
   /**
-   * The first answer of any of them. What is still asked then is given up, which its signal says. `onFailure` hears of each that fails; where all do it rejects with
-   * the last failure. One that did not answer in time is asked once more, after all others.
+   * Returns the first successful reply from any store, and aborts the other requests. Calls `onFailure` for each
+   * failure, and rejects with the last one if all stores fail. A store that times out is retried once, after all the
+   * others.
    */
   async first<Result>(
     stores: readonly PeerId[],
@@ -90,7 +93,7 @@ export class Hedging {
       asked.set(store, { sinceMs: runtime.nowMs, outcome })
     }
     this.#leftCount = Math.min(this.#leftCount + SECOND_SHARE, SECONDS_COUNT_MAX)
-    // Once: a third store is asked only where others fail. When the node stops so do the requests.
+    // Hedge only once: a third store is asked only after failures. If the node stops, the requests fail by themselves.
     const nothing = (): undefined => undefined
     let late = this.#isOff ? undefined : sleep(this.#lateMs).then(nothing, nothing)
     let failure: unknown
@@ -105,17 +108,17 @@ export class Hedging {
           continue
         }
         if ('result' in outcome) {
-          // Those that are given up would have taken so long at least: without them only quick answers would be known.
+          // Record aborted requests too, as a lower bound. Otherwise the median would only reflect fast replies.
           for (const { sinceMs } of asked.values()) this.#times.add(runtime.nowMs - sinceMs)
           const askedMs = asked.get(outcome.store)!.sinceMs
-          // Of one that was asked later than who answered nothing is learned.
+          // A request that started after the winner says nothing about its store's distance.
           for (const [store, { sinceMs }] of asked)
             if (sinceMs <= askedMs) this.#distances.add(store, runtime.nowMs - sinceMs)
           return outcome.result
         }
         asked.delete(outcome.store)
         failure = outcome.thrown
-        if (signal.aborted) throw new RoostError('CANCELLED', 'nobody waits for it any more', { cause: failure })
+        if (signal.aborted) throw new RoostError('CANCELLED', 'the read was cancelled', { cause: failure })
         onFailure(outcome.store, failure)
         if (asRoostError(failure).code === 'CALL_TIMEOUT' && !failed.has(outcome.store)) left.push(outcome.store)
         failed.add(outcome.store)

@@ -5,15 +5,18 @@ import { leavingAmong } from './leaving.ts'
 import { zoneOf, type Stores } from './stores.ts'
 import type { Volume } from './volumes.ts'
 
-/** Nodes that keep a catalog: any one of them may die. */
+/** The number of catalog replicas. Three tolerate the loss of any one. */
 export const KEEPERS_COUNT = 3
-/** How long one may be away until another takes its place: longer than a restart and a night's update. */
+/** How long a replica may be down before it is replaced. This allows for a restart or a nightly update. */
 const REPLACE_MS = 10 * 60_000
 const POLL_MS = 25
 
 type Runtime = Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime'>
 
-/** Who is to keep a new catalog with this node: two others, of other zones where there are some; or nobody, since of two either would stop both. */
+/**
+ * Chooses nodes for further catalog replicas, in different zones if possible. Never grows one replica to two, because
+ * the failure of either would then stop the catalog.
+ */
 export function chooseKeepers(
   host: Runtime,
   except: ReadonlySet<PeerId> = new Set([host.self]),
@@ -29,7 +32,7 @@ export function chooseKeepers(
   ).slice(0, wantedCount)
 }
 
-/** Resolves once all count who were named, or after so long. */
+/** Waits until all learners of a group have become voters, or until the timeout. */
 export async function joined(
   { groups, runtime, sleep }: Pick<DataHost, 'groups' | 'runtime' | 'sleep'>,
   { kind, name }: Pick<GroupState, 'kind' | 'name'>,
@@ -56,8 +59,8 @@ interface Change {
 const NO_CHANGE: Change = { fresh: [] }
 
 /**
- * Brings a catalog that this node leads to as many keepers as there can be, and finds another for one that is away for long, or leaves. One change at
- * a time: true where it has made one.
+ * Brings a catalog that this node leads up to its full number of replicas, and replaces a replica that is draining or
+ * has been down for too long. Makes at most one change, and returns whether it did.
  */
 export async function tendKeepers(
   care: KeepersCare,
@@ -69,10 +72,10 @@ export async function tendKeepers(
   const { fresh, going } = await nextChange(care, group)
   if (fresh.length === 0 && going === undefined) return false
   await Promise.all(fresh.map((peer) => volume.change('add', peer)))
-  // One hands on to one; a catalog that has had three is never left with fewer.
+  // A single replica may hand over to another single one, but a catalog with three never drops below three.
   const leftCountMin = group.configuration.voters.length < KEEPERS_COUNT ? 1 : KEEPERS_COUNT
   if (going !== undefined) await volume.change('remove', going, leftCountMin)
-  host.log.info({ volume: name, fresh, going }, 'the catalog of a volume has other keepers')
+  host.log.info({ volume: name, fresh, going }, 'changed the catalog replicas of a volume')
   return true
 }
 
@@ -81,18 +84,18 @@ async function nextChange(
   { configuration: { voters, learners } }: GroupState,
 ): Promise<Change> {
   const isGone = (peer: PeerId): boolean => absences.awayMs(peer) > REPLACE_MS
-  // Somebody is coming in already, unless he has died on the way.
+  // A replica is already joining. Wait for it unless it has failed.
   if (learners.length > 0) return { fresh: [], going: learners.find(isGone) }
   const keepers = new Set(voters.map(({ peer }) => peer))
   const gone = [...keepers].find(isGone)
   const more = gone === undefined && keepers.size < KEEPERS_COUNT ? chooseKeepers(host, keepers) : []
   if (more.length > 0) return { fresh: more }
   const [going] = gone === undefined ? await leavingAmong(host, keepers) : [gone]
-  // Of four no more may be away than of three.
+  // Four replicas tolerate no more failures than three.
   if (keepers.size > KEEPERS_COUNT)
     return { fresh: [], going: going ?? [...keepers].find((peer) => peer !== host.self) }
   if (going === undefined) return NO_CHANGE
-  // For one that is gone anybody is better; for one that leaves only who has room, and so stays.
+  // Any node is better than a dead one. A draining node is only replaced by one with free space, which is not draining.
   const among = going === gone ? host.nodes.list() : await stores.renew().then(() => stores.offers())
   const staying = new Set([...keepers].filter((peer) => peer !== going))
   const [spare] = chooseKeepers(
@@ -101,6 +104,6 @@ async function nextChange(
     among.filter(({ id }) => id !== going),
   )
   if (spare !== undefined) return { fresh: [spare], going }
-  // Of two either would stop both.
+  // Two replicas are less available than one, because both must be up.
   return keepers.size === 2 ? { fresh: [], going } : NO_CHANGE
 }

@@ -2,8 +2,8 @@ import { volumeNameOf, type ObjectName } from '../objects.ts'
 import type { Volumes } from './volumes.ts'
 
 /**
- * What this node's store has lost, on its way to who mends it. That is the leader of a catalog, which keeps it in memory and takes it along when it goes: so
- * whatever was told is looked for again soon.
+ * Reports the objects that this node's store has lost to the catalog's leader. The leader only keeps reports in memory
+ * and loses them on failover, so the collector checks again soon after each report.
  */
 export class Losses {
   readonly #volumes: Pick<Volumes, 'of'>
@@ -13,13 +13,13 @@ export class Losses {
     this.#volumes = volumes
   }
 
-  /** Rejects where the catalog has not heard it. */
+  /** Reports a lost object. Rejects if the catalog did not receive the report. */
   async tell({ volume, hash }: ObjectName): Promise<void> {
     this.#hasNews = true
     await this.#volumes.of(volumeNameOf(volume)).ask('done', { type: 'damaged', hash })
   }
 
-  /** Whether something was told since this was asked last. */
+  /** Returns whether a loss has been reported since the last call. */
   takeNews(): boolean {
     const hasNews = this.#hasNews
     this.#hasNews = false

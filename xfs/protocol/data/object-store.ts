@@ -1,38 +1,40 @@
 import type { ObjectName, VolumeId } from '../objects.ts'
 
-/** Gives memory for so many bytes; what it held may be there still. */
+/** Allocates a buffer of the given size, which need not be zeroed. */
 export type MakeRoom = (bytesCount: number) => Uint8Array
 
 export interface GetOptions {
-  /** Whoever reads many gives room for them. */
+  /** Lets a caller that reads many objects supply the buffers. */
   readonly makeRoom?: MakeRoom | undefined
-  /** The bytes may be given as the disk has them: who asks checks them himself, and asks again without this where they are wrong. */
+  /**
+   * Skips hash verification. The caller must verify the data, and repeat the request without this flag on a mismatch.
+   */
   readonly isUnchecked?: boolean | undefined
 }
 
-/** What a node keeps of the files of the grid: write-once objects in a directory of its own. */
+/** A node's local storage for volumes: immutable objects in a dedicated directory. */
 export interface ObjectStore {
   /**
-   * On the disk when it resolves; the same again is no error. Rejects with `OBJECT_CORRUPT` where the bytes are not those of the name,
-   * `STORE_FULL`, `DISK_FULL`, `BUSY`, `STORE_FAILED`; the object may then be there all the same.
+   * Stores an object durably. Idempotent. Rejects with `OBJECT_CORRUPT` if the data does not match the hash, or with
+   * `STORE_FULL`, `DISK_FULL`, `BUSY` or `STORE_FAILED`. The object may have been stored despite an error.
    */
   put(name: ObjectName, bytes: Uint8Array): Promise<void>
   /**
-   * Checked against the name. `OBJECT_NOT_FOUND`; `OBJECT_CORRUPT` where the disk has changed it, and then it is set aside and `onDamaged` is told;
-   * `STORE_FAILED` where it cannot be read now.
+   * Reads an object and verifies its hash. Rejects with `OBJECT_NOT_FOUND`, `STORE_FAILED` if it is currently
+   * unreadable, or `OBJECT_CORRUPT`. A corrupt object is quarantined and reported to `onDamaged`.
    */
   get(name: ObjectName, options?: GetOptions): Promise<Uint8Array>
   has(name: ObjectName): Promise<boolean>
-  /** Of what is not there too. After a crash it may be there again. */
+  /** Deletes an object if it exists. The object may reappear after a crash. */
   delete(name: ObjectName): Promise<void>
   /**
-   * The same, unless it was put since `beforeMs` (Unix time), be it that it was there already: what a writer was told to be here is not taken from
-   * under it. Says whether it is gone.
+   * Deletes an object unless it has been put, or put again, since `beforeMs` (Unix time). This protects an object that
+   * was just acknowledged to a writer. Returns whether the object is gone.
    */
   deleteOlder(name: ObjectName, options: { readonly beforeMs: number }): Promise<boolean>
-  /** Those of which something is here. */
+  /** Lists the volumes that have objects in this store. */
   volumes(): Promise<readonly VolumeId[]>
-  /** In the order of their hashes, from behind `after`. */
+  /** Lists a volume's objects in hash order, starting after `after`. */
   names(volume: VolumeId, after?: string): AsyncIterable<ObjectName>
   readonly usage: StoreUsage
   close(): Promise<void>
@@ -40,15 +42,15 @@ export interface ObjectStore {
 
 export interface StoreUsage {
   readonly usedBytes: number
-  /** How much more can be kept: of what was offered, or of the disk where that has less. */
+  /** The unused capacity, or the disk's free space if that is less. */
   readonly freeBytes: number
   readonly objectsCount: number
 }
 
 export interface StoreOptions {
   readonly directory: string
-  /** What the node offers for files. */
+  /** The space that the node offers for volumes. */
   readonly capacityBytes: number
-  /** Told of an object that was here and is damaged or gone, so that it can be mended from elsewhere. */
+  /** Called when a stored object turns out to be corrupt or missing, so that it can be restored from another node. */
   readonly onDamaged?: (name: ObjectName) => void
 }

@@ -1,31 +1,36 @@
 import { RoostError, type AbortSignalLike, type PeerId, type Plain } from '../../../overlay/index.ts'
 import type { Acknowledgement, ObjectName } from '../objects.ts'
 
-/** Objects at any node of the grid; at this one without the network. */
+/** Accesses objects on any node. Requests to this node bypass the network. */
 export interface Objects {
   /**
-   * Resolves once the store has the object on its disk, with its signed word for it. Rejects as `ObjectStore.put` does, with `DENIED` where the
-   * capability does not allow it, or as every request to a peer.
+   * Stores an object durably and returns the store's signed acknowledgement. Rejects with the errors of
+   * `ObjectStore.put`, with `DENIED` if the capability is insufficient, or with a network error.
    */
   put(store: PeerId, name: ObjectName, bytes: Uint8Array, options: PutOptions): Promise<Acknowledgement>
-  /** Checked against the name; rejects as `ObjectStore.get` does, and as above. */
+  /**
+   * Fetches an object and verifies its hash. Rejects with the errors of `ObjectStore.get`, `DENIED` or a network error.
+   */
   get(store: PeerId, name: ObjectName, options: TransferOptions): Promise<Uint8Array>
 }
 
 export interface TransferOptions {
-  /** What the catalog has given for this: opaque here. */
+  /** The capability issued by the catalog. This layer does not interpret it. */
   readonly capability: Plain
-  /** How long another node may take; as long as it takes to give up a line where it is left out. */
+  /** The timeout for a remote request. By default, the request waits until its connection times out. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignalLike
 }
 
 export interface PutOptions extends TransferOptions {
-  /** The bytes are not sent: the store says that it has them, and keeps them as if they had just come. `OBJECT_CORRUPT` where it has not. */
+  /**
+   * Sends no data, and asks the store to refresh the object that it already has. Fails with `OBJECT_CORRUPT` if it has
+   * none.
+   */
   readonly isThere?: boolean
 }
 
-/** From the first of these stores that gives it; `STORES_UNREACHABLE` where none does. */
+/** Fetches an object from the first store that returns it. Throws `STORES_UNREACHABLE` if none does. */
 export async function firstCopy(
   objects: Objects,
   stores: readonly PeerId[],
@@ -39,12 +44,12 @@ export async function firstCopy(
     } catch (thrown) {
       cause = thrown
     }
-  throw new RoostError('STORES_UNREACHABLE', `none of ${stores.length} stores gives object ${name.hash}`, { cause })
+  throw new RoostError('STORES_UNREACHABLE', `0 of ${stores.length} stores returned object ${name.hash}`, { cause })
 }
 
 export type ObjectRight = 'read' | 'write'
 
-/** Throws where `caller` may not do this with a capability, which may be anything. */
+/** Throws unless the capability, which is untrusted input, gives `caller` this right. */
 export type CheckCapability = (
   capability: unknown,
   caller: PeerId,
@@ -52,17 +57,17 @@ export type CheckCapability = (
   right: ObjectRight,
 ) => void | Promise<void>
 
-/** What nodes ask of each other, whichever way it goes. */
+/** A request from one node to another node's store, independent of the transport. */
 export interface ObjectRequest {
-  /** `get` is answered with the bytes of the object, `put` with the signature of the store's acknowledgement. */
+  /** The reply to `get` is the object's data. The reply to `put` is the signature of the store's acknowledgement. */
   readonly method: 'get' | 'put'
   readonly name: ObjectName
   readonly capability: Plain
-  /** As in `GetOptions`. */
+  /** Skips hash verification on the store; see `GetOptions`. */
   readonly isUnchecked?: boolean
 }
 
-/** Asks another node: `body` is what is put, or empty where that has it already. */
+/** Sends a request to another node. `body` is the object to put, or empty if the store already has it. */
 export type AskObjects = (
   store: PeerId,
   request: ObjectRequest,

@@ -10,7 +10,7 @@ export interface OwnObjectsDependencies {
   readonly check: CheckCapability
 }
 
-/** The objects of this node, for whoever has a capability: the same for this node itself and for others. */
+/** Serves this node's objects. Local and remote callers go through the same capability check. */
 export class OwnObjects {
   readonly #dependencies: OwnObjectsDependencies
 
@@ -18,7 +18,7 @@ export class OwnObjects {
     this.#dependencies = dependencies
   }
 
-  /** Without bytes: those that are here, read and found good. */
+  /** Stores and acknowledges an object. With an empty body, verifies and refreshes the existing object instead. */
   async put(caller: PeerId, capability: unknown, name: ObjectName, body: Uint8Array): Promise<Acknowledgement> {
     const { host, store, check } = this.#dependencies
     await check(capability, caller, name, 'write')
@@ -33,7 +33,7 @@ export class OwnObjects {
     return store.get(name, options)
   }
 
-  /** What another node is answered with. */
+  /** Handles a request from another node and returns the body of the reply. */
   async answer(
     caller: PeerId,
     { method, name, capability, isUnchecked }: ObjectRequest,

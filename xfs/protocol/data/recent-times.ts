@@ -1,9 +1,9 @@
-/** Answers that are looked at: a few seconds of a reader. */
+/** The number of samples kept, which covers a few seconds of reading. */
 const KNOWN_COUNT_MAX = 128
-/** After so many they are looked at anew; with fewer nothing is said. */
+/** The median is computed after every this many samples. */
 const SORT_EVERY = 16
 
-/** How long the last answers took. */
+/** A sliding window of response times. */
 export class RecentTimes {
   readonly #timesMs: number[] = []
   #count = 0
@@ -15,7 +15,7 @@ export class RecentTimes {
     this.#median = this.#timesMs.toSorted((one, other) => one - other)[this.#timesMs.length >> 1]
   }
 
-  /** Half of them took no longer; undefined while there were few. */
+  /** The median, or undefined until there are enough samples. */
   get median(): number | undefined {
     return this.#median
   }

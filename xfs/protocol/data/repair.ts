@@ -9,13 +9,16 @@ import { zoneOf, type Stores } from './stores.ts'
 import { Survey, type Standing } from './survey.ts'
 import type { Volume } from './volumes.ts'
 
-/** Copies of one volume that are made at once, and how fast: half of a gigabit line. More restore it sooner, and leave less for those who use it. */
+/**
+ * The concurrency and rate (half of 1 Gbit/s) of repair per volume. Higher values repair sooner but leave less for
+ * users.
+ */
 const AT_ONCE_COUNT = 4
 const BYTES_PER_MS_MAX = 62_500
 const COPY_MS = 30_000
-/** What it takes to make any copy, in bytes that take as long. */
+/** The fixed cost of copying an object, expressed as the bytes that could be sent in the same time. */
 const COPY_EFFORT_BYTES = 262_144
-/** Damaged copies of a volume that are remembered; others are told again when they are found the next time. */
+/** The maximum number of damage reports kept per volume. Stores report the rest again on their next pass. */
 const DAMAGED_COUNT_MAX = 10_000
 
 export interface RepairDependencies {
@@ -30,11 +33,11 @@ interface Round {
   readonly keepersKey: Uint8Array
   readonly survey: Survey
   readonly balance: readonly StoreOffer[] | undefined
-  /** Unix time at its beginning. */
+  /** When the round started, in Unix milliseconds. */
   readonly fromMs: number
 }
 
-/** Copies that are to be made, and whose place they take. */
+/** The replicas that remain to be created, and the stores that they replace. */
 interface Work {
   count: number
   bytes: number
@@ -42,13 +45,14 @@ interface Work {
 }
 
 /**
- * Goes through all objects of a volume, counts their copies, and makes those that are missing from one that is there: none is given up but for a new one. It is
- * for the node that leads the volume's catalog, so that one does it at a time; where two believe that for a moment they do some of it twice.
+ * Scans a volume's objects, counts their replicas, and restores missing ones from a surviving replica. A replica is
+ * only dropped when a new one replaces it. Repair runs on the catalog's leader. If two nodes briefly both act as
+ * leader, some work is merely duplicated.
  */
 export class Repair {
   readonly #dependencies: RepairDependencies
   readonly #healths = new Map<VolumeId, Health>()
-  /** When it was told last, by `store hash`. */
+  /** The time of the latest damage report, keyed by volume and then by `store hash`. */
   readonly #damaged = new Map<VolumeId, Map<string, number>>()
   readonly #sinceMs: number
 
@@ -57,18 +61,18 @@ export class Repair {
     this.#sinceMs = dependencies.host.runtime.nowMs
   }
 
-  /** A store has lost an object, which the next round will make up for. */
+  /** Records that a store has lost an object, which the next round will restore. */
   damaged(volume: VolumeId, { store, hash }: { readonly store: PeerId; readonly hash: string }): void {
     const damaged = this.#damagedIn(volume)
     if (damaged.size < DAMAGED_COUNT_MAX) damaged.set(`${store} ${hash}`, this.#dependencies.host.runtime.nowMs)
   }
 
-  /** As the last round found it, with how far that is where it still makes copies. */
+  /** Returns the result of the latest round, including its progress if it is still running. */
   health(volume: VolumeId): Health | undefined {
     return this.#healths.get(volume)
   }
 
-  /** False where copies were missing, be it that they have been made. */
+  /** Runs one round. Returns false if any replicas were missing, even if they have now been restored. */
   async round(volume: Volume, catalog: Catalog): Promise<boolean> {
     const { host } = this.#dependencies
     const startMs = host.runtime.nowMs
@@ -81,16 +85,16 @@ export class Repair {
     this.#healths.set(round.id, health)
     const { repairedCount, failedCount } = health
     if (isComplete) this.#forgetDamaged(round.id, startMs)
-    else host.log.info({ volume: volume.name, repairedCount, failedCount }, 'copies of files were missing')
+    else host.log.info({ volume: volume.name, repairedCount, failedCount }, 'repair round found missing replicas')
     if (round.balance) await volume.tell('done', { type: 'rebalanced', ...this.#said })
     return isComplete
   }
 
-  /** Undefined where the volume has been removed. */
+  /** Prepares a round. Returns undefined if the volume has been removed. */
   async #begin(volume: Volume, catalog: Catalog): Promise<Round | undefined> {
     const { stores, host } = this.#dependencies
     const fromMs = this.#said.atMs
-    // It may have been revoked since the last round.
+    // The cached capability may have been revoked since the last round.
     volume.doubtCapability('write', host.self)
     await stores.renew()
     const [emptied, offers] = await Promise.all([leavingStores(host), stores.offers()])
@@ -102,21 +106,21 @@ export class Repair {
     return { volume, id, keepersKey: catalog.keepersKey, survey, balance, fromMs }
   }
 
-  /** Counts copies, with those that `make` says that it has made of what lacks some. */
+  /** Counts replicas. Calls `make` for each under-replicated object and includes the replicas that it creates. */
   async #pass({ survey, fromMs }: Round, make: (standing: Standing) => number | Promise<number>): Promise<Health> {
     const byCopies = Array.from({ length: COPIES_COUNT_MAX + 1 }, () => 0)
     const counts = { objectsCount: 0, bytes: 0, repairedCount: 0, failedCount: 0, leavingCount: 0 }
     const work = async (slice: Standing[]): Promise<void> => {
       for (let one = slice.pop(); one !== undefined; one = slice.pop()) {
         const madeCount = one.missingCount > 0 ? await make(one) : 0
-        // New copies take the place of those that are lost, and then of those that leave.
+        // New replicas replace lost ones first, and then those that have to move.
         const movedCount = Math.min(one.leaving.length, Math.max(0, madeCount - one.lost.length))
         byCopies[Math.min(one.there.length + madeCount - movedCount, COPIES_COUNT_MAX)]!++
         counts.objectsCount++
         counts.bytes += one.bytes
         counts.repairedCount += madeCount
         counts.failedCount += one.missingCount - madeCount
-        // No store waits for a copy without which there are enough: none is made in its place.
+        // A draining store need not wait for a surplus replica, because that one is not replaced.
         counts.leavingCount += Math.min(one.leaving.length - movedCount, one.missingCount - madeCount)
       }
     }
@@ -127,7 +131,7 @@ export class Repair {
     return { fromMs, atMs: this.#said.atMs, byCopies, ...counts }
   }
 
-  /** Meanwhile the volume's health says what is left, and how long that takes at the pace so far. */
+  /** Repairs all objects, and publishes the remaining work and a time estimate in the health report as it goes. */
   #mendAll(round: Round, found: Health, work: Work): Promise<Health> {
     const { runtime, sleep } = this.#dependencies.host
     const startMs = runtime.nowMs
@@ -153,14 +157,14 @@ export class Repair {
     })
   }
 
-  /** Makes the copies that are missing, says so of each to the catalog, and gives how many they are. */
+  /** Creates an object's missing replicas, records each in the catalog, and returns how many it created. */
   async #mend(round: Round, standing: Standing): Promise<number> {
     const { host, objects, stores } = this.#dependencies
     const { volume, id, keepersKey: key } = round
     const { hash, place, there, missingCount } = standing
     const name = { volume: id, hash }
     const replaced = [...standing.lost, ...standing.leaving]
-    // What was damaged may have been put again since, and be the only copy.
+    // A replica that was reported as damaged may have been uploaded again since, and may be the only one.
     const doubted = standing.lost.filter((store) => round.survey.isThere(store))
     let madeCount = 0
     try {
@@ -173,13 +177,13 @@ export class Repair {
           throw thrown
         })
         this.#damagedIn(id).delete(`${target} ${hash}`)
-        // A store that is given back what it had lost takes its own place.
+        // If the target is the store that lost the object, it replaces its own entry.
         const [lost] = replaced.splice(Math.max(0, replaced.indexOf(target)), 1)
         await volume.tell('done', { type: 'add-copy', ...this.#said, ...place, copy, ...(lost && { lost, key }) })
         madeCount++
       }
     } catch (thrown) {
-      host.log.debug({ volume: volume.name, hash, error: asRoostError(thrown) }, 'a copy could not be made')
+      host.log.debug({ volume: volume.name, hash, error: asRoostError(thrown) }, 'failed to create a replica')
     }
     return madeCount
   }
@@ -191,7 +195,7 @@ export class Repair {
     return stores.goodFirst(placesFor(hash, offers, zones))
   }
 
-  /** What was told before a round that found all well has been made up for. */
+  /** Discards the damage reports from before a round that found nothing to repair. */
   #forgetDamaged(volume: VolumeId, beforeMs: number): void {
     const damaged = this.#damagedIn(volume)
     for (const [copy, toldMs] of damaged) if (toldMs < beforeMs) damaged.delete(copy)
@@ -208,7 +212,7 @@ export class Repair {
   }
 }
 
-/** Adds what an object lacks to the work, and makes no copy. */
+/** Adds an object's missing replicas to the pending work without creating any. */
 function note(work: Work, { missingCount, bytes, lost, leaving }: Standing): 0 {
   work.count += missingCount
   work.bytes += missingCount * bytes

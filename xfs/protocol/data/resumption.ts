@@ -1,16 +1,20 @@
 import { asRoostError } from '../../../overlay/index.ts'
 
-/** Copies in a row that their stores do not have, until none is asked any more. Some of those before lie elsewhere: places are drawn by the room that is left. */
+/**
+ * The number of consecutive misses after which probing stops. Some misses are normal, as placement depends on free
+ * space.
+ */
 const MISSED_COUNT_MAX = 24
 
 /**
- * A write that broke off has left its first objects on their stores, under the names of what they hold. So the next one asks for each whether it is there before
- * it sends it, as long as they are. Nothing is remembered for that: it holds after a restart, from any node, and whatever has changed in the file meanwhile.
+ * Resumes interrupted uploads. An interrupted write leaves its first objects on the stores under their content hashes,
+ * so a new write probes for each object before sending it, for as long as the probes succeed. This needs no saved
+ * state: it works after a restart, from any node, and even if the file has changed.
  */
 export class Resumption {
   #missedCount = 0
 
-  /** `put` is told whether to count on the object being there. */
+  /** Calls `put(true)` to probe for an existing object, and `put(false)` to upload it if necessary. */
   async put<Result>(put: (isThere: boolean) => Promise<Result>): Promise<Result> {
     if (this.#missedCount < MISSED_COUNT_MAX)
       try {

@@ -1,30 +1,35 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { VolumeInfo } from './volumes.ts'
 
-/** Encrypts pieces of files. The same piece under the same key becomes the same bytes, `SEAL_BYTES` more than it had. */
+/**
+ * Encrypts chunks deterministically: the same key and chunk give the same ciphertext, which is
+ * `ENCRYPTION_OVERHEAD_BYTES` longer.
+ */
 export interface Cipher {
-  /** What tells a key from others, and nothing else of it. */
+  /** Returns an id that identifies a key without revealing anything about it. */
   idOf(key: Uint8Array): Uint8Array
   seal(key: Uint8Array, bytes: Uint8Array): Uint8Array
-  /** Undefined for what was never sealed with this key. */
+  /** Decrypts an object. Returns undefined if it was not encrypted with this key. */
   open(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined
 }
 
-/** Between a piece of a file and the object that stores have of it. */
+/** Converts between a file's chunks and the objects that stores keep. */
 export interface Sealer {
-  /** They are the same. */
+  /** True if the volume is not encrypted, so that chunks and objects are identical. */
   readonly isPlain: boolean
   seal(bytes: Uint8Array): Uint8Array
-  /** `OBJECT_CORRUPT` for what nobody has sealed who had the key. */
+  /** Decrypts an object. Throws `OBJECT_CORRUPT` if it fails authentication. */
   open(stored: Uint8Array): Uint8Array
 }
 
 const PLAIN: Sealer = { isPlain: true, seal: (bytes) => bytes, open: (stored) => stored }
 
-/** Members whose keys to one volume are remembered; beyond it the one that came first brings it again. */
+/** The maximum number of cached keys per volume. The oldest is evicted, and its member has to supply it again. */
 const KEYS_COUNT_MAX = 1_000
 
-/** Keys to one volume, as its members have brought them along. They are in memory alone, and each works for who brought it. */
+/**
+ * The keys that members have supplied for one volume. They stay in memory, and each is only used for its own member.
+ */
 export class VolumeKeys {
   readonly #volume: string
   readonly #cipher: Cipher
@@ -40,16 +45,17 @@ export class VolumeKeys {
     if (this.#keys.size > KEYS_COUNT_MAX) this.#keys.delete(this.#keys.keys().next().value!)
   }
 
-  /** `KEY_REQUIRED` where the member's key is not that of the volume. */
+  /**
+   * Returns the cipher for a member. Throws `KEY_REQUIRED` if the member's key is missing or does not match the volume.
+   */
   sealerFor(member: PeerId, { keyId }: Pick<VolumeInfo, 'keyId'>): Sealer {
     const cipher = this.#cipher
     const key = this.#keys.get(member)
     if (!keyId && !key) return PLAIN
-    // Who keeps the catalog could say so to be given plain text.
-    if (!keyId) throw this.#refused('is not encrypted, but there is a key for one of this name that was')
-    if (!key) throw this.#refused('is encrypted, and nobody has brought its key to this node')
-    if (!isSame(cipher.idOf(key), keyId))
-      throw this.#refused('is encrypted with another key than the one that was brought')
+    // A malicious catalog replica could claim that the volume is unencrypted in order to receive plaintext.
+    if (!keyId) throw this.#refused('is not encrypted, but you have a key for an encrypted volume with this name')
+    if (!key) throw this.#refused('is encrypted, and its key has not been supplied to this node')
+    if (!isSame(cipher.idOf(key), keyId)) throw this.#refused('is encrypted with a different key than the one supplied')
     return {
       isPlain: false,
       seal: (bytes) => cipher.seal(key, bytes),
@@ -58,7 +64,7 @@ export class VolumeKeys {
         if (bytes) return bytes
         throw new RoostError(
           'OBJECT_CORRUPT',
-          `a piece of this file was not written by anybody with the key of ${this.#volume}`,
+          `a chunk of this file cannot be decrypted with the key of volume ${this.#volume}`,
         )
       },
     }

@@ -4,19 +4,19 @@ import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { LEAVING_ATTRIBUTE } from './leaving.ts'
 
-/** The attribute under which a node says how much room it has for objects. */
+/** The node attribute that advertises the free space of its store. */
 export const ROOM_ATTRIBUTE = 'FreeStore'
 
-/** Stores that are known at once: more are not needed, since each file may lie on others. */
+/** The maximum number of candidate stores at a time. More are unnecessary, since each file can use a different set. */
 export const STORES_COUNT_MAX = 64
-/** How old what is known of them may be. */
+/** How long the list of stores is cached. */
 const FRESH_MS = 10_000
 const FIND_MS = 2_000
-/** How long one that failed comes after all others. */
+/** How long a store is tried last after a failure. */
 const AVOIDED_MS = 15_000
 const FAILED_COUNT_MAX = 1_000
 
-/** Who takes objects, and how they have done lately. */
+/** Tracks the stores that accept objects, and their recent failures. */
 export class Stores {
   readonly #host: Pick<DataHost, 'nodes' | 'runtime'>
   readonly #failedMs = new Map<PeerId, number>()
@@ -28,7 +28,7 @@ export class Stores {
     this.#host = host
   }
 
-  /** Nodes with room, none where there are none. Who asks waits only while none are known. */
+  /** Returns the stores with free space, if any. Waits for a search only if the cache is empty. */
   async offers(): Promise<readonly StoreOffer[]> {
     if (this.#host.runtime.nowMs - this.#atMs > FRESH_MS || this.#offers.length === 0) {
       const finding = this.renew()
@@ -38,12 +38,12 @@ export class Stores {
     return this.#offers
   }
 
-  /** Looks anew, for who can wait for it. */
+  /** Refreshes the list of stores and resolves when that is done. */
   renew(): Promise<void> {
     return (this.#finding ??= this.#find().finally(() => (this.#finding = undefined)))
   }
 
-  /** Nodes that keep files, and have no room for more. */
+  /** Finds the stores that are full. */
   async full(): Promise<readonly PeerId[]> {
     const where = `${ROOM_ATTRIBUTE} < ${OBJECT_BYTES_MAX} && ${LEAVING_ATTRIBUTE} =?= undefined`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
@@ -56,12 +56,12 @@ export class Stores {
     if (this.#failedMs.size > FAILED_COUNT_MAX) this.#failedMs.delete(this.#failedMs.keys().next().value!)
   }
 
-  /** The same ones, those last that are away or have failed lately. */
+  /** Sorts stores so that those that are down or failed recently come last. */
   goodFirst(stores: readonly PeerId[]): PeerId[] {
     return [...stores].sort((one, other) => Number(this.#isAvoided(one)) - Number(this.#isAvoided(other)))
   }
 
-  /** It failed lately, and has not come back since; or it is away. */
+  /** Reports whether a store is down, or failed recently and has not rejoined since. */
   #isAvoided(store: PeerId): boolean {
     const { nodes, runtime } = this.#host
     const { state, sinceMs = 0 } = nodes.get(store) ?? {}
@@ -81,7 +81,7 @@ export class Stores {
   }
 }
 
-/** A node that names none is a zone of its own. */
+/** Returns a node's zone. A node without one counts as its own zone. */
 export function zoneOf({ nodes }: Pick<DataHost, 'nodes'>, id: PeerId): string {
   const zone = nodes.get(id)?.attributes['Zone']
   return typeof zone === 'string' ? zone : id

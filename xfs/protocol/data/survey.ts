@@ -4,37 +4,37 @@ import { placesFor, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { STORES_COUNT_MAX } from './stores.ts'
 
-/** How long a store may be away before what it has is copied elsewhere: longer than a restart. */
+/** How long a store may be down before its objects are re-replicated. This allows for a restart. */
 const LOST_MS = 15 * 60_000
-/** Extents that are looked at in one go, before others have their turn on this node. */
+/** The number of extents scanned before yielding to other work. */
 const SLICE_COUNT = 1_000
 
-/** An object of a file, who has it, and what it lacks. */
+/** The replication status of one object. */
 export interface Standing {
   readonly hash: string
   readonly bytes: number
   readonly place: ExtentPlace
-  /** Those that can be asked now. */
+  /** The stores that can serve the object now. */
   readonly there: readonly PeerId[]
-  /** Those that have lost it, or are away for good as far as one can tell. */
+  /** The stores that have lost the object or are presumed permanently down. */
   readonly lost: readonly PeerId[]
-  /** Those that are there, and are to give it up. */
+  /** The live stores from which the object has to be moved. */
   readonly leaving: readonly PeerId[]
-  /** How many copies are to be made. */
+  /** The number of replicas to create. */
   readonly missingCount: number
 }
 
 export interface SurveyOptions {
-  /** Since when this node has been there to see who is away. */
+  /** When this node started observing the others. An unknown store counts as down since then. */
   readonly sinceMs: number
-  /** Stores that are to be emptied. */
+  /** The draining stores. */
   readonly emptied: ReadonlySet<PeerId>
-  /** Where a volume is rebalanced: objects are to lie as if they were written now, to these. */
+  /** Set during rebalancing: objects should be placed as if they were written to these stores now. */
   readonly balance: readonly StoreOffer[] | undefined
   isDamaged(store: PeerId, hash: string): boolean
 }
 
-/** How the objects of a volume stand. It looks, and changes nothing. */
+/** A read-only scan of the replication status of a volume's objects. */
 export class Survey {
   readonly #host: Pick<DataHost, 'self' | 'nodes' | 'runtime'>
   readonly #catalog: Catalog
@@ -46,12 +46,12 @@ export class Survey {
     this.#options = options
   }
 
-  /** All of them, some at a time; the catalog may change in between. */
+  /** Yields all objects in batches. The catalog may change between batches. */
   *slices(): Generator<Standing[], void> {
     for (let last = ''; this.#catalog.volume;) {
       const slice: Standing[] = []
       for (const { key, place, extent } of this.#catalog.maps.extentsFrom(`${last}!`)) {
-        // Not in the middle of a block.
+        // End a batch only at a block boundary.
         if (slice.length >= SLICE_COUNT && key !== last) break
         last = key
         slice.push(this.#standingOf(place, extent))
@@ -75,12 +75,12 @@ export class Survey {
     const there = stores.filter((store) => this.isThere(store) && !isDamaged(store, hash))
     const graceMs = there.length < quorumCount ? 0 : LOST_MS
     const lost = stores.filter((store) => isDamaged(store, hash) || this.#isAway(store, graceMs))
-    // More copies than that somebody has wanted where they are.
+    // Extra replicas were placed deliberately, so such objects are not moved.
     const mayMove = there.length === stores.length && stores.length === copiesCount
     const misplaced = mayMove ? this.#misplaced(hash, place, there) : []
     const leaving = there.filter((store) => emptied.has(store) || misplaced.includes(store))
     const lackingCount = copiesCount - (stores.length - lost.length - leaving.length)
-    // No copy that can be read goes for one that is only expected back.
+    // Do not drop a readable replica on the strength of one that is only expected to come back.
     const movingCount = Math.min(leaving.length, copiesCount - (there.length - leaving.length))
     const missingCount = Math.max(0, lackingCount, movingCount)
     return { hash, bytes, place, there, lost, leaving, missingCount }
@@ -90,7 +90,7 @@ export class Survey {
     const { balance = [] } = this.#options
     if (balance.length < stores.length || this.#catalog.isPinned(map)) return []
     const best = placesFor(hash, balance).slice(0, stores.length)
-    // Who offers nothing is full; but in a large grid he may just not have been asked.
+    // A store without an offer is full, except in a large grid, where it may simply not be among the candidates.
     const isJudged = (store: PeerId): boolean =>
       balance.length < STORES_COUNT_MAX || balance.some(({ id }) => id === store)
     return stores.filter((store) => !best.includes(store) && isJudged(store))

@@ -7,17 +7,17 @@ import type { ReplyOf, Volume, VolumeInfo } from './volumes.ts'
 
 type Unsaid<Said, Known extends string> = Said extends unknown ? Omit<Said, Known> : never
 
-/** For whom something is done; and with what word of theirs, if one came along. */
+/** The member on whose behalf a request is made, with any credentials that came with the request. */
 export interface Member {
   readonly id: PeerId
   readonly word?: Word
-  /** What they have signed for whoever works for them. */
+  /** A volume grant, which any node working for the member may present. */
   readonly loan?: VolumeGrant
-  /** To an encrypted volume. Its catalog never hears of it. */
+  /** The key of an encrypted volume. It is never sent to the catalog. */
   readonly key?: Uint8Array
 }
 
-/** A volume as one member uses it. */
+/** Accesses a volume on behalf of one member. */
 export class UsedVolume {
   readonly #volume: Volume
   readonly #member: Member
@@ -34,12 +34,12 @@ export class UsedVolume {
     return this.#volume.name
   }
 
-  /** What it is called in stores, and its policy. */
+  /** Returns the volume's cached id and policy. */
   known(): Promise<VolumeInfo> {
     return this.#volume.known()
   }
 
-  /** What stands between its files and their objects; `KEY_REQUIRED` where the member's key is not here. */
+  /** Returns the cipher for the volume's chunks. Throws `KEY_REQUIRED` if the member has not supplied the key. */
   async sealer(): Promise<Sealer> {
     return this.#volume.keys.sealerFor(this.#member.id, await this.#volume.known())
   }
@@ -57,12 +57,15 @@ export class UsedVolume {
     return this.#vouched(() => this.#volume.tell(type, said))
   }
 
-  /** With which this node may use the volume's objects. */
+  /** Returns a capability that lets this node access the volume's objects. */
   capability(right: Capability['right']): Promise<Capability> {
     return this.#vouched(() => this.#volume.capability(right, this.#member.id))
   }
 
-  /** Asks a store, and once more with another capability where that refuses it: it was revoked, or its signer has left. Whoever may no more hears so from the catalog. */
+  /**
+   * Runs a store request. If the store rejects the capability, because it was revoked or its signer has left, retries
+   * once with a new one. A member who has lost access then gets the error from the catalog.
+   */
   async withCapability<Result>(
     right: Capability['right'],
     ask: (capability: Capability) => Promise<Result>,
@@ -79,7 +82,7 @@ export class UsedVolume {
     }
   }
 
-  /** Where the catalog wants the member's word for this node it gets it, if one came along. */
+  /** Runs a catalog request. If this node is not authorised yet, presents the member's credentials and retries. */
   async #vouched<Result>(ask: () => Promise<Result>): Promise<Result> {
     try {
       return await ask()
@@ -88,7 +91,7 @@ export class UsedVolume {
       if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan)) throw thrown
       const said = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
       await this.#volume.tell('done', { ...said, by, atMs: this.#atMs }).catch((refused: unknown) => {
-        // Another request has brought it already.
+        // A concurrent request has already presented the authorisation.
         if (asRoostError(refused).code !== 'STATEMENT_STALE' || !word) throw refused
       })
       return ask()

@@ -25,25 +25,25 @@ import { chooseKeepers, joined, KEEPERS_COUNT } from './keepers.ts'
 import { VolumeKeys } from './sealer.ts'
 import type { Member } from './used-volume.ts'
 
-/** What groups of catalogs are called. */
+/** The kind of the replica groups that hold catalogs. */
 export const VOLUMES_KIND = 'volume'
 
-/** How long a catalog may take to answer: an election fits in. */
+/** The timeout for a catalog request. It allows for a leader election. */
 const ASK_MS = 20_000
 /** How long a listing waits for each catalog before it reports the volume as unreachable. */
 const PROBE_MS = 8_000
-/** How long a volume is looked for that this node has not heard of. */
+/** How long to search for a volume that this node does not know. */
 const FIND_MS = 3_000
-/** How long it is believed what a volume is called in stores, and how many copies it wants; and how long a new word of that is waited for. */
+/** How long a volume's id and policy are cached. A caller then waits up to `RENEW_MS` for fresh values. */
 const KNOWN_MS = 10_000
-/** A capability that is refused within this is refused for something that another would be too. */
+/** A rejected capability younger than this is not replaced, because a new one would be rejected too. */
 const FRESH_MS = 1_000
 const RENEW_MS = 1_000
-/** How long a new catalog waits for the others that are to keep it; then it begins alone, and they come in later. */
+/** How long a new catalog waits for its other replicas. After that it starts alone and they join later. */
 const JOIN_MS_MAX = 10_000
-/** Volumes whose catalogs are remembered; beyond it the one that was found first is looked up again. */
+/** The maximum number of cached volume clients. The oldest is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
-/** The same of capabilities for one volume. */
+/** The maximum number of cached capabilities per volume. */
 const CAPABILITIES_COUNT_MAX = 256
 
 export type ReplyOf<Type extends CatalogReply['type']> = Extract<CatalogReply, { readonly type: Type }>
@@ -53,7 +53,7 @@ export interface VolumePolicy extends Tuning {
   readonly copiesCount: number
   readonly quorumCount: number
   readonly quotaBytes?: number | undefined
-  /** Of the key that it is to be encrypted with. */
+  /** The id of the encryption key, if the volume is to be encrypted. */
   readonly keyId?: Uint8Array | undefined
 }
 
@@ -65,18 +65,18 @@ export interface VolumeListing {
   readonly downNodes: string[]
 }
 
-/** The volumes of the grid, each with a catalog that a few nodes keep. */
+/** Creates and finds the grid's volumes, and hosts this node's catalog replicas. */
 export class Volumes {
   readonly #host: DataHost
   readonly #known = new Map<string, Volume>()
-  /** Of replicas that this node has, or had: one that is opened again is another one. */
+  /** This node's current and former catalog replicas. Reopening a replica creates a new instance. */
   #catalogs: Catalog[] = []
 
   constructor(host: DataHost) {
     this.#host = host
   }
 
-  /** Keeps catalogs on this node from now on: those that it has, and those that it is chosen for. */
+  /** Starts hosting catalog replicas: those on disk, and any that this node is chosen for later. */
   async keep(care: Pick<CatalogKeeper, 'health' | 'damaged' | 'tend'>): Promise<void> {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
@@ -88,7 +88,7 @@ export class Volumes {
     })
   }
 
-  /** Volumes whose catalogs this node leads, with what it has of them. */
+  /** Returns the volumes whose catalogs this node leads, each with its local replica. */
   led(): readonly { readonly volume: Volume; readonly catalog: Catalog }[] {
     const newest = new Map(this.#catalogs.flatMap((catalog) => (catalog.volume ? [[catalog.volume.id, catalog]] : [])))
     this.#catalogs = this.#catalogs.filter((catalog) => !catalog.volume || newest.get(catalog.volume.id) === catalog)
@@ -106,7 +106,7 @@ export class Volumes {
     return known
   }
 
-  /** Names of those that can be found. */
+  /** Returns the names of the volumes that are published in the directory. */
   async list(): Promise<readonly string[]> {
     const names = await this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS })
     const isThere = await Promise.all(names.map((name) => this.of(name).isThere()))
@@ -147,10 +147,10 @@ export class Volumes {
       })
   }
 
-  /** `EEXIST` where there is one of this name. */
+  /** Creates a volume. Throws `EEXIST` if the name is taken. */
   async make(name: string, { id: by, word }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
-    if (!word) throw new RoostError('SIGNATURE_REQUIRED', `nobody has signed for the volume ${name}`)
+    if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
     const { quotaBytes, keyId, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
@@ -164,16 +164,16 @@ export class Volumes {
       ...(quotaBytes !== undefined && { quotaBytes }),
       ...(keyId && { keyId }),
     }
-    // Its catalog would refuse it too, and stay behind without a volume.
+    // The catalog checks the policy too, but a rejection there would leave an empty replica group behind.
     this.#host.policy.authorize(makingRequest(found))
     await this.#create(name)
     const volume = this.of(name)
     await volume.tell('entry', found)
-    log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'a volume was made')
+    log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'created volume')
     return volume.info()
   }
 
-  /** A group for its catalog, kept by as many as there are nodes for. One that a crash left without a volume is taken. */
+  /** Creates the replica group for a catalog. Reuses a group that a crash has left without a volume. */
   async #create(name: string): Promise<void> {
     const { groups } = this.#host
     try {
@@ -181,8 +181,8 @@ export class Volumes {
     } catch (thrown) {
       const { code } = asRoostError(thrown)
       if (code === 'USAGE')
-        throw new RoostError('USAGE', `${JSON.stringify(name)} is no name for a volume`, {
-          hint: '1 to 24 of a-z, 0-9 and "-", with a letter or digit at both ends',
+        throw new RoostError('USAGE', `invalid volume name ${JSON.stringify(name)}`, {
+          hint: 'use 1 to 24 characters from a-z, 0-9 and "-", starting and ending with a letter or digit',
         })
       if (code !== 'CONFLICT') throw thrown
       const isMade = await this.of(name)
@@ -191,19 +191,19 @@ export class Volumes {
           () => true,
           (refused: unknown) => !['CONFLICT', 'VOLUME_NOT_FOUND'].includes(asRoostError(refused).code),
         )
-      if (isMade) throw new RoostError('EEXIST', `there is a volume ${name} already`, { cause: thrown })
+      if (isMade) throw new RoostError('EEXIST', `volume ${name} already exists`, { cause: thrown })
     }
     await joined(this.#host, { kind: VOLUMES_KIND, name }, JOIN_MS_MAX)
   }
 }
 
-/** One volume, as its catalog answers for it from wherever that is. */
+/** A client for one volume's catalog, wherever its replicas are. */
 export class Volume {
   readonly name: string
   readonly keys: VolumeKeys
   readonly #host: DataHost
   readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery>
-  /** By right and member: one who may is no reason that another may. */
+  /** Keyed by right and member, so that one member's permissions never apply to another. */
   readonly #capabilities = new Map<
     string,
     { readonly given: Promise<Capability>; readonly atMs: number; readonly wallMs: number }
@@ -221,7 +221,7 @@ export class Volume {
     this.#catalog = host.groups.client(VOLUMES_KIND, name, catalogReply)
   }
 
-  /** `VOLUME_NOT_FOUND`, and whatever the catalog refuses it with. */
+  /** Runs a read-only query. Throws `VOLUME_NOT_FOUND`, `GROUP_UNREACHABLE` or the catalog's own error. */
   async ask<Type extends CatalogReply['type']>(type: Type, query: CatalogQuery): Promise<ReplyOf<Type>> {
     try {
       return expected(type, await this.#found(() => this.#catalog.read(query, { timeoutMs: ASK_MS })))
@@ -230,7 +230,7 @@ export class Volume {
     }
   }
 
-  /** The same of what changes something: applied once when it resolves. */
+  /** Runs a command. When the promise resolves, the command has been applied exactly once. */
   async tell<Type extends CatalogReply['type']>(type: Type, command: CatalogCommand): Promise<ReplyOf<Type>> {
     try {
       return expected(type, await this.#found(() => this.#catalog.execute(command, { timeoutMs: ASK_MS })))
@@ -257,10 +257,10 @@ export class Volume {
     return this.#wasSeen
   }
 
-  /** As it is now. */
+  /** Fetches the volume's current id, policy and usage. */
   async info(): Promise<VolumeInfo> {
     const info = await this.ask('volume', { type: 'volume' })
-    // One that was made anew under this name is another one.
+    // Capabilities are invalid after a revocation, or if the volume was recreated under the same name.
     if (info.id !== this.#info?.id || info.epoch !== this.#info.epoch) this.#capabilities.clear()
     this.#info = info
     this.#wasSeen = true
@@ -268,7 +268,7 @@ export class Volume {
     return info
   }
 
-  /** As it was a moment ago, or the last time that its catalog answered: what it is called in stores, and its policy. */
+  /** Returns the volume's cached id and policy. Falls back to stale values if the catalog does not answer promptly. */
   async known(): Promise<VolumeInfo> {
     const before = this.#info
     if (before && this.#host.runtime.nowMs - this.#infoMs < KNOWN_MS) return before
@@ -282,7 +282,7 @@ export class Volume {
     return Promise.race([renewed, late])
   }
 
-  /** False where it was removed, or is not to be found. */
+  /** Returns false if the volume was removed or cannot be found. */
   async isThere(): Promise<boolean> {
     return this.info().then(
       () => true,
@@ -290,22 +290,22 @@ export class Volume {
     )
   }
 
-  /** Its catalog's, where this node is one of those who keep that. */
+  /** The state of the catalog's replica group, if this node is a member. */
   get group(): GroupState | undefined {
     return this.#host.groups.list().find(({ kind, name }) => kind === VOLUMES_KIND && name === this.name)
   }
 
-  /** Makes a node one of those who keep the catalog, or no longer where enough are left. */
+  /** Adds or removes a catalog replica. A removal must leave at least `votersCountMin` voters. */
   change(action: 'add' | 'remove', peer: PeerId, votersCountMin = KEEPERS_COUNT): Promise<void> {
     return this.#catalog.change(action, peer, { timeoutMs: ASK_MS, votersCountMin })
   }
 
-  /** With which this node may use the volume's objects. */
+  /** Returns a capability that lets this node access the volume's objects for a member. */
   capability(right: Capability['right'], by: PeerId): Promise<Capability> {
     const { nowMs, wallMs } = this.#host.runtime
     const key = `${right} ${by}`
     const before = this.#capabilities.get(key)
-    // Stores go by their clocks: all machines that slept take it for over when they wake up.
+    // Stores check expiry by the wall clock, which also advances while machines are suspended.
     const ageMs = before === undefined ? Infinity : Math.max(nowMs - before.atMs, wallMs - before.wallMs)
     if (before !== undefined && ageMs < CAPABILITY_MS / 2) return before.given
     const given = this.ask('permit', { type: 'permit', by, right }).then(({ capability }) => capability)
@@ -316,21 +316,21 @@ export class Volume {
     return given
   }
 
-  /** A store has refused a capability: the next one is asked for anew, unless it has just been. */
+  /** Drops a cached capability that a store may reject, unless it has only just been issued. */
   doubtCapability(right: Capability['right'], by: PeerId): void {
     const key = `${right} ${by}`
     const { atMs = 0 } = this.#capabilities.get(key) ?? {}
     if (this.#host.runtime.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
   }
 
-  /** A name that nobody has heard of is looked for briefly; a catalog that is known is waited for. */
+  /** Runs a catalog request. Fails quickly for an unknown name, but waits the full timeout for a known catalog. */
   async #found<Result>(ask: () => Promise<Result>): Promise<Result> {
     if (this.#isFound) return ask()
     try {
       await this.#catalog.read({ type: 'volume' }, { timeoutMs: FIND_MS })
     } catch (thrown) {
       const { code, data } = asRoostError(thrown)
-      // Where the group is known its id goes along: then it is there, and nobody leads it now.
+      // If the error has a group id, the volume exists and merely has no leader at the moment.
       if (code === 'GROUP_UNREACHABLE' && data?.['group'] === undefined) throw await this.#explainMissing(thrown)
     }
     this.#isFound = true
@@ -352,12 +352,14 @@ export class Volume {
   }
 }
 
-/** Twelve, which set a volume apart from others of its name. */
+/** Returns 12 random hex digits, which distinguish a volume from earlier ones with the same name. */
 function digits(rng: Rng): string {
   return Array.from({ length: 12 }, () => rng.below(16).toString(16)).join('')
 }
 
 function expected<Type extends CatalogReply['type']>(type: Type, reply: CatalogReply): ReplyOf<Type> {
   if (reply.type === type) return reply as ReplyOf<Type>
-  throw new RoostError('MESSAGE_MALFORMED', `a catalog answered ${reply.type} and not ${type}`, { certain: false })
+  throw new RoostError('MESSAGE_MALFORMED', `unexpected reply from the catalog: got ${reply.type}, expected ${type}`, {
+    certain: false,
+  })
 }

@@ -1,42 +1,43 @@
 import type { Kept, Sent } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 
-/** From the first byte on, up to the one before `until`. */
+/** A byte range. `until` is exclusive. */
 interface Range {
   readonly from: number
   readonly until: number
 }
 
-/** Parts of one piece that are told apart. Who writes into more is taken to have written what lies between them too, as he saw it. */
+/** The maximum number of written ranges tracked per chunk. Beyond it, the gaps between them count as written too. */
 const RANGES_COUNT_MAX = 1_024
 
 /**
- * A piece of a file that was changed and is no part of it yet. What was written is known apart from what the file had there, which may be something else by the time that it is
- * changed. Its bytes are in memory, or on stores as an object; in memory they are changed only here.
+ * A modified chunk that has not been committed yet. The written ranges are tracked separately from the file's base
+ * contents, which another writer may change before the commit. The data is either in memory, where only this class
+ * modifies it, or on stores as an object.
  */
 export class ChangedPiece {
-  /** In order, and apart from each other. */
+  /** The written ranges, sorted and disjoint. */
   #written: readonly Range[] = []
   #bytes: Uint8Array | undefined = new Uint8Array(OBJECT_BYTES_MAX)
-  /** Whether they have what the file had beside what was written. */
+  /** Whether the gaps between the written ranges have been filled with the base contents. */
   #isFilled = false
-  /** While it goes to its stores, which read its bytes meanwhile. */
+  /** The upload in progress, if any. It reads the buffer, which must not be modified meanwhile. */
   sending: Promise<Sent> | undefined
   #kept: Kept | undefined
-  /** What the file had here. */
+  /** Identifies the base contents that the gaps were filled from. */
   tag = ''
 
-  /** Undefined while its bytes are in memory. */
+  /** The stored object, or undefined while the data is in memory. */
   get kept(): Kept | undefined {
     return this.#kept
   }
 
-  /** Undefined while they are not. */
+  /** The data, or undefined if it is only on stores. */
   get bytes(): Uint8Array | undefined {
     return this.#bytes
   }
 
-  /** Nothing of it is what the file had. */
+  /** Whether the whole chunk has been overwritten. */
   get isComplete(): boolean {
     const [first] = this.#written
     return first?.from === 0 && first.until === OBJECT_BYTES_MAX
@@ -60,17 +61,17 @@ export class ChangedPiece {
     this.#written = [...before, joined, ...after]
   }
 
-  /** Whether it has to be filled before more is written. */
+  /** Whether the range limit is reached, so that the chunk must be filled and simplified before the next write. */
   get isCrowded(): boolean {
     return this.#written.length >= RANGES_COUNT_MAX
   }
 
-  /** What lies between the parts that were written is taken to be written too. */
+  /** Merges all written ranges into one, including the gaps between them. */
   simplify(): void {
     this.#written = [{ from: this.#written[0]!.from, until: this.#written.at(-1)!.until }]
   }
 
-  /** The file ends here, and what comes behind it later are zeros. */
+  /** Truncates the chunk. The rest reads as zeros if the file grows again. */
   cut(length: number): void {
     this.#own().fill(0, length)
     this.#written = this.#written
@@ -78,7 +79,7 @@ export class ChangedPiece {
       .map(({ from, until }) => ({ from, until: Math.min(until, length) }))
   }
 
-  /** Takes what the file has here for all that was not written. */
+  /** Copies the base contents into all ranges that were not written. */
   fill(base: Uint8Array, tag: string): void {
     const own = this.#own()
     let from = 0
@@ -91,19 +92,19 @@ export class ChangedPiece {
     this.#isFilled = true
   }
 
-  /** Its bytes are on stores, and no longer here. */
+  /** Records that the chunk is on stores, and releases its memory. */
   keep(kept: Kept): void {
     this.#kept = kept
     this.#bytes = undefined
     this.sending = undefined
   }
 
-  /** It did not come there: what is on its way has bytes of its own from now on. */
+  /** Abandons the upload. Requests still in flight keep the old buffer, and the chunk continues with a copy. */
   retake(): void {
     if (this.#bytes) this.#own()
   }
 
-  /** They are here again; `isSame` says that the file still has here what it had. */
+  /** Loads the data back into memory. `isSame` means that the file's base contents have not changed. */
   load(bytes: Uint8Array, { isSame }: { readonly isSame: boolean }): void {
     this.#bytes = new Uint8Array(OBJECT_BYTES_MAX)
     this.#bytes.set(bytes)

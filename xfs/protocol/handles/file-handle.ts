@@ -28,15 +28,17 @@ import { ChangedPiece } from './changed-piece.ts'
 import { lockFile, RENEW_MS, type LockOptions, type LockRange } from './file-locks.ts'
 import { SeenPieces } from './seen-pieces.ts'
 
-/** Changed pieces that a handle has in memory, in MiB: then they go to their stores, before the file has them. */
+/** The number of dirty chunks (1 MiB each) that a handle buffers before it uploads them ahead of the commit. */
 const BUFFERED_COUNT_MAX = 16
-/** Pieces that one command names: their stores fit into it, however many copies there are. */
+/** Chunks registered per command. Their stores fit in one message even with the maximum number of replicas. */
 const NAMED_COUNT_MAX = BLOCK_STORES_COUNT_MAX / COPIES_COUNT_MAX
-/** How long objects may lie on their stores before the catalog hears of them: then they are put once more, since stores keep them for some hours only. */
+/**
+ * Objects that are still unregistered after this time are uploaded again, since stores only keep them for a few hours.
+ */
 const UNNAMED_MS_MAX = 3_600_000
-/** Pieces that can change at once, 64 GiB: whoever writes more without a `sync` gets one. */
+/** The maximum number of uncommitted chunks (64 GiB). Writing more triggers an implicit `sync`. */
 const CHANGED_COUNT_MAX = 65_536
-/** How often it is tried to change a file that others change all the time. */
+/** The maximum number of commit attempts when other writers keep changing the file. */
 const TRIES_COUNT_MAX = 100
 
 export interface HandleDependencies {
@@ -47,23 +49,24 @@ export interface HandleDependencies {
 }
 
 export interface HandleOptions {
-  /** Of a file that is made where there is none, with the first `sync`. */
+  /** If set, a missing file is created with this mode by the first `sync`. */
   readonly mode?: number | undefined
-  /** What others have written since the file was opened is not written over: `sync` fails with `ESTALE`. */
+  /** Makes `sync` fail with `ESTALE` if another writer has changed the file since it was opened. */
   readonly isStrict?: boolean
-  /** What is written goes to the file that has this path by then, and not to the one that was opened. */
+  /** Commits to whichever file has the path at that time, rather than to the inode that was opened. */
   readonly isOfPath?: boolean
-  /** Each write is synced, and each read sees the file as it is. */
+  /** Syncs every write, and makes every read see the latest version. */
   readonly isWriteThrough?: boolean
-  /** Ends the handle. */
+  /** Closes the handle when aborted. */
   readonly signal: AbortSignalLike
 }
 
 /**
- * A file that is open for reading and writing at any offset. It is read as it was when it was opened, with what was written here; others see that after `sync` or `close`, all of it at
- * once. What they have written meanwhile stays, but for the same bytes. After a `sync` the file is seen as it is then.
+ * A file open for random-access reads and writes. Reads see the file as it was when opened, plus this handle's writes.
+ * `sync` or `close` publishes those writes atomically. Concurrent changes by other writers are preserved unless they
+ * overlap. After a `sync`, the handle sees the latest version.
  *
- * What is done with one handle is done in the order in which it was asked for.
+ * Operations on one handle run in the order in which they were called.
  */
 export class FileHandle {
   readonly #dependencies: HandleDependencies
@@ -71,30 +74,30 @@ export class FileHandle {
   readonly #isStrict: boolean
   readonly #isOfPath: boolean
   readonly #isWriteThrough: boolean
-  /** By which it was opened. */
+  /** The path by which the file was opened. */
   readonly #path: string
   readonly #ending: Ending
   readonly #mutex = new KeyedMutex()
   readonly #mode: number | undefined
   readonly #number: number
-  /** Its inode, as soon as it has one. */
+  /** Refers to the file by inode once it has one, and by path until then. */
   #place: Place
   #file: OpenFile | undefined
   #seen: SeenPieces | undefined
-  /** Since the last sync the file is another one, which is looked at when it is wanted. */
+  /** Whether the file must be reopened before its next use, as after a sync. */
   #isOld = false
-  /** Whether what lies beside that which was written here is what the file has there now. */
+  /** Whether the unwritten parts of the dirty chunks match the file's current version. */
   #isFitted = true
-  /** So much of what the file had is still there, and so far it reaches since. */
+  /** How much of the base contents survives truncation. `#reachBytes` is the size implied by writes and truncation. */
   #keptBytes = Infinity
   #reachBytes = 0
   readonly #changed = new Map<number, ChangedPiece>()
-  /** Of these those in memory, and those on stores that the catalog has not heard of. */
+  /** The dirty chunks that are in memory. The next set has those that are uploaded but not yet registered. */
   readonly #buffered = new Set<number>()
   readonly #unnamed = new Set<number>()
   #draft: number | undefined
   #offers: Promise<readonly StoreOffer[]> | undefined
-  /** When the first object was put that the catalog has not heard of. */
+  /** When the oldest unregistered object was uploaded. */
   #sentMs = Infinity
   #locked: readonly LockedRange[] = []
   #isKeeping = false
@@ -119,12 +122,12 @@ export class FileHandle {
     this.#see(file)
   }
 
-  /** With what was written here. */
+  /** Returns the file's size, including uncommitted writes. */
   sizeBytes(): Promise<number> {
     return this.#do(async () => this.#sizeBytes)
   }
 
-  /** Fewer bytes at the end of the file, none behind it. */
+  /** Reads up to `length` bytes. Returns fewer at the end of the file, and none past it. */
   read(offset: number, length: number): Promise<Uint8Array> {
     return this.#do(async () => {
       const bytes = new Uint8Array(Math.max(0, Math.min(length, this.#sizeBytes - offset)))
@@ -144,7 +147,7 @@ export class FileHandle {
           await this.#fill(number, piece)
           piece.simplify()
         }
-        // On its way while the next ones are written.
+        // Upload a full chunk while the next ones are being written.
         if (piece.isComplete) piece.sending = this.#send(piece.bytes!)
         await this.#makeRoom()
       }
@@ -152,7 +155,7 @@ export class FileHandle {
     })
   }
 
-  /** Shorter, or longer with zeros at its end. */
+  /** Sets the file's size, padding with zeros if it grows. */
   truncate(sizeBytes: number): Promise<void> {
     return this.#alter(async () => {
       const last = Math.floor(sizeBytes / OBJECT_BYTES_MAX)
@@ -166,14 +169,14 @@ export class FileHandle {
   }
 
   /**
-   * Resolves once all that was written is on the disks of as many stores as the volume wants, and whoever opens the file reads it; gives what it is then. `ESTALE` where
-   * the file was removed, `ENOLCK` where a lock was lost: then nothing has changed.
+   * Commits all writes and returns the file's new metadata. The data is then durable and visible to new readers. Throws
+   * `ESTALE` if the file was removed or `ENOLCK` if a lock was lost, and leaves the file unchanged in both cases.
    */
   sync(): Promise<Entry> {
     return this.#do(() => this.#commit())
   }
 
-  /** The same, and then the handle is no more, nor are its locks, whether that has failed or not. */
+  /** Syncs the file, then closes the handle and releases its locks even if the sync failed. */
   async close(): Promise<Entry> {
     try {
       return await this.sync()
@@ -182,7 +185,7 @@ export class FileHandle {
     }
   }
 
-  /** Ends it without what was not synced. */
+  /** Closes the handle and discards uncommitted writes. */
   async discard(): Promise<void> {
     if (this.#locked.length > 0) await this.#do(() => this.#unlock({ from: 0, until: LOCK_END })).catch(() => {})
     this.#locked = []
@@ -191,8 +194,8 @@ export class FileHandle {
   }
 
   /**
-   * Locks a part of the file, which is then seen as it is, unless it was changed here. Where the lock is lost, since this node was not heard of for `LOCK_MS`, nothing that was
-   * written under it comes into the file.
+   * Locks a byte range, and refreshes the view of the file unless there are uncommitted writes. If the lock expires
+   * because it was not renewed for `LOCK_MS`, writes made under it are never committed.
    */
   async lock({ from, until = LOCK_END }: LockRange, options: LockOptions): Promise<void> {
     const { host } = this.#dependencies
@@ -204,7 +207,7 @@ export class FileHandle {
     if (this.#changed.size === 0) this.#isOld = true
   }
 
-  /** Once others can see what was written. */
+  /** Commits all writes and then unlocks a byte range. */
   unlock({ from, until = LOCK_END }: LockRange): Promise<void> {
     return this.#do(async () => {
       await this.#commit()
@@ -214,13 +217,15 @@ export class FileHandle {
 
   #do<Result>(act: () => Promise<Result>): Promise<Result> {
     return this.#mutex.run('', async () => {
-      if (this.#ending.aborted) throw posixError('EINVAL', 'this handle', 'it is closed')
+      if (this.#ending.aborted) throw posixError('EINVAL', this.#path, 'the file handle is closed')
       if (this.#isOld || this.#isWriteThrough) await this.#lookAgain()
       return act()
     })
   }
 
-  /** Where each write is synced, one that has failed is over: it must not come into the file with the next. */
+  /**
+   * Runs a modification. In write-through mode a failed one is discarded, so that the next write does not commit it.
+   */
   #alter(act: () => Promise<void>): Promise<void> {
     if (!this.#isWriteThrough) return this.#do(act)
     return this.#do(async () => {
@@ -248,7 +253,7 @@ export class FileHandle {
     return Math.max(Math.min(this.#file?.entry.sizeBytes ?? 0, this.#keptBytes), this.#reachBytes)
   }
 
-  /** Zeros follow where it is shorter than a piece. */
+  /** Returns a chunk's current data. If the result is shorter than a chunk, the rest is zeros. */
   async #contentOf(number: number): Promise<Uint8Array> {
     const piece = this.#changed.get(number)
     if (!piece) return this.#baseOf(number)
@@ -257,13 +262,13 @@ export class FileHandle {
     return piece.bytes!
   }
 
-  /** What the file had there, as far as it is still there. */
+  /** Returns a chunk's base contents, as far as they survive truncation. */
   async #baseOf(number: number): Promise<Uint8Array> {
     const bytes = (await this.#seen?.get(number)) ?? new Uint8Array(0)
     return bytes.subarray(0, Math.max(0, this.#keptBytes - number * OBJECT_BYTES_MAX))
   }
 
-  /** Of what the file has there. */
+  /** Returns the tag of a chunk's base contents. */
   async #tagOf(number: number): Promise<string> {
     return (await this.#file?.tagOf(number)) ?? ''
   }
@@ -277,7 +282,7 @@ export class FileHandle {
     piece.fill(await this.#baseOf(number), await this.#tagOf(number))
   }
 
-  /** A piece that can be written to. */
+  /** Returns a writable chunk, loading it into memory if necessary. */
   async #change(number: number): Promise<ChangedPiece> {
     const piece = this.#changed.get(number) ?? new ChangedPiece()
     if (piece.kept) piece.load(await this.#fetch(piece.kept), { isSame: true })
@@ -288,13 +293,13 @@ export class FileHandle {
   }
 
   #forget(number: number): void {
-    // A draft cannot be told that a piece is none any more: another one begins.
+    // A chunk cannot be removed from a draft, so start a new draft.
     const isNamed = !this.#buffered.delete(number) && !this.#unnamed.delete(number)
     this.#changed.delete(number)
     if (isNamed) this.#leaveDraft()
   }
 
-  /** What it had may be gone soon. */
+  /** Abandons the draft. Its objects may be garbage-collected soon, so they have to be uploaded again. */
   #leaveDraft(): void {
     this.#draft = undefined
     this.#sentMs = -Infinity
@@ -309,7 +314,7 @@ export class FileHandle {
     this.#sentMs = Infinity
   }
 
-  /** Puts once more what the catalog has not heard of for too long. */
+  /** Uploads objects again if they have been unregistered for too long. */
   async #renew(): Promise<void> {
     if (this.#dependencies.host.runtime.nowMs - this.#sentMs < UNNAMED_MS_MAX) return
     for (const number of this.#buffered) this.#changed.get(number)!.retake()
@@ -328,7 +333,7 @@ export class FileHandle {
     }
   }
 
-  /** Has all that is in memory kept by stores. */
+  /** Uploads all buffered chunks and waits for their write quorum. */
   async #settle(): Promise<void> {
     const numbers = [...this.#buffered]
     const pieces = numbers.map((number) => this.#changed.get(number)!)
@@ -353,19 +358,20 @@ export class FileHandle {
   #send(bytes: Uint8Array): Promise<Sent> {
     const { stores, writer, host } = this.#dependencies
     this.#sentMs = Math.min(this.#sentMs, host.runtime.nowMs)
-    // The same for all that are named together: a command may name only so many.
+    // Chunks that are registered together use the same candidates, because a command can only list a limited number of
+    // stores.
     this.#offers ??= stores.offers()
     const sending = this.#offers.then(async (offers) => {
       const sent = await writer.begin(this.#volume, bytes, { path: this.#path, offers, signal: this.#ending })
       sent.enough.catch(() => {})
       return sent
     })
-    // Whoever waits for it hears of its failure.
+    // A failure is reported when the upload is awaited.
     sending.catch(() => {})
     return sending
   }
 
-  /** Tells the catalog of pieces that are to be the file's, but for so many: stores keep for some hours only what it has not heard of. */
+  /** Registers all but `leftCount` uploaded chunks in the draft, which protects them from garbage collection. */
   async #name(leftCount: number): Promise<void> {
     while (this.#unnamed.size > leftCount) {
       const named = [...this.#unnamed].slice(0, NAMED_COUNT_MAX)
@@ -406,13 +412,13 @@ export class FileHandle {
         if (this.#isStrict || asRoostError(thrown).code !== 'ESTALE' || triesCount === TRIES_COUNT_MAX) throw thrown
         await this.#lookAgain()
         this.#isFitted = false
-        // It has not changed: then the draft was given up.
+        // The file is unchanged, so `ESTALE` means that the draft has expired.
         if (this.#file?.entry.version === version) this.#leaveDraft()
       }
     }
   }
 
-  /** All is as it is in the file. */
+  /** Resets the handle to having no uncommitted changes. */
   #begin(): void {
     this.#changed.clear()
     this.#buffered.clear()
@@ -425,7 +431,9 @@ export class FileHandle {
     this.#isOld = true
   }
 
-  /** Others have changed the file, and so perhaps what lies beside that which was written here. */
+  /**
+   * Reloads the partly written chunks whose base contents another writer has changed, so that they are filled again.
+   */
   async #fit(): Promise<void> {
     for (const [number, piece] of [...this.#changed]) {
       if (!piece.kept || piece.isComplete || piece.tag === (await this.#tagOf(number))) continue
@@ -443,7 +451,7 @@ export class FileHandle {
     this.#locked = unlocked(this.#locked, { from, until })
   }
 
-  /** Until there are none, or they are lost: then whatever is written under them is refused. */
+  /** Renews the locks until they are released or lost. After a loss, the catalog rejects this handle's writes. */
   async #keepLocks(): Promise<void> {
     const { sleep } = this.#dependencies.host
     const renewal = { type: 'renew-locks', inode: this.#place.at!, handle: this.#number } as const
@@ -459,7 +467,7 @@ export class FileHandle {
   }
 }
 
-/** Undefined where there is none, and it is to be made with this mode. */
+/** Opens a file. Returns undefined if it does not exist and `mode` allows creating it. */
 export async function openOrNone(
   reader: FileReader,
   volume: UsedVolume,
@@ -476,14 +484,14 @@ export async function openOrNone(
 
 interface Part {
   readonly number: number
-  /** Where it begins in the piece. */
+  /** The offset within the chunk. */
   readonly at: number
-  /** Where it lies in what is read or written. */
+  /** The offset within the caller's buffer. */
   readonly from: number
   readonly until: number
 }
 
-/** What so many bytes from an offset on are of each piece. */
+/** Splits a byte range at chunk boundaries. */
 function* partsOf(offset: number, length: number): Generator<Part, void> {
   for (let from = 0; from < length;) {
     const number = Math.floor((offset + from) / OBJECT_BYTES_MAX)

@@ -3,14 +3,14 @@ import { posixError, type Entry } from '../catalog/index.ts'
 import type { UsedVolume } from '../data/index.ts'
 import { FileHandle, openOrNone, type HandleDependencies, type HandleOptions } from './file-handle.ts'
 
-/** What is read at once of a handle whose file has grown meanwhile. */
+/** The read size for moving appended data to a new handle after the file has grown. */
 const READ_BYTES = 1_048_576
-/** How often it is tried to come to the end of a file that others write to, and how long it is given before the next time. */
+/** The maximum number of attempts to append to a contended file. The delay between them grows with each attempt. */
 const TRIES_COUNT_MAX = 100
 const AGAIN_MS = 20
 
 export interface OpenOptions extends HandleOptions {
-  /** The version that it must have. */
+  /** The version that the file must have. */
   readonly ifVersion?: number | undefined
 }
 
@@ -20,7 +20,7 @@ export interface PartOptions {
   readonly signal: AbortSignalLike
 }
 
-/** Opens files for reading and writing, and writes parts of files for those who need no more than that. */
+/** Opens file handles, and offers one-shot partial writes and appends. */
 export class FileHandles {
   readonly #dependencies: HandleDependencies
 
@@ -31,12 +31,12 @@ export class FileHandles {
   async open(volume: UsedVolume, path: string, { ifVersion, ...options }: OpenOptions): Promise<FileHandle> {
     const file = await openOrNone(this.#dependencies.reader, volume, { path }, options.mode)
     if (ifVersion !== undefined && ifVersion !== (file?.entry.version ?? 0)) throw posixError('ESTALE', path)
-    // A part that is written to a path is one write, however it comes.
+    // A one-shot write to a path must be atomic, however many parts its body arrives in.
     const isWriteThrough = !options.isOfPath && (await volume.known()).consistency === 'strict'
     return new FileHandle(this.#dependencies, volume, { path, file }, { isWriteThrough, ...options })
   }
 
-  /** Writes bytes at an offset, as they come: the file has all of them at once, or none. */
+  /** Writes a stream at an offset, atomically. */
   async write(
     volume: UsedVolume,
     { path, from }: { readonly path: string; readonly from: number },
@@ -56,7 +56,7 @@ export class FileHandles {
     }
   }
 
-  /** The same at the end of the file, wherever that is by then: what others append meanwhile comes before it or behind. */
+  /** Appends a stream atomically. Concurrent appends end up before or after it, and are never interleaved with it. */
   async append(
     volume: UsedVolume,
     path: string,

@@ -2,27 +2,27 @@ import { asRoostError, type AbortSignalLike } from '../../../overlay/index.ts'
 import { LOCK_MS, type Entry, type Place } from '../catalog/index.ts'
 import type { DataHost, UsedVolume } from '../data/index.ts'
 
-/** How soon it is tried again to lock what others have locked, and how much later each time. */
+/** The first delay before retrying a contended lock. It doubles up to the maximum below. */
 const AGAIN_MS = 50
 const AGAIN_MS_MAX = 1_000
-/** How often holders say that they are there. */
+/** How often lock holders renew their leases. */
 export const RENEW_MS = LOCK_MS / 3
 
-/** Bytes of a file: without `until` to its end, wherever that will be. */
+/** A byte range. Without `until`, it extends to the end of the file, however much the file grows. */
 export interface LockRange {
   readonly from: number
   readonly until?: number
 }
 
 export interface LockOptions {
-  /** For one alone, who may write; otherwise others may have such locks too. */
+  /** Takes an exclusive lock, which needs write permission, instead of a shared one. */
   readonly isExclusive: boolean
-  /** How long it is waited for others: not at all without it. That also ends two who wait for each other. */
+  /** How long to wait for conflicting locks (default: 0). The timeout also breaks deadlocks. */
   readonly waitMs?: number
   readonly signal?: AbortSignalLike
 }
 
-/** Locks a part of a file for a handle, and gives what the file is then. `EAGAIN` where others keep it for too long. */
+/** Locks a byte range for a handle and returns the file's metadata. Throws `EAGAIN` if the wait times out. */
 export async function lockFile(
   { host, volume }: { readonly host: Pick<DataHost, 'sleep' | 'runtime'>; readonly volume: UsedVolume },
   wanted: { readonly place: Place; readonly handle: number; readonly isMore: boolean } & LockRange,
@@ -36,7 +36,7 @@ export async function lockFile(
     } catch (thrown) {
       const leftMs = untilMs - runtime.nowMs
       if (asRoostError(thrown).code !== 'EAGAIN' || leftMs <= 0 || signal?.aborted) throw thrown
-      // Who waits for the same is not to come at the same moment each time.
+      // Add jitter so that competing waiters do not retry in step.
       await sleep(Math.min(leftMs, againMs / 2 + runtime.rng.below(againMs / 2)))
     }
 }

@@ -2,16 +2,16 @@ import type { AbortSignalLike } from '../../../overlay/index.ts'
 import type { OpenFile } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 
-/** Pieces that are fetched before they are wanted, once a file is read in order. */
+/** The number of chunks prefetched once reads are sequential. */
 const AHEAD_COUNT = 3
-/** Pieces that are remembered: what a handle has of its file in memory, in MiB. */
+/** The number of cached chunks, which is a handle's read cache in MiB. */
 const SEEN_COUNT_MAX = 8
 
-/** An open file for whoever reads a few bytes at a time: most of them lie behind those before. */
+/** A chunk cache with read-ahead, for callers that make many small and mostly sequential reads. */
 export class SeenPieces {
   readonly #file: OpenFile
   readonly #signal: AbortSignalLike
-  /** Those that were wanted last come last. */
+  /** The cached chunks, least recently used first. */
   readonly #pieces = new Map<number, Promise<Uint8Array>>()
   #last = -1
 
@@ -20,7 +20,7 @@ export class SeenPieces {
     this.#signal = signal
   }
 
-  /** Empty behind the end of the file. */
+  /** Returns a chunk, or an empty array past the end of the file. */
   async get(number: number): Promise<Uint8Array> {
     const isInOrder = number === this.#last + 1 && number > 0
     this.#last = number
@@ -34,7 +34,7 @@ export class SeenPieces {
     const piece = this.#pieces.get(number) ?? this.#file.piece(number, this.#signal)
     this.#pieces.delete(number)
     this.#pieces.set(number, piece)
-    // It may do better the next time.
+    // Do not cache a failure.
     piece.catch(() => this.#pieces.delete(number))
     if (this.#pieces.size > SEEN_COUNT_MAX) this.#pieces.delete(this.#pieces.keys().next().value!)
     return piece

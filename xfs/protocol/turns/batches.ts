@@ -1,9 +1,9 @@
 export interface BatchesOptions<Thing, Result> {
-  /** Gives a result for each, in their order. What it throws is thrown for all of them. */
+  /** Processes a batch and returns one result per item, in order. An error fails every item. */
   readonly run: (things: readonly Thing[]) => Promise<readonly Result[]>
-  /** Batches that run at once. */
+  /** The maximum number of concurrent batches. */
   readonly atOnceCount: number
-  /** How many things a batch has at most, and how much they weigh together. One that is heavier goes alone. */
+  /** The maximum number of items in a batch. `weight` also limits their total size; an oversized item runs alone. */
   readonly countMax: number
   readonly weight?: { readonly of: (thing: Thing) => number; readonly max: number }
 }
@@ -11,8 +11,8 @@ export interface BatchesOptions<Thing, Result> {
 type Waiting<Thing, Result> = PromiseWithResolvers<Result> & { readonly thing: Thing }
 
 /**
- * For what costs as much for one thing as for many: begins at once while little is to do, and what comes while all are busy goes together (group commit).
- * It is for callers to bound how many wait.
+ * Group commit for operations that cost about the same for one item as for many. An item starts immediately if a slot
+ * is free, and items that arrive while all slots are busy form the next batch. Callers must bound the queue.
  */
 export class Batches<Thing, Result> {
   readonly #options: BatchesOptions<Thing, Result>
@@ -32,7 +32,7 @@ export class Batches<Thing, Result> {
 
   async #runAll(): Promise<void> {
     this.#runningCount++
-    // What is added in the same moment comes along.
+    // Let items that are added in the same tick join this batch.
     await Promise.resolve()
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0, this.#nextCount())

@@ -1,7 +1,12 @@
-/** What one command, or one copy, has under way at once. More fill the way to the catalog, and the daemon does other things too. */
+/**
+ * The default concurrency of one command or copy. More would saturate the catalog and starve the daemon's other work.
+ */
 const AT_ONCE_COUNT = 32
 
-/** Does things as they come, several at a time; ends with the first failure, once those that had begun are over. */
+/**
+ * Runs tasks with limited concurrency. After a failure, starts no more, waits for the running ones, and throws the
+ * first error.
+ */
 export async function several(
   things: AsyncIterable<() => Promise<void>>,
   atOnceCount: number = AT_ONCE_COUNT,

@@ -9,19 +9,19 @@ import { openSite, type Site } from './sites/index.ts'
 
 export interface Attempt {
   readonly files: Files
-  /** The record says from now on what is written itself. */
+  /** Saves the resolved destination in the transfer's record. */
   place(to: TransferPlace): Promise<void>
   readonly progress: Progress
   readonly signal: AbortSignal
 }
 
-/** Copies from one place to another, once. What fails leaves nothing behind that is not whole. */
+/** Makes one attempt at a transfer. A failure leaves no partial files behind. */
 export async function attempt(record: Readonly<TransferRecord>, means: Attempt): Promise<void> {
   const { files, signal, progress } = means
   const member = { id: record.member }
   const from = await openSite(record.from, files, member)
   const to = await openSite(record.to, files, member)
-  // Whoever waits for another host would wait on.
+  // Closing the sites interrupts any request that is waiting for a remote host.
   const close = (): void => [from, to].forEach((site) => site.close())
   signal.throwIfAborted()
   signal.addEventListener('abort', close)
@@ -31,7 +31,7 @@ export async function attempt(record: Readonly<TransferRecord>, means: Attempt):
     const { isRecursive, isMove = false, isForced = false, beginningsCount } = record
     const isThere = async (site: Site, place: TransferPlace) =>
       (await site.look(pathOf(place), { isLink: true })) !== undefined
-    // The daemon ended between the last removal and its note of that.
+    // The move had finished, but the daemon stopped before recording that.
     if (isMove && beginningsCount > 1 && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
     // A web server has no entries to inspect or replace: a PUT is all that it takes.
     const isNameDerived = record.isNameDerived === true && schemeOf(record.to) !== 'web'
@@ -41,7 +41,7 @@ export async function attempt(record: Readonly<TransferRecord>, means: Attempt):
     } catch (thrown) {
       await to.discard(aside).catch((cause: unknown) => {
         const { code, message, hint } = asRoostError(thrown)
-        throw new RoostError(code, `${message}; what was copied so far could not be removed: ${aside}`, { cause, hint })
+        throw new RoostError(code, `${message}; could not remove the partial file ${aside}`, { cause, hint })
       })
       throw thrown
     }
@@ -55,7 +55,7 @@ function spot(site: Site, place: TransferPlace) {
   return { site, path: pathOf(place), told: toldOf(place) }
 }
 
-/** Into a directory that is there, or under that name. */
+/** Resolves the destination: a path inside `to` if that is a directory, and otherwise `to` itself. */
 async function placeIn(site: Site, { from, to }: Readonly<TransferRecord>): Promise<TransferPlace> {
   if (!isOpenEnded(to)) {
     const there = await site.look(pathOf(to))
@@ -64,7 +64,7 @@ async function placeIn(site: Site, { from, to }: Readonly<TransferRecord>): Prom
   }
   const name = nameOf(from)
   if (name !== '') return within(to, name)
-  throw new RoostError('USAGE', `${toldOf(from)} has no name that it could have in ${toldOf(to)}`, {
-    hint: 'say what it is to be called there',
+  throw new RoostError('USAGE', `cannot derive a name in ${toldOf(to)} from ${toldOf(from)}`, {
+    hint: 'add a name to the destination',
   })
 }

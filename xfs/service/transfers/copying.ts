@@ -3,44 +3,44 @@ import { RoostError } from '../../../overlay/index.ts'
 import { below, safeName, several, TreeWriter, UndecodableNames } from '../../protocol/index.ts'
 import type { Site, Thing } from './sites/index.ts'
 
-/** A path, and where it is one. */
+/** One end of a copy: a site and a path on it. */
 export interface Spot {
   readonly site: Site
   readonly path: string
-  /** As people are told of it. */
+  /** The location as shown in messages. */
   readonly told: string
 }
 
-/** What hears how far a copy is. */
+/** Receives the progress of a copy. */
 export interface Progress {
-  /** Of a file that is copied alone, where it is known. */
+  /** Reports the total size of a single-file copy, if it is known. */
   size(bytes: number | undefined): void
   bytes(count: number): void
   file(): void
-  /** A special file in a directory is not copied. */
+  /** Reports a special file that was skipped. */
   pass(path: string): void
 }
 
 export interface CopyOptions {
   readonly isRecursive: boolean
-  /** Each file is removed once its copy is whole, and at the end the directories in which nothing stays. */
+  /** Removes each source file once it is copied, and finally the directories that have become empty. */
   readonly isMove: boolean
   /** Lets a file or link replace a directory that is not empty. */
   readonly isForced: boolean
   /** Whether the destination's name was taken from the source. If so, a link with that name is replaced. */
   readonly isNameDerived: boolean
-  /** In the place that is written. */
+  /** The path on the destination for partial files. */
   readonly aside: string
   readonly progress: Progress
   readonly signal: AbortSignal
 }
 
-/** Copies a file; or a directory with all that is in it, each file of which is there whole or not at all. */
+/** Copies a file or a directory tree. Each file is written atomically. */
 export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<void> {
   const { signal, progress, aside, isRecursive, isMove, isForced, isNameDerived } = options
-  // Who moves a link does not mean to empty what it leads to.
+  // Moving a link moves the link itself, and must not empty its target.
   const thing = await from.site.look(from.path, { isLink: isMove })
-  if (!thing) throw new RoostError('ENOENT', `${from.told} is not there`)
+  if (!thing) throw new RoostError('ENOENT', `${from.told} does not exist`)
   requireOrdinary(thing, from.told)
   if (thing.type === 'directory' && !isRecursive && !isMove)
     throw new RoostError('EISDIR', `${from.told} is a directory`)
@@ -93,7 +93,7 @@ export async function copy(from: Spot, to: Spot, options: CopyOptions): Promise<
   for (const directory of emptied) await from.site.remove(directory, 'directory')
 }
 
-/** `EINVAL` for a special file that is named as an end of a copy. */
+/** Throws `EINVAL` if the source or destination of a copy is a special file. */
 export function requireOrdinary(thing: Thing | undefined, told: string): void {
   if (thing?.type === 'special') throw new RoostError('EINVAL', `${told} is neither a file nor a directory`)
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { recordSchema, type TransferRecord } from './schemas.ts'
 
-/** Transfers on this node's disk, a file for each, so that a restart of the daemon forgets none. */
+/** Persists transfers, one file each, so that they survive a daemon restart. */
 export class History {
   readonly #directory: string
 
@@ -11,7 +11,7 @@ export class History {
     this.#directory = directory
   }
 
-  /** With all that it has, the first one first. What cannot be read is left out. */
+  /** Opens the history and returns its records, oldest first. Logs and skips unreadable ones. */
   static async open(directory: string, log: Log): Promise<{ history: History; records: TransferRecord[] }> {
     await mkdir(directory, { recursive: true, mode: 0o700 })
     const records: TransferRecord[] = []
@@ -20,7 +20,7 @@ export class History {
         if (name.endsWith('.json'))
           records.push(recordSchema.parse(JSON.parse(await readFile(join(directory, name), 'utf8'))))
       } catch (error) {
-        log.warn({ file: join(directory, name), error }, 'what was kept of a transfer cannot be read')
+        log.warn({ file: join(directory, name), error }, 'skipping unreadable transfer record')
       }
     records.sort((one, other) => one.createdMs - other.createdMs)
     return { history: new History(directory), records }
@@ -28,7 +28,7 @@ export class History {
 
   async keep(record: TransferRecord): Promise<void> {
     const path = this.#pathOf(record.id)
-    // An address may have a password in it.
+    // Keep the file private, because a URL may contain a password.
     await writeFile(`${path}.new`, JSON.stringify(record), { mode: 0o600, flush: true })
     await rename(`${path}.new`, path)
   }

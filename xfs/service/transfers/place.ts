@@ -2,28 +2,30 @@ import { posix } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { below } from '../../protocol/index.ts'
 
-/** Where a transfer reads or writes: in a volume, or wherever a URL leads. */
+/** The source or destination of a transfer: a volume path or a URL. */
 export type TransferPlace = { readonly volume: string; readonly path: string } | { readonly url: string }
 
 export type Scheme = 'volume' | 'web' | 'file' | 'sftp'
 
 const SCHEMES: Readonly<Record<string, Scheme>> = { 'https:': 'web', 'http:': 'web', 'file:': 'file', 'sftp:': 'sftp' }
 
-/** `USAGE` for what no transfer can reach. */
+/** Returns the kind of a location. Throws `USAGE` if it is invalid or unsupported. */
 export function schemeOf(place: TransferPlace): Scheme {
   if ('volume' in place) return 'volume'
   const { protocol, hostname, pathname } = parsed(place)
   const scheme = SCHEMES[protocol]
   if (scheme === undefined)
-    throw new RoostError('USAGE', `${toldOf(place)}: nothing is copied by ${protocol}`, {
-      hint: 'volumes, https:, http:, file: and sftp: are known',
+    throw new RoostError('USAGE', `${toldOf(place)}: unsupported URL scheme ${protocol}`, {
+      hint: 'use a volume path or an https:, http:, file: or sftp: URL',
     })
   if (scheme === 'file' && hostname !== '')
-    throw new RoostError('USAGE', `${toldOf(place)} names another machine`, {
-      hint: 'file: is the machine of the daemon, with three slashes: file:///data/a.csv; sftp: reaches others',
+    throw new RoostError('USAGE', `${toldOf(place)}: a file: URL cannot have a host`, {
+      hint: "use three slashes for the daemon's machine (file:///data/a.csv), or sftp: for other machines",
     })
   if (scheme === 'sftp' && (hostname === '' || pathname === ''))
-    throw new RoostError('USAGE', `${toldOf(place)} is not whole`, { hint: 'write it as sftp://USER@HOST/PATH' })
+    throw new RoostError('USAGE', `${toldOf(place)} is missing a host or path`, {
+      hint: 'use the form sftp://USER@HOST/PATH',
+    })
   if (scheme !== 'web' && isAlteredByParsing(place.url))
     throw new RoostError('USAGE', `${toldOf(place)}: the path contains a character that must be percent-encoded`, {
       hint: 'write ? as %3F, # as %23, \\ as %5C, a tab as %09, a newline as %0A and a trailing space as %20',
@@ -36,13 +38,13 @@ function isAlteredByParsing(url: string): boolean {
   return /[?#\t\n\r]|^file:.*\\/is.test(url) || url.slice(-1) <= ' '
 }
 
-/** What its machine calls it: the path in a volume or on a disk; on the web all of the URL. */
+/** Returns the path to use on the location's site. For HTTP this is the whole URL. */
 export function pathOf(place: TransferPlace): string {
   if ('volume' in place) return place.path
   return schemeOf(place) === 'web' ? place.url : decoded(place, parsed(place).pathname)
 }
 
-/** The last name on its path; empty for a root, and for dots, which would lead elsewhere. */
+/** Returns the last path component, or an empty string for the root, `.` and `..`. */
 export function nameOf(place: TransferPlace): string {
   const path = 'volume' in place ? place.path : decoded(place, parsed(place).pathname)
   return posix.basename(path).replace(/^\.\.?$/, '')
@@ -55,12 +57,12 @@ export function within(place: TransferPlace, name: string): TransferPlace {
   return { url: url.href }
 }
 
-/** Whether it was written as a directory. */
+/** Reports whether a location ends in a slash, which marks it as a directory. */
 export function isOpenEnded(place: TransferPlace): boolean {
   return ('volume' in place ? place.path : parsed(place).pathname).endsWith('/')
 }
 
-/** As people may see it: neither passwords nor what stands behind `?`, which is often a key. */
+/** Formats a location for display. Omits the password and the query string, which often contains a secret. */
 export function toldOf(place: TransferPlace): string {
   if ('volume' in place) return `${place.volume}:${place.path}`
   if (!URL.canParse(place.url)) return JSON.stringify(place.url.replace(/[?#].*/s, ''))
@@ -73,7 +75,7 @@ export function toldOf(place: TransferPlace): string {
 
 function parsed(place: { readonly url: string }): URL {
   if (URL.canParse(place.url)) return new URL(place.url)
-  throw new RoostError('USAGE', `${toldOf(place)} is no URL`)
+  throw new RoostError('USAGE', `invalid URL ${toldOf(place)}`)
 }
 
 function decoded(place: { readonly url: string }, path: string): string {
@@ -81,16 +83,17 @@ function decoded(place: { readonly url: string }, path: string): string {
     const text = decodeURIComponent(path)
     if (!text.includes('\0')) return text
   } catch {
-    // Said below.
+    // Fall through to the error below.
   }
   throw new RoostError('USAGE', `${toldOf(place)} is not percent-encoded as UTF-8`, { hint: 'write % as %25' })
 }
 
-/** Nothing is moved by a path that is not its own name; nor between two addresses, which may lead to the same file. */
+/** Rejects a move whose source does not end in a name, or that is between two URLs, which might be the same file. */
 export function requireMovable(from: TransferPlace, to: TransferPlace): void {
-  if ('url' in from && 'url' in to) throw new RoostError('USAGE', 'one end of a move is in a volume')
+  if ('url' in from && 'url' in to)
+    throw new RoostError('USAGE', 'the source or destination of a move must be in a volume')
   if (/(^|\/)\.{0,2}$/.test(pathOf(from)) || (schemeOf(from) === 'sftp' && pathOf(from) === '/~'))
     throw new RoostError('EINVAL', `${toldOf(from)} cannot be moved`, {
-      hint: 'end the path with its name, and no slash',
+      hint: 'the source must end in a name, without a trailing slash',
     })
 }

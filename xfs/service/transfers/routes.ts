@@ -10,34 +10,37 @@ const routes = {
   start: createRoute({
     method: 'post',
     path: '/transfers',
-    summary: 'Has this node copy a file or a directory between a volume and another, or a place outside the grid',
-    description: `${SIGNED} The volume is that of \`to\`, or else of \`from\`; where both are in one, the member has used the other through this node within the last day.`,
+    summary: 'Start copying a file or directory between two volumes, or between a volume and a URL',
+    description: `${SIGNED} Sign for the volume of \`to\`, or of \`from\` if \`to\` is a URL. If both are volumes, the member must also have used the source volume through this node within the last day.`,
     request: { body: taken(newTransferSchema) },
-    responses: json(transferSchema, 'It goes on by itself'),
+    responses: json(transferSchema, 'The transfer, which continues in the background'),
   }),
   list: createRoute({
     method: 'get',
     path: '/transfers',
-    summary: 'Copies that this node makes and has made, the first one first',
-    responses: json(transfersSchema, 'The last thousand'),
+    summary: "List this node's current and past transfers, oldest first",
+    responses: json(transfersSchema, 'The last 1,000 transfers'),
   }),
   get: createRoute({
     method: 'get',
     path: '/transfers/{transfer}',
-    summary: 'How far a copy is',
+    summary: 'Get the progress of a transfer',
     request: { params: transferParamsSchema },
-    responses: json(transferSchema, 'As it is now'),
+    responses: json(transferSchema, 'The transfer'),
   }),
   cancel: createRoute({
     method: 'delete',
     path: '/transfers/{transfer}',
-    summary: 'Cancels a copy; one that is over stays as it is',
+    summary: 'Cancel a transfer; has no effect on a finished one',
     request: { params: transferParamsSchema },
-    responses: json(transferSchema, 'Nothing is left of it that is not whole'),
+    responses: json(transferSchema, 'The transfer, after its partial files have been removed'),
   }),
 }
 
-/** The routes of transfers, relative to `/xfs`: for the user of this node alone, whose disk, keys and network they use. */
+/**
+ * Creates the transfer routes, relative to `/xfs`. Only this node's user may call them, since transfers use that user's
+ * disk, keys and network.
+ */
 export function transferRoutes({ transfers, members }: { readonly transfers: Transfers; readonly members: Members }) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.start, async (context) => {
@@ -45,7 +48,9 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
       const transfer = context.req.valid('json')
       const volume = [transfer.to, transfer.from].find((place) => 'volume' in place)?.volume
       if (volume === undefined)
-        throw new RoostError('USAGE', 'neither of the two is in a volume', { hint: 'copy it to a volume first' })
+        throw new RoostError('USAGE', 'neither the source nor the destination is in a volume', {
+          hint: 'copy it to a volume first',
+        })
       const { id } = members.memberOf(volume, context)
       return context.json(await transfers.start(transfer, id), 200)
     })
@@ -65,7 +70,7 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
 
 function requireUser({ via }: Caller): void {
   if (via !== 'peer' && via !== 'job') return
-  throw new RoostError('DENIED', 'a node copies to and from other places for its own user alone', {
+  throw new RoostError('DENIED', "only a node's own user can manage its transfers", {
     hint: 'run the command on that machine',
   })
 }

@@ -1,6 +1,6 @@
 import { z } from '@hono/zod-openapi'
 
-/** What the routes of transfers take and give, and what of them is kept on disk. */
+/** Schemas of the transfer routes and of the records on disk. */
 
 const text = z.string()
 const count = z.int().min(0)
@@ -12,14 +12,14 @@ export const placeSchema = z
   ])
   .openapi('TransferPlace', {
     description:
-      'A path in a volume, or the URL of a file: `https:`, `http:`, `sftp://USER@HOST/PATH`, or `file:///PATH` of the machine that copies.',
+      "A path in a volume, or a URL: `https:`, `http:`, `sftp://USER@HOST/PATH`, or `file:///PATH` on the daemon's machine.",
   })
 
 export const newTransferSchema = z.object({
   from: placeSchema,
-  to: placeSchema.openapi({ description: 'Where a directory is there, into it.' }),
-  isRecursive: z.boolean().optional().openapi({ description: 'Directories too, with all that is in them.' }),
-  isMove: z.boolean().optional().openapi({ description: 'Each file is removed where it was, once its copy is whole.' }),
+  to: placeSchema.openapi({ description: 'If this is an existing directory, the source is copied into it.' }),
+  isRecursive: z.boolean().optional().openapi({ description: 'Copy directories recursively.' }),
+  isMove: z.boolean().optional().openapi({ description: 'Remove each source file once it has been copied.' }),
   isForced: z
     .boolean()
     .optional()
@@ -38,25 +38,25 @@ export const transferSchema = z
     createdMs: count,
     startedMs: count.optional(),
     endedMs: count.optional(),
-    bytes: count.openapi({ description: 'Copied so far.' }),
-    filesCount: count.openapi({ description: 'Whole so far.' }),
-    sizeBytes: count.optional().openapi({ description: 'Of a single file, where it is known.' }),
+    bytes: count.openapi({ description: 'The bytes copied so far.' }),
+    filesCount: count.openapi({ description: 'The files completed so far.' }),
+    sizeBytes: count.optional().openapi({ description: 'The total size of a single-file transfer, if known.' }),
     passed: z
       .object({ count, firstPath: text })
       .optional()
-      .openapi({ description: 'Sockets, pipes and devices: they are not copied, and stay where they are.' }),
-    beginningsCount: count.openapi({ description: 'More than 1 where it had to begin anew.' }),
-    again: text.optional().openapi({ description: 'Why it began anew the last time.' }),
+      .openapi({ description: 'The sockets, pipes and devices that were skipped and left in place.' }),
+    beginningsCount: count.openapi({ description: 'The number of attempts.' }),
+    again: text.optional().openapi({ description: 'The reason for the latest retry.' }),
     error: z.looseObject({ code: text, message: text, hint: text }).optional(),
   })
   .openapi('Transfer')
 
 export const transfersSchema = z.object({ transfers: z.array(transferSchema) })
 export const transferParamsSchema = z.object({
-  transfer: text.min(1).max(32).openapi({ description: 'An id, or a beginning that no other has.' }),
+  transfer: text.min(1).max(32).openapi({ description: 'A transfer id or a unique prefix of one.' }),
 })
 
-/** A transfer as it is kept: for whom, and whether `to` names what is written itself. */
+/** A stored transfer. `isPlaced` means that `to` has been resolved to the final destination path. */
 export const recordSchema = transferSchema.extend({
   member: text,
   isPlaced: z.boolean(),

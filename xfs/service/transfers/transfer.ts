@@ -8,10 +8,10 @@ import type { History } from './history.ts'
 import { toldOf, type TransferPlace } from './place.ts'
 import type { TransferRecord, TransferReport } from './schemas.ts'
 
-/** What had begun, and then a host or a store was gone, is tried so often, after waits that double. */
+/** The maximum number of attempts for a transfer that loses a host or store partway. The delay doubles each time. */
 const TRIES_COUNT_MAX = 6
 const FIRST_WAIT_MS = 1_000
-/** How long the end of the daemon waits for that of a transfer. */
+/** How long daemon shutdown waits for a transfer to stop. */
 const SUSPEND_MS = 2_000
 
 export interface TransferDependencies {
@@ -20,7 +20,7 @@ export interface TransferDependencies {
   readonly history: History
 }
 
-/** One copy, from when it was asked for to its end. */
+/** The lifecycle of one transfer. */
 export class Transfer {
   readonly #dependencies: TransferDependencies
   readonly #record: TransferRecord
@@ -38,24 +38,26 @@ export class Transfer {
     return { ...report, from: shown(report.from), to: shown(report.to) }
   }
 
-  /** Resolves when it is over, whichever way. */
+  /** Runs the transfer, and resolves when it has finished, failed or been cancelled. */
   run(): Promise<void> {
     this.#record.state = 'running'
     this.#over = this.#run()
     return this.#over
   }
 
-  /** Resolves when nothing of it goes on, and nothing is left that is not whole. What is over stays as it is. */
+  /**
+   * Cancels the transfer, and resolves once it has stopped and removed partial files. Has no effect on a finished one.
+   */
   async cancel(): Promise<void> {
     this.#ending.abort(new RoostError('CANCELLED', 'this transfer was cancelled'))
     if (this.#record.state === 'waiting') await this.#end('cancelled')
     await this.#over
   }
 
-  /** The daemon ends: the next one begins it anew, over what another host has not removed by then. */
+  /** Interrupts the transfer for shutdown. The next daemon restarts it and overwrites any leftover partial file. */
   async suspend(): Promise<void> {
     this.#isSuspended = true
-    this.#ending.abort(new RoostError('CANCELLED', 'the daemon ends'))
+    this.#ending.abort(new RoostError('CANCELLED', 'the daemon is shutting down'))
     await Promise.race([this.#over, sleep(SUSPEND_MS, undefined, { ref: false })])
   }
 
@@ -68,15 +70,15 @@ export class Transfer {
     } catch (thrown) {
       if (this.#isSuspended) return
       const error = asRoostError(thrown)
-      log.info({ transfer: id, error }, 'a transfer has ended before it was done')
+      log.info({ transfer: id, error }, 'transfer did not complete')
       const ended = this.#ending.signal.aborted ? this.#end('cancelled') : this.#end('failed', error)
       await ended.catch((cause: unknown) =>
-        log.warn({ transfer: id, error: cause }, 'the end of a transfer is not on disk'),
+        log.warn({ transfer: id, error: cause }, 'failed to save the final state of a transfer'),
       )
     }
   }
 
-  /** As often as it takes: where something was copied already, what it broke off for may pass. */
+  /** Runs the copy. Retries transient errors, but only if some data had already been copied. */
   async #copy(): Promise<void> {
     const { signal } = this.#ending
     for (let triesCount = 1; ; triesCount++)
@@ -113,7 +115,7 @@ export class Transfer {
 
   async #end(state: 'done' | 'failed' | 'cancelled', error?: RoostError): Promise<void> {
     const record = this.#record
-    // No password stays on the disk.
+    // Remove passwords from the stored record.
     const places = { from: shown(record.from), to: shown(record.to) }
     Object.assign(record, { ...places, state, endedMs: this.#nowMs, ...(error && { error: error.toJSON() }) })
     await this.#dependencies.history.keep(record)
@@ -124,7 +126,7 @@ export class Transfer {
   }
 }
 
-/** A node that has just started does not know all volumes yet. */
+/** Reports whether an error is worth retrying. A node that has just started may not have found every volume yet. */
 function mayPass({ code, exitCode }: RoostError): boolean {
   return exitCode === EXIT.unreachable || exitCode === EXIT.timeout || code === 'VOLUME_NOT_FOUND'
 }

@@ -5,15 +5,15 @@ import { requireMovable, schemeOf } from './place.ts'
 import type { NewTransfer, TransferRecord, TransferReport } from './schemas.ts'
 import { Transfer, type TransferDependencies } from './transfer.ts'
 
-/** Transfers that run side by side. Each holds some MiB in memory, whatever it copies. */
+/** The maximum number of concurrent transfers. Each uses a few MiB of memory, whatever its size. */
 const RUNNING_COUNT_MAX = 4
-/** Transfers that are known; the oldest that is over makes room for the next. */
+/** The maximum number of transfers remembered. The oldest finished one is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
 
-/** Copies between volumes and places outside the grid: this node makes them, whether or not somebody waits. */
+/** Queues and runs copies between volumes and other locations. They continue without a connected client. */
 export class Transfers {
   readonly #dependencies: TransferDependencies
-  /** In the order in which they came. */
+  /** All transfers by id, oldest first. */
   readonly #known = new Map<string, Transfer>()
   #runningCount = 0
   #isStopped = false
@@ -22,7 +22,7 @@ export class Transfers {
     this.#dependencies = dependencies
   }
 
-  /** With those in a directory: what had not come to its end begins anew. */
+  /** Loads the transfers saved in a directory and restarts the unfinished ones. */
   static async open(dependencies: Omit<TransferDependencies, 'history'>, directory: string): Promise<Transfers> {
     const { history, records } = await History.open(directory, dependencies.host.log)
     const transfers = new Transfers({ ...dependencies, history })
@@ -34,15 +34,15 @@ export class Transfers {
     return transfers
   }
 
-  /** `BUSY` where too many wait. */
+  /** Queues a transfer. Throws `BUSY` if the queue is full. */
   async start(
     { from, to, isRecursive = false, isMove, isForced }: NewTransfer,
     member: string,
   ): Promise<TransferReport> {
     for (const place of [from, to]) schemeOf(place)
     if ('volume' in from && 'volume' in to && from.volume === to.volume)
-      throw new RoostError('USAGE', 'within a volume nothing has to be transferred', {
-        hint: `POST /xfs/volumes/${to.volume}/changes copies at once`,
+      throw new RoostError('USAGE', 'the source and destination of a transfer cannot be in the same volume', {
+        hint: `use POST /xfs/volumes/${to.volume}/changes, which copies without moving data`,
       })
     if (isMove) requireMovable(from, to)
     const { history, host } = this.#dependencies
@@ -76,7 +76,7 @@ export class Transfers {
     return this.#find(id).report
   }
 
-  /** Resolves when nothing of it is left that is not whole. */
+  /** Cancels a transfer, and resolves once its partial files have been removed. */
   async cancel(id: string): Promise<TransferReport> {
     const transfer = this.#find(id)
     await transfer.cancel()
@@ -113,8 +113,8 @@ export class Transfers {
   async #forgetOne(): Promise<void> {
     const [oldest] = this.#inState('done', 'failed', 'cancelled')
     if (!oldest)
-      throw new RoostError('BUSY', `${KNOWN_COUNT_MAX} transfers wait here already`, {
-        hint: '`roost fs transfers` shows them; cancel some, or ask another node',
+      throw new RoostError('BUSY', `this node already has ${KNOWN_COUNT_MAX} unfinished transfers`, {
+        hint: 'cancel some with `roost fs transfers ID --cancel`, or use another node',
       })
     const { id } = oldest.report
     this.#known.delete(id)
@@ -126,7 +126,9 @@ export class Transfers {
     if (found.length === 1) return found[0]![1]
     throw new RoostError(
       'TRANSFER_NOT_FOUND',
-      found.length === 0 ? `no transfer ${id} is known here` : `${found.length} transfers begin with ${id}`,
+      found.length === 0
+        ? `transfer ${id} not found on this node`
+        : `ambiguous transfer id ${id}: it matches ${found.length} transfers`,
     )
   }
 }

@@ -6,7 +6,7 @@ import { foundIn, KeptCatalog, OTHER, OWNER, STORE } from './keeper.ts'
 const place = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })
 
-/** What `roost fs acl PATH ENTRY...` does, and what it shows then: members by their names here. */
+/** Applies entries like `roost fs acl` and returns the resulting lines, with `OTHER` in place of that member's id. */
 function setAccess(kept: KeptCatalog, path: string, ...words: string[]): string[] {
   const changes = words.map((word) => changeOf(word.replace('OTHER', OTHER)) as AccessChange)
   const reply = kept.tell({ type: 'set-access', ...place(path), changes })
@@ -15,7 +15,8 @@ function setAccess(kept: KeptCatalog, path: string, ...words: string[]): string[
 }
 
 test.each([
-  // [mode, what stands in the list, who asks: 1 owns the file, 2 is named, 3 is somebody else, 4 is in its group]
+  // Columns: mode, ACL entry, caller (1 is the owner, 2 is in the ACL, 3 is unrelated, 4 is in the group), right,
+  // result.
   [0o640, 6, 2, 'write', false],
   [0o660, 6, 2, 'write', true],
   [0o660, 4, 2, 'write', false],
@@ -26,13 +27,13 @@ test.each([
   [0o070, undefined, 4, 'read', true],
   [0o707, undefined, 4, 'read', false],
   [0o070, 7, 4, 'read', false],
-] as const)('mode %o with %s for a member: %s may %s: %s', (mode, rights, by, right, expected) => {
+] as const)('mode %o with ACL entry %s: member %s may %s: %s', (mode, rights, by, right, expected) => {
   const inode = { mode, owner: 1, ...(rights !== undefined && { members: { 2: rights } }) }
   expect(mayUse(inode as never, { by, isInGroup: by === 4 }, right as Right)).toBe(expected)
 })
 
-describe('an access list', () => {
-  test('is what getfacl shows, and its mask lets through what members are given until it is given itself', () => {
+describe('an ACL', () => {
+  test('prints like getfacl, and recalculates its mask unless one is given', () => {
     const kept = new KeptCatalog()
     kept.write('/f', 1)
     const all = ['user::rw-', 'user:OTHER:rw-', 'group::---']
@@ -44,7 +45,7 @@ describe('an access list', () => {
     for (const word of ['g:lab:r', 'user:ann:r', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
   })
 
-  test('is asked wherever somebody uses a file, and changed by its owner alone', () => {
+  test('is checked on every access, and only the owner can change it', () => {
     const kept = new KeptCatalog()
     kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o700 })
     kept.write('/d/f', 1)
@@ -58,7 +59,7 @@ describe('an access list', () => {
     expect(() => kept.tell({ type: 'set-access', by: OTHER, ...place('/d/f'), changes: [] })).toThrow(fails('EPERM'))
   })
 
-  test('of a directory is what new things in it begin with, as far as whoever makes them lets it', () => {
+  test("is inherited from the directory's default ACL, limited by the requested mode", () => {
     const kept = new KeptCatalog()
     kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o755 })
     setAccess(kept, '/d', 'd:u:OTHER:rwx', 'd:o::-')
@@ -83,7 +84,7 @@ describe('a group', () => {
     return kept
   }
 
-  test('has what is new in its directory, and lets in who is in it for as long as they are, in snapshots too', () => {
+  test('is inherited by new entries, and grants access only to current members, also in snapshots', () => {
     const kept = shared()
     kept.write('/d/own', 1, { by: OTHER })
     kept.tell({ type: 'make-snapshot', name: 'then' })
@@ -94,7 +95,7 @@ describe('a group', () => {
     expect(kept.ask({ type: 'groups' })).toMatchObject({ names: [] })
   })
 
-  test('is changed by who made the volume, and given files by their owners who are in it', () => {
+  test("is managed by the volume's owner, and its members can assign their own files to it", () => {
     const kept = shared()
     kept.write('/d/own', 1, { by: OTHER })
     kept.tell({ type: 'set-group', name: 'board', given: [STORE], gone: [] })
@@ -110,7 +111,7 @@ describe('a group', () => {
     expect(kept.write('/d/own', 2, { by: OWNER })).toHaveProperty('entry.sizeBytes', 2)
   })
 
-  test('gains nothing by what a list gives to somebody else, nor when the list goes', () => {
+  test('gains no rights when an ACL is added or removed', () => {
     const kept = shared()
     const write = () => kept.write('/d/f', 2, { by: OTHER })
     expect(setAccess(kept, '/d/f', `u:${STORE}:rw`)).toEqual(expect.arrayContaining(['group::r--', 'mask::rw-']))

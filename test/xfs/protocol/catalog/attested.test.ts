@@ -14,18 +14,18 @@ const extents = [{ hash, bytes: MIB, stores: [0, 1] }]
 const attested = (): KeptCatalog => new KeptCatalog({ quorumCount: 2, isAttested: true })
 
 test.each([
-  ['nobody has signed', [STORE, OTHER], []],
-  ['one store has', [STORE, OTHER], [first]],
-  ['one has twice', [STORE, STORE], [first, first]],
-  ['one has in the name of another', [STORE, OTHER], [first, first]],
-  ['one has for another object', [STORE, OTHER], [first, copyAt(OTHER, 'b'.repeat(64)).signature]],
-])('an object is not taken where %s', (_what, stores, signed) => {
+  ['no store has signed', [STORE, OTHER], []],
+  ['only one store has signed', [STORE, OTHER], [first]],
+  ['one store has signed twice', [STORE, STORE], [first, first]],
+  ['one store has signed for another', [STORE, OTHER], [first, first]],
+  ['one signature is for another object', [STORE, OTHER], [first, copyAt(OTHER, 'b'.repeat(64)).signature]],
+])('rejects an object if %s', (_what, stores, signed) => {
   const amend = { ...file, type: 'amend', keptBytes: 0, ifVersion: 0, pieces: [0] } as const
   for (const command of [file, amend, { type: 'stage' }, { type: 'draft', pieces: [0] }] as const)
     expect(() => attested().tell({ ...command, stores, extents, signatures: [signed] })).toThrow('have signed')
 })
 
-test('only those who keep the catalog say that a copy is lost', () => {
+test('only catalog replicas can declare a copy lost', () => {
   const kept = attested()
   kept.tell({ ...file, stores: [STORE, OTHER], extents, signatures: [[first, second]] })
   const { place } = kept.catalog.maps.extentsFrom('').next().value!
@@ -35,7 +35,7 @@ test('only those who keep the catalog say that a copy is lost', () => {
   expect(kept.ask({ type: 'open', place: file.place })).toMatchObject({ stores: [OTHER, OWNER] })
 })
 
-test('extents that are staged some at a time make whole blocks, in their order', () => {
+test('extents staged in batches fill blocks in order', () => {
   const kept = new KeptCatalog()
   const all = Array.from({ length: 600 }, (_, at) => ({ hash: String(at).padStart(64, '0'), bytes: MIB, stores: [0] }))
   let staged = {}
@@ -48,7 +48,7 @@ test('extents that are staged some at a time make whole blocks, in their order',
   )
 })
 
-test('the most that a writer names at once fits into a command', () => {
+test('the largest batch of signed extents fits in one command', () => {
   const command = {
     ...file,
     place: { path: 'p'.repeat(4_096) },

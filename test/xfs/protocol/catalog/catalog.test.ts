@@ -14,7 +14,7 @@ const makeLink = (kept: KeptCatalog, path: string, target: string): CatalogReply
 const sizeOf = (reply: CatalogReply): number | undefined => ('entry' in reply ? reply.entry.sizeBytes : undefined)
 
 describe('symbolic links', () => {
-  test('lead on, from where they are or from the root, and are themselves where that is meant', () => {
+  test('resolve relative and absolute targets, and are not followed with isLink or on removal', () => {
     const kept = new KeptCatalog()
     makeDirectory(kept, '/a')
     kept.write('/a/file', 7)
@@ -28,7 +28,7 @@ describe('symbolic links', () => {
     expect(sizeOf(kept.ask({ type: 'look', ...at('/a/file'), isLink: false }))).toBe(7)
   })
 
-  test('that lead to each other end somewhere', () => {
+  test('fail with ELOOP if they form a cycle', () => {
     const kept = new KeptCatalog()
     makeLink(kept, '/one', 'other')
     makeLink(kept, '/other', 'one')
@@ -37,19 +37,19 @@ describe('symbolic links', () => {
   })
 })
 
-describe('names that cannot be', () => {
+describe('rejects a path', () => {
   test.each([
     ['256 bytes', `/${'ä'.repeat(128)}`, 'ENAMETOOLONG'],
     ['4,200 bytes', 'a/'.repeat(2_100), 'ENAMETOOLONG'],
-    ['a zero byte', '/a\0b', 'EINVAL'],
-    ['half a character', '/\ud800', 'EINVAL'],
+    ['a NUL byte', '/a\0b', 'EINVAL'],
+    ['a lone surrogate', '/\ud800', 'EINVAL'],
   ])('with %s', (_what, path, code) => {
     expect(() => makeDirectory(new KeptCatalog(), path)).toThrow(fails(code))
   })
 })
 
 describe('another member', () => {
-  test('reads and writes as the mode of each thing says', () => {
+  test('can read and write only as the modes allow', () => {
     const kept = new KeptCatalog()
     kept.write('/open', 1)
     kept.write('/secret', 1)
@@ -63,21 +63,21 @@ describe('another member', () => {
     expect(() => kept.ask({ type: 'look', by: OTHER, ...at('/open'), isLink: false })).toThrow(fails('EACCES'))
   })
 
-  test('removes only what is his from a sticky directory', () => {
+  test('can remove only their own files from a sticky directory', () => {
     const kept = new KeptCatalog()
     makeDirectory(kept, '/tmp', 0o1777)
     kept.write('/tmp/mine', 1)
-    expect(kept.write('/tmp/his', 1, { by: OTHER })).toMatchObject({ entry: { owner: OTHER } })
+    expect(kept.write('/tmp/theirs', 1, { by: OTHER })).toMatchObject({ entry: { owner: OTHER } })
     const remove = (path: string) => kept.tell({ type: 'remove', by: OTHER, ...at(path), isDirectory: false })
     expect(() => remove('/tmp/mine')).toThrow(fails('EPERM'))
-    remove('/tmp/his')
+    remove('/tmp/theirs')
   })
 })
 
 describe('a node', () => {
   const look = { type: 'look', place: { path: '/' }, isLink: false } as const
 
-  test('acts only for members who have signed for it, and for a day', () => {
+  test('can act only for members who have authorised it, and only for one day', () => {
     const kept = new KeptCatalog()
     const vouch = (word: Word) => kept.tell({ type: 'vouch', word }, OTHER)
     expect(() => kept.ask(look, OTHER)).toThrow(fails('SIGNATURE_REQUIRED'))
@@ -98,7 +98,7 @@ describe('a node', () => {
     expect(() => vouch(wordOf(OWNER, { node: OTHER }))).toThrow(fails('STATEMENT_STALE'))
   })
 
-  test('reads on only in files that were opened for it', () => {
+  test("can read a map's blocks only with the key from opening the file", () => {
     const kept = new KeptCatalog()
     kept.write('/f', 1)
     const opened = kept.ask({ type: 'open', ...at('/f') })
@@ -108,7 +108,7 @@ describe('a node', () => {
   })
 })
 
-test('a file is written only if it is as its writer saw it', () => {
+test('a conditional write succeeds only if the version matches', () => {
   const kept = new KeptCatalog()
   const write = (ifVersion: number) =>
     kept.tell({ type: 'write', ...at('/f'), mode: 0o644, sizeBytes: 0, stores: [], extents: [], ifVersion })
@@ -119,7 +119,7 @@ test('a file is written only if it is as its writer saw it', () => {
   expect(() => write(version)).toThrow(fails('ESTALE'))
 })
 
-test('a volume holds no more than its quota, and what is removed makes room', () => {
+test('enforces the quota, and frees it when a file shrinks', () => {
   const kept = new KeptCatalog({ quotaBytes: 10 })
   kept.write('/a', 6)
   expect(() => kept.write('/b', 5)).toThrow(fails('EDQUOT'))
@@ -146,7 +146,7 @@ describe('a large file', () => {
   const blockOf = (kept: KeptCatalog, map: number, key: Uint8Array, block: number): CatalogReply =>
     kept.ask({ type: 'block', map, key, block })
 
-  test('comes block by block, and is seen whole or not at all', () => {
+  test('is staged block by block and appears atomically', () => {
     const kept = new KeptCatalog()
     const map = stage(kept, stage(kept))
     expect(() => kept.ask({ type: 'open', ...at('/big') })).toThrow(fails('ENOENT'))
@@ -157,7 +157,7 @@ describe('a large file', () => {
     expect(blockOf(kept, map, keyTo(kept), 2)).toMatchObject(last)
   })
 
-  test('that nobody goes on with is given up', () => {
+  test('expires if its upload stalls', () => {
     const kept = new KeptCatalog()
     const map = stage(kept)
     kept.advance(UPLOAD_MS)
@@ -165,7 +165,7 @@ describe('a large file', () => {
     expect(() => stage(kept, map)).toThrow(fails('ESTALE'))
   })
 
-  test('is read on by who has begun, for a while after it has gone', () => {
+  test('stays readable for open readers for a while after deletion', () => {
     const kept = new KeptCatalog()
     const map = stage(kept)
     kept.tell({ type: 'write', ...at('/big'), mode: 0o644, map, ...last, sizeBytes: (BLOCK_EXTENTS_COUNT + 1) * MIB })
@@ -178,7 +178,7 @@ describe('a large file', () => {
     expect(kept.catalog.rows.blocks.size).toBe(0)
   })
 
-  test('that is cut has zeros where it grows again', () => {
+  test('reads as zeros in a range that was truncated and extended again', () => {
     const kept = new KeptCatalog()
     kept.write('/f', 3 * MIB)
     kept.tell({ type: 'set', ...at('/f'), sizeBytes: MIB + 5 })
@@ -187,12 +187,12 @@ describe('a large file', () => {
   })
 })
 
-test('an object that too few stores have makes no file', () => {
+test('rejects a file with an object below the write quorum', () => {
   const kept = new KeptCatalog({ quorumCount: 2 })
   expect(() => kept.write('/f', 1)).toThrow(fails('USAGE'))
 })
 
-test('names alone come in pages too, of a directory that one may read', () => {
+test('a names-only listing is paginated and needs read permission', () => {
   const kept = new KeptCatalog()
   const names = Array.from({ length: 300 }, (_, at) => String(at).padStart(255, '0'))
   for (const name of names) kept.write(`/${name}`, 1)
@@ -205,7 +205,7 @@ test('names alone come in pages too, of a directory that one may read', () => {
   expect(() => kept.ask({ type: 'names', ...at('/own'), after: '', by: OTHER })).toThrow(fails('EACCES'))
 })
 
-test.each([4, 255])('names of %i bytes are listed in their order, in pages that fill an answer', (length) => {
+test.each([4, 255])('lists names of %i bytes in order, in pages close to the reply size limit', (length) => {
   const kept = new KeptCatalog()
   const names = Array.from({ length: 500 }, (_, at) => String(at).padStart(4, '0').padEnd(length, 'n'))
   for (const name of names.toReversed()) kept.write(`/${name}`, 1)
@@ -222,7 +222,7 @@ test.each([4, 255])('names of %i bytes are listed in their order, in pages that 
   expect(listed).toEqual(names)
 })
 
-test('a replica that begins with a snapshot goes on as the others', () => {
+test('a replica restored from a Raft snapshot behaves like the original', () => {
   const kept = new KeptCatalog()
   makeDirectory(kept, '/a')
   kept.write('/a/f', 3 * MIB)
@@ -241,7 +241,7 @@ test('a replica that begins with a snapshot goes on as the others', () => {
   expect(other.write('/new', 1)).toMatchObject({ entry: { inode: 4, owner: OWNER } })
 })
 
-test('a batch is done in its order, as far as the first change that fails, and by the rights of who asks', () => {
+test("applies a batch in order with the caller's permissions, and stops at the first failure", () => {
   const kept = new KeptCatalog()
   const changes = ['/a', '/a/b', '/none/c', '/d'].map(
     (path) => ({ type: 'make-directory', place: { path }, mode: 0o755 }) as const,

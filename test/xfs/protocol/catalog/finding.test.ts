@@ -33,13 +33,13 @@ test.each([
   expect(foundIn(kept, where)).toEqual(found)
 })
 
-test('thousands of names are looked at in pages, and what goes in between is not missed by others', () => {
+test('searches thousands of entries in pages, and misses none if one is removed between pages', () => {
   const kept = new KeptCatalog()
   const names = Array.from({ length: 3_000 }, (_, at) => String(at).padStart(4, '0'))
   kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o755 })
   for (const name of names) kept.write(`/d/${name}`, 1)
   const first = kept.ask({ type: 'find', ...place('/'), where: 'name == "2999"', after: '' })
-  if (first.type !== 'found' || first.next === undefined) throw new Error('it was to be more than a page')
+  if (first.type !== 'found' || first.next === undefined) throw new Error('expected more than one page')
   expect(first.found).toEqual([])
   kept.tell({ type: 'remove', ...place(`/${first.next}`), isDirectory: false })
   expect(kept.ask({ type: 'find', ...place('/'), where: 'name == "2999"', after: first.next })).toMatchObject({
@@ -48,7 +48,7 @@ test('thousands of names are looked at in pages, and what goes in between is not
   expect(foundIn(kept, 'type == "file"')).toHaveLength(2_999)
 })
 
-test('an expression that costs much is given shorter pages, and one that cannot be read is refused', () => {
+test('returns shorter pages for an expensive expression, and rejects a malformed one', () => {
   const kept = new KeptCatalog()
   for (let at = 0; at < 20; at++) kept.write(`/${at}`, 1)
   const costly = `regexp("(a?){300}b", "${'a'.repeat(300)}") || true`
@@ -58,7 +58,7 @@ test('an expression that costs much is given shorter pages, and one that cannot 
   expect(() => foundIn(kept, 'size >')).toThrow(fails('EXPRESSION_MALFORMED'))
 })
 
-test('nobody finds what is in directories that he may not list', () => {
+test('does not search directories that the member cannot list', () => {
   const kept = new KeptCatalog()
   kept.tell({ type: 'make-directory', ...place('/mine'), mode: 0o700 })
   kept.write('/mine/secret', 1)
@@ -70,7 +70,7 @@ test('nobody finds what is in directories that he may not list', () => {
   expect(() => foundIn(kept, 'true', { path: '/mine', by: OTHER })).toThrow(fails('EACCES'))
 })
 
-test('a file has so many attributes and no more', () => {
+test('limits the number of attributes per file', () => {
   const kept = new KeptCatalog()
   kept.write('/f', 1)
   for (let at = 0; at < 16; at++) mark(kept, '/f', { [`a${at}`]: '1' })

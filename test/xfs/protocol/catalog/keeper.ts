@@ -20,7 +20,7 @@ export const STORE = drawPeerId(rng)
 export const VO = 'grid'
 export const cryptoOf = (peer: PeerId): SimulatedCrypto => new SimulatedCrypto(peer, 1)
 
-/** A member's word that a node may act for them. */
+/** Returns a member's signed authorisation for a node. */
 export function wordOf(member: PeerId, { volume = 'home', node = STORE, atMs = 1 } = {}): Word {
   const nonce = new Uint8Array(16)
   const statement = { action: USE_ACTION, body: { volume, node }, atMs, nonce }
@@ -28,7 +28,7 @@ export function wordOf(member: PeerId, { volume = 'home', node = STORE, atMs = 1
   return { volume, node, atMs, nonce, signature }
 }
 
-/** Said by the volume's owner, unless by somebody else. */
+/** A command or query whose sender defaults to the volume's owner. */
 type Said<One> = One extends unknown ? Omit<One, 'by' | 'atMs'> & { readonly by?: PeerId } : never
 
 export interface KeptOptions {
@@ -40,7 +40,7 @@ export interface KeptOptions {
   readonly health?: () => Health | undefined
 }
 
-/** A catalog as its group's log drives it, for two members who have signed for the node that asks. */
+/** Drives a catalog directly, as its Raft log would. `OWNER` and `OTHER` have both authorised the node `STORE`. */
 export class KeptCatalog {
   readonly catalog: Catalog
   #index = 0
@@ -68,7 +68,7 @@ export class KeptCatalog {
     this.tell({ type: 'vouch', by: OTHER, word: wordOf(OTHER) })
   }
 
-  /** Time as the group has it goes on, and members sign again. */
+  /** Advances group time and renews both members' authorisations. */
   advance(ms: number): void {
     this.#atMs += ms
     for (const by of [OWNER, OTHER]) this.tell({ type: 'vouch', by, word: wordOf(by, { atMs: this.#atMs }) })
@@ -84,7 +84,7 @@ export class KeptCatalog {
     return this.catalog.read(this.catalog.query({ by: OWNER, ...asked }, 'query'), peer)
   }
 
-  /** Writes a file of so many bytes, in pieces that all lie on one store. */
+  /** Writes a file of the given size, with all chunks on one store. */
   write(path: string, sizeBytes: number, { by = OWNER }: { readonly by?: string } = {}): CatalogReply {
     const extents = Array.from({ length: Math.ceil(sizeBytes / MIB) }, (_, at) => ({
       hash: String(at).padStart(64, '0'),
@@ -95,7 +95,7 @@ export class KeptCatalog {
   }
 }
 
-/** Everything that an expression finds, page by page. */
+/** Returns all paths that match an expression, across all pages. */
 export function foundIn(kept: KeptCatalog, where: string, { path = '/', by = OWNER } = {}): string[] {
   const found: string[] = []
   for (let after: string | undefined = ''; after !== undefined;) {

@@ -11,7 +11,7 @@ import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
 import { drawPeerId } from '../../../../sim/engine/names.ts'
 import { KeptCatalog, OTHER, OWNER, VO } from './keeper.ts'
 
-/** What a member has lent, in the hands of nodes that he never used. */
+/** Volume grants, presented by nodes that the member has never authorised directly. */
 
 const DAY_MS = 86_400_000
 const [node, another] = [drawPeerId(seededRng(2)), drawPeerId(seededRng(3))]
@@ -22,7 +22,7 @@ function volumeGrantOf(member: PeerId, { volume = 'home', day = 100 } = {}): Vol
   return { volume, ...said, signature: new SimulatedCrypto(member, 1).sign(STATEMENT_CONTEXT, signed) }
 }
 
-/** Whether a node may look for the owner of the volume. */
+/** Reports whether a node may read on behalf of the volume's owner. */
 function mayLook(kept: KeptCatalog, peer = node): boolean {
   try {
     kept.ask({ type: 'look', place: { path: '/' }, isLink: false }, peer)
@@ -33,28 +33,28 @@ function mayLook(kept: KeptCatalog, peer = node): boolean {
   }
 }
 
-test('whoever has it may act for its member, and for nobody else', () => {
+test('a grant lets any node act for its signer, and for no other member', () => {
   const kept = new KeptCatalog()
   expect(mayLook(kept)).toBe(false)
   kept.tell({ type: 'borrow', loan: volumeGrantOf(OWNER) }, node)
   kept.tell({ type: 'borrow', loan: volumeGrantOf(OWNER) }, another)
   expect([mayLook(kept), mayLook(kept, another)]).toEqual([true, true])
   const forOther = { type: 'look', by: OTHER, place: { path: '/' }, isLink: false } as const
-  expect(() => kept.ask(forOther, node)).toThrow('no word of member')
+  expect(() => kept.ask(forOther, node)).toThrow('has not authorised node')
 })
 
-test('it is nothing where somebody else has signed it, or for another volume', () => {
+test('rejects a grant that was signed by another member, is for another volume, or was altered', () => {
   const kept = new KeptCatalog()
   for (const loan of [
     volumeGrantOf(OTHER),
     volumeGrantOf(OWNER, { volume: 'work' }),
     { ...volumeGrantOf(OWNER), atMs: 7 },
   ])
-    expect(() => kept.tell({ type: 'borrow', loan }, node)).toThrow('has not lent')
+    expect(() => kept.tell({ type: 'borrow', loan }, node)).toThrow('has not granted')
   expect(mayLook(kept)).toBe(false)
 })
 
-test('it is shown again each day, and ends with the others of its day', () => {
+test('a grant must be presented daily, and expires with the others signed on the same day', () => {
   const kept = new KeptCatalog()
   const borrow = (day: number, peer = node): void =>
     void kept.tell({ type: 'borrow', loan: volumeGrantOf(OWNER, { day }) }, peer)
@@ -64,9 +64,9 @@ test('it is shown again each day, and ends with the others of its day', () => {
   borrow(100)
   expect(mayLook(kept)).toBe(true)
   kept.advance(29 * DAY_MS)
-  expect(() => borrow(100)).toThrow('too long ago')
-  // Once a newer one has come nothing is left of that day, nor of those before.
+  expect(() => borrow(100)).toThrow('has expired')
+  // A newer grant retires the expired day and all earlier ones.
   borrow(130)
-  for (const day of [99, 100]) expect(() => borrow(day, another)).toThrow('too long ago')
+  for (const day of [99, 100]) expect(() => borrow(day, another)).toThrow('has expired')
   expect([mayLook(kept), mayLook(kept, another)]).toEqual([true, false])
 })

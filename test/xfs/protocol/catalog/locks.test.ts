@@ -16,7 +16,7 @@ const step = fc.record({
 })
 type Step = typeof step extends fc.Arbitrary<infer One> ? One : never
 
-/** Byte by byte: who has it, and how. */
+/** A reference model that tracks locks byte by byte. */
 class ReferenceLocks {
   readonly #bytes = new Map<number, Map<number, boolean>>()
   readonly #heardMs = new Map<number, number>()
@@ -43,7 +43,7 @@ class ReferenceLocks {
     return 'done'
   }
 
-  /** How many have each byte, and whether it is locked for one alone. */
+  /** One character per byte: `x` for an exclusive lock, and otherwise the number of shared locks. */
   get held(): string {
     return Array.from({ length: BYTES_COUNT }, (_, byte) => {
       const owners = HANDLES.flatMap((handle) => this.#bytes.get(handle)?.get(byte) ?? [])
@@ -54,7 +54,7 @@ class ReferenceLocks {
 
 function outcomeOf(kept: KeptCatalog, { do: what, handle, from, length, isExclusive }: Step): string {
   const until = Math.min(from + length, BYTES_COUNT)
-  // What goes to the end of all that is looked at here goes to the end of the file.
+  // A range that reaches the last modelled byte is sent as open-ended.
   const range = { from, ...(until < BYTES_COUNT && { until }) }
   try {
     if (what === 'lock') kept.tell({ type: 'lock', place: { path: '/f' }, handle, ...range, isExclusive })
@@ -77,7 +77,7 @@ function heldIn(kept: KeptCatalog): string {
   }).join('')
 }
 
-test('law: locks are what they are when each byte is looked at alone, and end with whoever is not heard of', () => {
+test('property: locks match a byte-by-byte model, and expire unless renewed', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const kept = new KeptCatalog()
@@ -94,7 +94,7 @@ test('law: locks are what they are when each byte is looked at alone, and end wi
 
 const fails = (code: string) => expect.objectContaining({ code })
 
-test('who writes under a lock is refused once that is over, and others have the file', () => {
+test('rejects a write under an expired lock, and lets another handle take the lock', () => {
   const kept = new KeptCatalog()
   const written = kept.write('/f', 1)
   const ifVersion = 'entry' in written ? written.entry.version : 0
@@ -114,7 +114,7 @@ test('who writes under a lock is refused once that is over, and others have the 
   expect(amend(2)).toMatchObject({ entry: { sizeBytes: 0 } })
 })
 
-test('only who may write a file locks it for himself alone', () => {
+test('an exclusive lock needs write permission', () => {
   const kept = new KeptCatalog()
   kept.write('/f', 1)
   const lock = (by: string, isExclusive: boolean) =>

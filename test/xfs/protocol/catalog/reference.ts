@@ -1,12 +1,12 @@
 import type { PosixCode } from '../../../../xfs/protocol/index.ts'
 
 /**
- * What a tree of files is to do, in the simplest way: objects that hold each other, and nothing that is counted or remembered. It knows one member, and no
- * symbolic links.
+ * A minimal reference model of a file tree, built from nested maps without counters or indexes. It has one member and
+ * no symbolic links.
  */
 export class ReferenceTree {
   readonly root: Directory = new Map()
-  /** Those that somebody has marked. */
+  /** The entries that have the test attribute. */
   readonly marked = new Set<Directory | File>()
   readonly snapshots = new Map<string, Directory>()
 
@@ -148,11 +148,11 @@ export class ReferenceTree {
 
 export interface File {
   sizeBytes: number
-  /** What it has at some of `OFFSETS`: the others are zeros, or behind its end. */
+  /** The contents at some of `OFFSETS`. The other offsets are zeros or past the end. */
   held: Map<number, string>
 }
 const PIECE_BYTES = 1_048_576
-/** Where files are looked at: around the borders of pieces, and behind those that one row of a catalog has. */
+/** The offsets at which contents are compared: around chunk boundaries, and beyond the first block of a map. */
 export const OFFSETS = [0, 1, 2, 3, 255, 256, 600].flatMap((piece) =>
   [0, 1, PIECE_BYTES - 1].map((at) => piece * PIECE_BYTES + at),
 )
@@ -162,7 +162,7 @@ interface Found {
   readonly directory: Directory
   readonly name: string | undefined
   readonly found: Directory | File | undefined
-  /** From the root to that directory. */
+  /** The directories from the root down to `directory`. */
   readonly above: readonly Directory[]
 }
 
@@ -170,11 +170,11 @@ export type Step =
   | { readonly do: 'make-directory' | 'remove' | 'remove-directory' | 'mark' | 'unmark'; readonly path: string }
   | { readonly do: 'write' | 'truncate'; readonly path: string; readonly sizeBytes: number }
   | { readonly do: 'make-snapshot' | 'remove-snapshot'; readonly name: string }
-  /** Until nobody can be reading any more what was there before. */
+  /** Advances time until retired maps have expired. */
   | { readonly do: 'wait' }
   | { readonly do: 'link' | 'copy' | 'rename'; readonly from: string; readonly to: string }
   | {
-      /** One piece of a file is another one, and of what it had so much stays. */
+      /** Truncates a file to `keptBytes` and replaces one chunk. */
       readonly do: 'amend'
       readonly path: string
       readonly piece: number

@@ -5,7 +5,7 @@ const place = (path: string) => ({ place: { path } })
 const moving = (from: string, to: string) => ({ from: { path: from }, to: { path: to } })
 const fails = (code: string) => expect.objectContaining({ code })
 
-/** The names that there are after so long, once the catalog was looked after. */
+/** Advances time, collects garbage and returns the remaining paths. */
 function namesAfter(kept: KeptCatalog, ms: number): string[] {
   kept.advance(ms)
   kept.tell({ type: 'tidy' })
@@ -13,30 +13,33 @@ function namesAfter(kept: KeptCatalog, ms: number): string[] {
 }
 
 describe('a pin', () => {
-  test.each([0, 7])('keeps a file of %i bytes from everybody until its time, wherever that is moved', (sizeBytes) => {
-    const kept = new KeptCatalog()
-    kept.write('/before', sizeBytes)
-    kept.write('/other', 1)
-    kept.tell({ type: 'pin', by: OTHER, ...place('/before'), forMs: 100 })
-    kept.tell({ type: 'pin', by: OTHER, ...place('/before'), forMs: 5 })
-    kept.tell({ type: 'rename', ...moving('/before', '/f') })
-    kept.advance(99)
-    for (const change of [
-      () => kept.write('/f', 1),
-      () => kept.tell({ type: 'set', ...place('/f'), sizeBytes: 3 }),
-      () => kept.tell({ type: 'copy', ...moving('/other', '/f') }),
-      () => kept.tell({ type: 'rename', ...moving('/other', '/f') }),
-      () => kept.tell({ type: 'remove', ...place('/f'), isDirectory: false }),
-    ])
-      expect(change).toThrow(fails('EBUSY'))
-    expect(kept.ask({ type: 'look', ...place('/f'), isLink: false })).toMatchObject({
-      entry: { pins: [{ member: OTHER, leftMs: 1 }] },
-    })
-    kept.advance(1)
-    expect(kept.write('/f', 1)).toMatchObject({ entry: { sizeBytes: 1 } })
-  })
+  test.each([0, 7])(
+    'protects a file of %i bytes from all members until it expires, even after a rename',
+    (sizeBytes) => {
+      const kept = new KeptCatalog()
+      kept.write('/before', sizeBytes)
+      kept.write('/other', 1)
+      kept.tell({ type: 'pin', by: OTHER, ...place('/before'), forMs: 100 })
+      kept.tell({ type: 'pin', by: OTHER, ...place('/before'), forMs: 5 })
+      kept.tell({ type: 'rename', ...moving('/before', '/f') })
+      kept.advance(99)
+      for (const change of [
+        () => kept.write('/f', 1),
+        () => kept.tell({ type: 'set', ...place('/f'), sizeBytes: 3 }),
+        () => kept.tell({ type: 'copy', ...moving('/other', '/f') }),
+        () => kept.tell({ type: 'rename', ...moving('/other', '/f') }),
+        () => kept.tell({ type: 'remove', ...place('/f'), isDirectory: false }),
+      ])
+        expect(change).toThrow(fails('EBUSY'))
+      expect(kept.ask({ type: 'look', ...place('/f'), isLink: false })).toMatchObject({
+        entry: { pins: [{ member: OTHER, leftMs: 1 }] },
+      })
+      kept.advance(1)
+      expect(kept.write('/f', 1)).toMatchObject({ entry: { sizeBytes: 1 } })
+    },
+  )
 
-  test('keeps its copies, and not those of a copy of it', () => {
+  test("protects the file's replicas, but not those of a copy of the file", () => {
     const kept = new KeptCatalog()
     kept.write('/f', 1)
     kept.tell({ type: 'pin', ...place('/f'), forMs: 100 })
@@ -49,7 +52,7 @@ describe('a pin', () => {
     expect(kept.catalog.isPinned(mapOf('/copy'))).toBe(false)
   })
 
-  test('is for who may read, and ended by them or by who owns the file', () => {
+  test("needs read permission, and can be removed by its member or the file's owner", () => {
     const kept = new KeptCatalog()
     kept.write('/f', 1)
     for (const by of [OWNER, OTHER]) kept.tell({ type: 'pin', by, ...place('/f'), forMs: 100 })
@@ -73,7 +76,7 @@ describe('a lifetime', () => {
     return kept
   }
 
-  test('goes along with a file that is moved, and never to another one that gets its name', () => {
+  test('follows a renamed file, and never applies to another file that takes its name', () => {
     const kept = withExpiring('/moved', '/removed', '/replaced', '/spared')
     kept.tell({ type: 'rename', ...moving('/moved', '/there') })
     kept.tell({ type: 'link', ...moving('/there', '/link') })
@@ -85,7 +88,7 @@ describe('a lifetime', () => {
     expect(namesAfter(kept, 1)).toEqual(['link', 'moved', 'removed', 'replaced', 'spared'])
   })
 
-  test('waits for pins, also at a replica that began with a snapshot, and leaves nothing behind', () => {
+  test('waits for pins, survives a Raft snapshot, and leaves no rows behind', () => {
     const first = withExpiring(`/${'n'.repeat(255)}`, '/f')
     first.tell({ type: 'pin', by: OTHER, ...place('/f'), forMs: 200 })
     const kept = new KeptCatalog()
@@ -97,7 +100,7 @@ describe('a lifetime', () => {
     expect([kept.catalog.volume!.usedBytes, kept.catalog.hasRemains]).toEqual([0, false])
   })
 
-  test('is given to files, by who may remove them', () => {
+  test('applies only to files, and needs permission to remove them', () => {
     const kept = withExpiring('/f')
     expect(() => kept.tell({ type: 'set-lifetime', by: OTHER, ...place('/f'), forMs: 1 })).toThrow(fails('EACCES'))
     expect(() => kept.tell({ type: 'set-lifetime', ...place('/'), forMs: 1 })).toThrow(fails('EISDIR'))
@@ -115,7 +118,7 @@ describe('a reservation', () => {
     return kept
   }
 
-  test('is taken by no write, no other reservation and no smaller quota, until its time', () => {
+  test('is protected from other writes, other reservations and a lower quota until it expires', () => {
     const kept = withReserved()
     kept.advance(99)
     expect(() => kept.write('/f', 5)).toThrow(fails('EDQUOT'))
@@ -125,7 +128,7 @@ describe('a reservation', () => {
     expect(kept.write('/f', 10)).toMatchObject({ entry: { sizeBytes: 10 } })
   })
 
-  test('is used up by what its member writes', () => {
+  test("is consumed by its member's writes", () => {
     const kept = withReserved()
     kept.write('/theirs', 2, { by: OTHER })
     kept.write('/f', 4)
@@ -134,7 +137,7 @@ describe('a reservation', () => {
     expect(kept.ask({ type: 'volume' })).not.toHaveProperty('reservations')
   })
 
-  test('needs a quota and the right to write, and is ended for others by who owns the volume', () => {
+  test("needs a quota and write permission, and only the volume's owner can release it for others", () => {
     expect(() => reserve(new KeptCatalog(), OWNER, 1)).toThrow(fails('EINVAL'))
     expect(() => reserve(new KeptCatalog({ quotaBytes: 10 }), OTHER, 1)).toThrow(fails('EACCES'))
     const kept = withReserved()

@@ -8,7 +8,7 @@ const namesIn = (kept: KeptCatalog, path: string): string[] => {
   return page.type === 'entries' ? page.entries.map(({ name }) => name) : []
 }
 
-test('a snapshot is read like any tree, and changed by nothing', () => {
+test('a snapshot reads like any other tree and cannot be modified', () => {
   const kept = new KeptCatalog()
   kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o755 })
   kept.write('/d/f', 1)
@@ -22,7 +22,7 @@ test('a snapshot is read like any tree, and changed by nothing', () => {
   ])
   expect(foundIn(kept, 'size == 1', { path: '/.snap/monday' })).toEqual(['d/f'])
   expect(foundIn(kept, 'path == "/.snap/monday/d/f"', { path: '/.snap/monday/d' })).toEqual(['f'])
-  // A link leads where it led then.
+  // A link resolves within the snapshot.
   const file = kept.ask({ type: 'open', ...place('/.snap/monday/link') })
   expect(file).toMatchObject({ entry: { sizeBytes: 1 }, extents: [{ bytes: 1 }] })
   for (const path of ['/.snap', '/.snap/monday', '/.snap/monday/d/f', '/d/../.snap/new'])
@@ -33,7 +33,7 @@ test('a snapshot is read like any tree, and changed by nothing', () => {
   expect(() => kept.ask({ type: 'open', ...place('/.snap/sunday/d/f') })).toThrow(fails('ENOENT'))
 })
 
-test('who made the volume makes and removes snapshots, and others read what they might read then', () => {
+test("only the volume's owner manages snapshots, and others read them with the permissions of the time", () => {
   const kept = new KeptCatalog()
   kept.write('/open', 1)
   kept.write('/secret', 1)

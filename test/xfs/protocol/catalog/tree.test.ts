@@ -8,7 +8,7 @@ import type { Tree } from '../../../../xfs/protocol/catalog/tree.ts'
 import { foundIn, KeptCatalog, MIB, STORE } from './keeper.ts'
 import { Failure, OFFSETS, ReferenceTree, type Directory, type Step } from './reference.ts'
 
-/** So few names, and most paths so short, that they meet all the time. */
+/** Few names and short paths make operations collide often. */
 const name = fc.constantFrom('a', 'a', 'a', 'b', 'b', 'b', 'c', '.', '..')
 const path = fc.array(name, { minLength: 1, maxLength: 3 }).map((names) => `/${names.join('/')}`)
 const sizeBytes = fc.constantFrom(0, 1, MIB, MIB + 1, 3 * MIB)
@@ -49,7 +49,7 @@ function tell(kept: KeptCatalog, step: Step): void {
   else kept.tell({ type: 'remove', place: { path: step.path }, isDirectory: step.do === 'remove-directory' })
 }
 
-/** As one who has the file open: half of them say what changes before they say that it has. */
+/** Changes one chunk as a file handle would, either directly or through a draft. */
 function amend(
   kept: KeptCatalog,
   { path: at, piece, mark, keptBytes, isDrafted }: Extract<Step, { do: 'amend' }>,
@@ -71,7 +71,7 @@ function amend(
   })
 }
 
-/** `done`, or the code of the failure. */
+/** Runs an operation and returns `done` or its error code. */
 function outcomeOf(act: () => void): string {
   try {
     act()
@@ -82,7 +82,7 @@ function outcomeOf(act: () => void): string {
   }
 }
 
-/** All that is in a tree: files with their sizes, how many names they have, and what is in them. */
+/** Lists a tree, with the size, link count and contents of each file. */
 function contentOf(tree: Tree, maps: FileMaps, directory = 1, above = ''): string[] {
   return [...tree.entriesAfter(directory, '')].flatMap(([name, number]) => {
     const inode = tree.inode(number)
@@ -124,7 +124,7 @@ function saidOf({ held }: { readonly held: ReadonlyMap<number, string> }): strin
   return inOrder.map(([at, mark]) => `${at}:${mark.length === 1 && mark > '9' ? mark.repeat(64) : mark}`).join()
 }
 
-/** Paths of what is marked, in the order of names. */
+/** Returns the paths that have the test attribute, sorted by name. */
 function markedOf({ root, marked }: ReferenceTree): string[] {
   const list = (directory: Directory, above: string): string[] =>
     [...directory].sort().flatMap(([name, child]) => {
@@ -138,7 +138,7 @@ function markedOf({ root, marked }: ReferenceTree): string[] {
 const pastOf = ({ snapshots, maps }: Catalog, name: string): string[] =>
   contentOf(snapshots.lead({ path: `/.snap/${name}` })!.tree, maps)
 
-/** Maps that are kept, and that no file has or had in a snapshot, and nobody writes. */
+/** Returns leaked maps: those that no file, snapshot or upload refers to. */
 function forgottenIn({ rows }: Catalog): readonly number[] {
   const trees = [rows, ...[...rows.snapshots.entriesFrom('')].map(([key]) => rows.past.get(key)!)]
   const inodes = trees.flatMap((tree) => [...tree.inodes.entriesFrom('')])
@@ -147,7 +147,7 @@ function forgottenIn({ rows }: Catalog): readonly number[] {
   return [...rows.blocks.entriesFrom('')].map(([key]) => Number.parseInt(key, 10)).filter((map) => !reached.has(map))
 }
 
-/** Another replica, from a snapshot. */
+/** Creates another replica from a Raft snapshot. */
 function followerOf({ catalog }: KeptCatalog): Catalog {
   const follower = new KeptCatalog().catalog
   const take = follower.restore()
@@ -182,22 +182,22 @@ function checkLaw(plant: (catalog: Catalog) => void, numRuns: number): void {
   )
 }
 
-test('law: it does what a simple tree does, fails as that does, and counts right at every step', () => {
+test("property: matches the reference model's results and errors, and keeps its invariants at every step", () => {
   checkLaw(() => {}, 300)
 })
 
-describe('the law finds each of these mistakes', () => {
+describe('the property catches each planted bug', () => {
   const mistakes: Readonly<Record<string, (catalog: Catalog) => void>> = {
     'a directory moves into itself': ({ tree }) => void (tree.isWithin = () => false),
-    'a directory goes with what is in it': ({ tree }) => void (tree.isEmpty = () => true),
-    'a directory is not told where it is': ({ tree, rows }) =>
+    'a non-empty directory is removed': ({ tree }) => void (tree.isEmpty = () => true),
+    'the parent of a directory is not updated': ({ tree, rows }) =>
       void (tree.attach = (directory, name, number) => void rows.entries.set(`${directory}/${name}`, number)),
-    'a name stays behind': ({ tree }) => void (tree.detach = () => {}),
-    'what a file was made of is forgotten': ({ maps }) => void (maps.retire = () => {}),
-    'what a snapshot has goes with the file': ({ rows }) => void (rows.kept.set = () => {}),
+    'a removed name remains': ({ tree }) => void (tree.detach = () => {}),
+    'old maps are leaked': ({ maps }) => void (maps.retire = () => {}),
+    'a map is deleted while a snapshot uses it': ({ rows }) => void (rows.kept.set = () => {}),
     'a snapshot changes with the volume': ({ rows }) => void (rows.past.keep = (key) => rows.past.get(key)!),
-    'a file that is changed in part keeps what was cut off': ({ maps }) => void (maps.cut = () => {}),
-    'a file that is changed in part loses what it had': ({ maps }) => void (maps.copy = () => 0),
+    'a partial write keeps truncated data': ({ maps }) => void (maps.cut = () => {}),
+    'a partial write loses the existing data': ({ maps }) => void (maps.copy = () => 0),
   }
   for (const [name, plant] of Object.entries(mistakes)) test(name, () => expect(() => checkLaw(plant, 300)).toThrow())
 })

@@ -6,7 +6,7 @@ const fails = (code: string) => expect.objectContaining({ code })
 const ID = 'home-000000000000'
 
 describe('a policy', () => {
-  test('is changed by who made the volume, and stays what can be', () => {
+  test("can only be changed by the volume's owner, and only to valid values", () => {
     const kept = new KeptCatalog({ quotaBytes: 10 })
     expect(() => kept.tell({ type: 'set-policy', by: OTHER, copiesCount: 3 })).toThrow(fails('EPERM'))
     expect(() => kept.tell({ type: 'set-policy', quorumCount: 3 })).toThrow(fails('USAGE'))
@@ -16,7 +16,7 @@ describe('a policy', () => {
     expect(volume).not.toHaveProperty('quotaBytes')
   })
 
-  test('with fewer copies has those go that are too many, until none is', () => {
+  test('with fewer copies marks the volume for trimming until that is done', () => {
     const kept = new KeptCatalog()
     kept.tell({ type: 'set-policy', copiesCount: 1 })
     expect(kept.catalog.volume?.hasSurplus).toBe(true)
@@ -25,7 +25,7 @@ describe('a policy', () => {
   })
 })
 
-test('a copy is given up only while as many others sign as the volume wants', () => {
+test('drops a replica only if enough other stores acknowledge theirs', () => {
   const kept = new KeptCatalog()
   const hash = 'a'.repeat(64)
   const stores = [STORE, OWNER, OTHER]
@@ -45,7 +45,7 @@ test('a copy is given up only while as many others sign as the volume wants', ()
   expect(() => drop(OWNER, [signedBy(STORE), signedBy(OWNER)])).toThrow(fails('EINVAL'))
 })
 
-test('a volume that is removed is gone for all, its name is free, and stores hear of it', () => {
+test('removing a volume makes it inaccessible, frees its name, and is reported to stores', () => {
   const kept = new KeptCatalog()
   kept.write('/f', 1)
   expect(() => kept.tell({ type: 'remove-volume', by: OTHER, id: ID })).toThrow(fails('EPERM'))

@@ -7,7 +7,7 @@ function watched(): { kept: KeptCatalog; asked: PolicyRequest[] } {
   return { kept: new KeptCatalog({ quotaBytes: 100, authorize: (request) => void asked.push(request) }), asked }
 }
 
-test('a volume that is made or changed is judged as it would be afterwards', () => {
+test('checks the policy against the new settings when a volume is created or changed', () => {
   const { kept, asked } = watched()
   kept.tell({ type: 'set-policy', copiesCount: 3 })
   kept.tell({ type: 'set-policy', quotaBytes: 0 })
@@ -19,7 +19,7 @@ test('a volume that is made or changed is judged as it would be afterwards', () 
   ])
 })
 
-test('a batch hides nothing, and what keeps a volume in order is not asked about', () => {
+test('checks every action in a batch, and does not check maintenance commands', () => {
   const { kept, asked } = watched()
   asked.length = 0
   const place = { path: '/a' }
@@ -33,7 +33,7 @@ test('a batch hides nothing, and what keeps a volume in order is not asked about
   expect(asked.map(({ action }) => action)).toEqual(['fs.write', 'fs.remove'])
 })
 
-test('who may not read learns no name, and those who may are not in the way of it', () => {
+test('hides names from a member without read access, without affecting other members', () => {
   const authorize = ({ member }: PolicyRequest): void => {
     if (member === OTHER) throw new RoostError('DENIED', 'forbidden')
   }

@@ -6,7 +6,7 @@ import { Collector, Losses, type CatalogQuery, type Health, type Volumes } from 
 import { objectHash, openStore, type ObjectStore } from '../../../../xfs/store/index.ts'
 import { KeptCatalog, STORE } from '../catalog/keeper.ts'
 
-/** What a store takes away, with a real store and a real catalog; the way between them is the only thing that is not there. */
+/** Garbage collection with a real store and a real catalog. Only the network between them is omitted. */
 
 const volume = 'home-000000000000'
 const now = { wallMs: Date.now() + 1_000, nowMs: 0 }
@@ -48,7 +48,7 @@ async function collect(orphanMs: number): Promise<void> {
   await new Collector({ host, store, volumes, losses: new Losses(volumes) }).collect(orphanMs)
 }
 
-test('an object that no file has goes after a while, and no other', async () => {
+test('deletes only unreferenced objects, after the grace period', async () => {
   const [wanted, orphan] = [await put('wanted'), await put('orphan')]
   const extents = [{ hash: wanted, bytes: 6, stores: [0] }]
   kept.tell({ type: 'write', place: { path: '/f' }, mode: 0o644, sizeBytes: 6, stores: [STORE], extents })
@@ -58,7 +58,7 @@ test('an object that no file has goes after a while, and no other', async () => 
   expect(await namesLeft()).toEqual([wanted])
 })
 
-test('nothing goes while anything lacks a copy, or nobody knows', async () => {
+test('deletes nothing while the volume is under-replicated or its health is unknown', async () => {
   const orphan = await put('orphan')
   health = { ...health!, byCopies: [0, 1, 0] }
   await collect(0)
@@ -67,7 +67,7 @@ test('nothing goes while anything lacks a copy, or nobody knows', async () => {
   expect(await namesLeft()).toEqual([orphan])
 })
 
-test('all goes at once of a volume that was removed', async () => {
+test('immediately deletes all objects of a removed volume', async () => {
   await put('young')
   health = undefined
   kept.tell({ type: 'remove-volume', id: volume })

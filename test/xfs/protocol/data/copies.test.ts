@@ -2,12 +2,12 @@ import { expect, test } from 'vitest'
 import type { PeerId } from '../../../../overlay/index.ts'
 import { BOUND_MS, Story } from './story.ts'
 
-/** All that a store has, and nobody knows yet. */
+/** Silently corrupts all objects of a store. */
 function rot({ grid, simulation }: Story, store: PeerId): void {
   grid.machines.get(store)!.disk.rot(simulation.rng, 1)
 }
 
-test('copies that are too many go also where the one that stays was damaged, which is mended first', async () => {
+test('trimming repairs a damaged remaining replica before it drops the surplus ones', async () => {
   const story = await Story.begin({}, 3)
   const { grid, simulation } = story
   await story.write('/f', 6)
@@ -20,7 +20,7 @@ test('copies that are too many go also where the one that stays was damaged, whi
   expect(grid.lacking).toBeUndefined()
 })
 
-test('the only sound copy is given to the store that stays before it is taken away', async () => {
+test('copies the only intact replica to the remaining store before removing it', async () => {
   const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
   await story.write('/f')
   const [staying] = (await story.storesOf('/f')).flat()

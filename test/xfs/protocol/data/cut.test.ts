@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { OBJECT_BYTES_MAX } from '../../../../xfs/protocol/index.ts'
 import { cut } from '../../../../xfs/protocol/data/cut.ts'
 
-test('however bytes come they are cut into pieces of one length, and nothing of what was in their memory is left', async () => {
+test('splits any input into equal chunks without leaking old buffer contents', async () => {
   const lengths = fc.array(fc.oneof(fc.nat(100), fc.nat(OBJECT_BYTES_MAX), fc.constant(OBJECT_BYTES_MAX)), {
     maxLength: 5,
   })

@@ -4,12 +4,12 @@ import { Abort } from '../../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
 import { Story } from './story.ts'
 
-/** Writes so many pieces, which are the same each time; says how many were read of them, and how it failed. */
+/** Writes `count` deterministic chunks. Returns how many the writer consumed, and the error code if any. */
 async function write(story: Story, path: string, count: number, how: Partial<WriteOptions> & { breaks?: true } = {}) {
   let readCount = 0
   const pieces = async function* (): AsyncGenerator<Uint8Array> {
     while (readCount < count) yield new Uint8Array(OBJECT_BYTES_MAX).fill(++readCount)
-    if (how.breaks) throw new Error('the line is cut')
+    if (how.breaks) throw new Error('connection lost')
   }
   const code = await story
     .do(({ writer, volume }) => writer.write(volume, path, pieces(), { mode: 0o644, signal: new Abort(), ...how }))
@@ -22,7 +22,7 @@ async function write(story: Story, path: string, count: number, how: Partial<Wri
 
 const sentMib = ({ simulation }: Story): number => simulation.counts.bytesSent / 2 ** 20
 
-test('a large file that could not be written is refused before it is sent', async () => {
+test('rejects a large file that cannot be written before uploading it', async () => {
   const story = await Story.begin({ quotaBytes: 10 * OBJECT_BYTES_MAX })
   await story.write('/there')
   expect(await write(story, '/no/such', 5)).toEqual({ readCount: 1, code: 'ENOENT' })
@@ -32,7 +32,7 @@ test('a large file that could not be written is refused before it is sent', asyn
   expect(await write(story, '/of-unknown-length', 200)).toEqual({ readCount: 65, code: 'EDQUOT' })
 })
 
-test('a write that broke off goes on where it was, also after its daemon has restarted', async () => {
+test('resumes an interrupted write, even after a daemon restart', async () => {
   const story = await Story.begin()
   const disks = [...story.grid.machines.values()].map(({ disk }) => disk)
   expect(await write(story, '/a', 40, { breaks: true })).toMatchObject({ code: 'broken' })
@@ -49,7 +49,7 @@ test('a write that broke off goes on where it was, also after its daemon has res
   expect((await story.storesOf('/a')).map((stores) => stores.length)).toEqual(Array(40).fill(2))
 })
 
-test('stores that are full are ENOSPC, and stores that are away are not', async () => {
+test('reports ENOSPC for full stores but not for unreachable ones', async () => {
   const full = await Story.begin()
   for (const { disk } of [...full.grid.machines.values()].slice(1)) disk.isFull = true
   expect(await write(full, '/a', 1)).toMatchObject({ code: 'ENOSPC' })
@@ -59,7 +59,7 @@ test('stores that are full are ENOSPC, and stores that are away are not', async 
   expect(await write(few, '/a', 1)).toMatchObject({ code: 'STORES_UNREACHABLE' })
 })
 
-test('a capability that was revoked is refused within a minute, and who may gets another by itself', async () => {
+test('rejects a revoked capability within a minute, and renews it automatically for permitted members', async () => {
   const story = await Story.begin()
   await story.write('/a')
   const { stores, extents } = await story.do(({ volume }) =>
@@ -79,7 +79,7 @@ test('a capability that was revoked is refused within a minute, and who may gets
   await story.write('/b')
 })
 
-test('a large file is not refused for a pin that has ended while nothing happened', async () => {
+test('accepts a large file after its pin expired while the catalog was idle', async () => {
   const story = await Story.begin()
   await story.write('/f')
   await story.do(({ volume }) => volume.tell('entry', { type: 'pin', place: { path: '/f' }, forMs: 5_000 }))
@@ -97,7 +97,7 @@ test('a large file is not refused for a pin that has ended while nothing happene
   await write()
 })
 
-test('who has no right gets no capability by one who has, at a node that keeps the catalog either', async () => {
+test("does not reuse one member's capability for another, even on a catalog replica", async () => {
   const story = await Story.begin()
   await story.do(({ volume }) => volume.capability('read'))
   const asking = story.do(({ volumes }) => volumes.of(VOLUME).capability('read', story.grid.ids[1]!))

@@ -4,7 +4,7 @@ import { Hedging } from '../../../../xfs/protocol/data/hedging.ts'
 
 const [near, far, third] = ['near', 'far', 'third'] as PeerId[] as [PeerId, PeerId, PeerId]
 
-/** Stores that answer when a test says so, and a clock that it moves. */
+/** A hedging fixture whose stores and clock are controlled by the test. */
 class Bench {
   nowMs = 0
   readonly hedging = new Hedging({
@@ -20,7 +20,7 @@ class Bench {
     const ask = (store: PeerId, ending: AbortSignalLike): Promise<string> => {
       const answer = Promise.withResolvers<string>()
       this.asked.set(store, { ...answer, signal: ending })
-      ending.addEventListener('abort', () => answer.reject(new RoostError('CANCELLED', 'given up')))
+      ending.addEventListener('abort', () => answer.reject(new RoostError('CANCELLED', 'aborted')))
       return answer.promise
     }
     const answered = this.hedging.first(stores, ask, { signal, onFailure: (store) => this.failed.push(store) })
@@ -28,7 +28,7 @@ class Bench {
     return answered
   }
 
-  /** It has taken longer than nearly all have lately. */
+  /** Advances time past the hedging delay. */
   async late(): Promise<void> {
     this.nowMs += 100
     this.#wake()
@@ -42,7 +42,7 @@ class Bench {
   }
 }
 
-test('where one store is late the next is asked too, the first answer counts, and the other is given up and left alone for a while', async () => {
+test('hedges a late request, takes the first reply, aborts the other and puts its store on probation', async () => {
   const bench = new Bench()
   const answered = bench.first([near, far, third])
   expect([...bench.asked.keys()]).toEqual([near])
@@ -57,7 +57,7 @@ test('where one store is late the next is asked too, the first answer counts, an
   expect(bench.hedging.quickFirst([near, far])).toEqual([near, far])
 })
 
-test('where one fails the next is asked at once; where all do the last says why', async () => {
+test('tries the next store immediately after a failure, and reports the last error if all fail', async () => {
   const bench = new Bench()
   const answered = bench.first([near, far])
   for (const store of [near, far]) {
@@ -68,7 +68,7 @@ test('where one fails the next is asked at once; where all do the last says why'
   expect(bench.failed).toEqual([near, far])
 })
 
-test('of a thousand requests that are all late some sixty are sent twice', async () => {
+test('hedges at most 60 of 1,000 late requests', async () => {
   const bench = new Bench()
   for (let count = 0; count < 1_000; count++) {
     const answered = bench.first([near, far])
@@ -80,7 +80,7 @@ test('of a thousand requests that are all late some sixty are sent twice', async
   expect(bench.hedging.secondsCount).toBeLessThanOrEqual(60)
 })
 
-test('who does not want it any more ends all that was asked for it, and no store is blamed', async () => {
+test('cancelling aborts all requests and blames no store', async () => {
   const bench = new Bench()
   const reader = new Abort()
   const answered = bench.first([near, far, third], reader)
@@ -91,7 +91,7 @@ test('who does not want it any more ends all that was asked for it, and no store
   expect(bench.failed).toEqual([])
 })
 
-test('a store that was measured to be far comes last until that is long ago; those that are about as near keep their order', async () => {
+test('ranks a distant store last until its measurement expires, and keeps the order of near ones', async () => {
   const bench = new Bench()
   for (let count = 0; count < 3; count++)
     for (const [store, tookMs] of [
@@ -108,7 +108,7 @@ test('a store that was measured to be far comes last until that is long ago; tho
   expect(bench.hedging.quickFirst([far, third, near])).toEqual([far, third, near])
 })
 
-test('a store that did not answer in time is asked a second time, and no third', async () => {
+test('retries a store that timed out exactly once', async () => {
   const asked: PeerId[] = []
   const ask = async (store: PeerId): Promise<never> => {
     asked.push(store)

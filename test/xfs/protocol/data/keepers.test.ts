@@ -9,7 +9,7 @@ function keepersOf({ daemons }: Story['grid']): string[] {
   return led.configuration.voters.map(({ peer }) => peer).sort()
 }
 
-test('those who keep a catalog are of as many zones as there are', () => {
+test('spreads catalog replicas across zones', () => {
   const all = ['a1', 'a2', 'a3', 'b1', 'b2', 'b3', 'c1'].map((id) => ({
     id,
     state: 'alive',
@@ -21,7 +21,7 @@ test('those who keep a catalog are of as many zones as there are', () => {
   expect(new Set(chosen)).toEqual(new Set(['b1,c1', 'b2,c1', 'b3,c1']))
 })
 
-test('one that died before the others restarted is replaced, though they have never heard of it since', async () => {
+test('replaces a replica that died before the others restarted and is unknown to them', async () => {
   const { grid, simulation } = await Story.begin()
   const gone = keepersOf(grid).find((peer) => peer !== grid.ids[0])!
   for (const id of grid.ids) grid.crash(id)
@@ -33,7 +33,7 @@ test('one that died before the others restarted is replaced, though they have ne
   expect(keepersOf(grid)).not.toContain(gone)
 })
 
-test('all three can be switched off once they have left, the leader too', async () => {
+test('moves the catalog off three draining replicas, including the leader', async () => {
   const story = await Story.begin()
   const { grid, simulation } = story
   await story.write('/f')
@@ -48,7 +48,7 @@ test('all three can be switched off once they have left, the leader too', async 
   expect(found.entry.sizeBytes).toBe(OBJECT_BYTES_MAX)
 })
 
-test('one that leaves does not give way to another that does', async () => {
+test('does not replace a draining replica with another draining node', async () => {
   const { grid, simulation } = await Story.begin()
   const before = keepersOf(grid)
   for (const [id, machine] of grid.machines) machine.isLeaving = !before.includes(id)
@@ -60,7 +60,7 @@ test('one that leaves does not give way to another that does', async () => {
   }
 })
 
-test('of two machines the one that keeps it alone hands it on to the other when it leaves', async () => {
+test('with two machines, a draining sole replica hands over to the other', async () => {
   const { grid, simulation } = await Story.begin({}, 4)
   expect(keepersOf(grid)).toEqual([grid.ids[0]])
   grid.machines.get(grid.ids[0]!)!.isLeaving = true

@@ -3,7 +3,7 @@ import type { PeerId } from '../../../../overlay/index.ts'
 import type { Health } from '../../../../xfs/protocol/index.ts'
 import { Story } from './story.ts'
 
-/** Long enough for all to hear of it, and for the volume to be looked after twice. */
+/** Long enough for all nodes to notice, and for two repair rounds. */
 const TENDED_MS = 150_000
 
 async function drain(story: Story, store: PeerId): Promise<Health> {
@@ -12,7 +12,7 @@ async function drain(story: Story, store: PeerId): Promise<Health> {
   return (await story.do(({ volume }) => volume.ask('health', { type: 'health' }))).health!
 }
 
-test('a store that leaves has its copies go to others, the only ones too, and is given no new ones', async () => {
+test('moves all replicas off a draining store, even sole ones, and places no new ones there', async () => {
   const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
   await story.write('/f', 12)
   const before = (await story.storesOf('/f')).flat()
@@ -25,7 +25,7 @@ test('a store that leaves has its copies go to others, the only ones too, and is
   expect((await story.storesOf('/later')).flat()).not.toContain(leaving)
 })
 
-test('a store that leaves keeps its copies until another has room for them, and health says how many', async () => {
+test('keeps replicas on a draining store until another has space, and reports how many', async () => {
   const story = await Story.begin({ copiesCount: 3 }, 3)
   const [first, second, leaving, fourth] = story.grid.ids
   await story.write('/f', 2)
@@ -36,7 +36,7 @@ test('a store that leaves keeps its copies until another has room for them, and 
   expect(await story.storesOf('/f')).toEqual(Array(2).fill([first, second, fourth].sort()))
 })
 
-test('a store that leaves does not wait for a copy without which a file has enough', async () => {
+test('a draining store does not wait for a surplus replica to move', async () => {
   const story = await Story.begin()
   await story.write('/f')
   const [stores] = await story.storesOf('/f')
@@ -45,7 +45,7 @@ test('a store that leaves does not wait for a copy without which a file has enou
   expect(await drain(story, third)).toMatchObject({ leavingCount: 0 })
 })
 
-test('a store that leaves does not count on a copy whose machine is away', async () => {
+test('a draining store does not rely on a replica whose node is down', async () => {
   const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
   await story.write('/f')
   const [away, leaving] = story.grid.daemons.filter(({ groups }) => groups.list().length === 0).map(({ self }) => self)

@@ -8,7 +8,7 @@ test.each([
   [1, 2],
   [2, 4],
   [0, 6],
-])('with stripes of %i, two copies of a file lie on %i stores', async (stripeCount, storesCount) => {
+])('with a stripe count of %i, two copies of a file use %i stores', async (stripeCount, storesCount) => {
   const story = await Story.begin({ stripeCount })
   await story.write('/f', 20)
   expect(new Set((await story.storesOf('/f')).flat()).size).toBe(storesCount)
@@ -17,7 +17,7 @@ test.each([
 test.each([
   ['strict', 99],
   ['close-to-open', 1],
-] as const)('of a volume that is %s an open handle reads %i after another has written', async (consistency, read) => {
+] as const)("in a %s volume, an open handle reads %i after another handle's write", async (consistency, read) => {
   const story = await Story.begin({ consistency })
   await story.write('/f')
   const seen = await story.do(async ({ handles, volume }) => {
@@ -28,7 +28,7 @@ test.each([
   expect([...seen]).toEqual([read])
 })
 
-test('a write that a strict volume has refused is neither read nor comes into the file with the next', async () => {
+test('a rejected write to a strict volume is not visible, and the next write does not commit it', async () => {
   const story = await Story.begin({ consistency: 'strict', quotaBytes: 10 })
   const seen = await story.do(async ({ handles, volume }) => {
     const handle = await handles.open(volume, '/f', options)
@@ -40,7 +40,7 @@ test('a write that a strict volume has refused is neither read nor comes into th
   expect([...seen]).toEqual([3, 2])
 })
 
-test('a file of a sealed volume is neither written over, added to nor cut, until it is removed', async () => {
+test('a file in a sealed volume cannot be overwritten, appended to or truncated, only removed', async () => {
   const story = await Story.begin({ consistency: 'sealed' })
   const [place, refused] = [{ path: '/f' }, { code: 'EROFS' }]
   await story.write('/f')

@@ -8,7 +8,7 @@ async function rebalance(story: Story): Promise<void> {
   expect(await story.simulation.until(() => !story.grid.catalog!.volume!.isUneven, BOUND_MS)).toBe(true)
 }
 
-test('rebalancing gives machines that joined their share, leaves what is pinned, and moves nothing a second time', async () => {
+test('rebalancing gives new machines their share, skips pinned files and is idempotent', async () => {
   const story = await Story.begin({}, 3)
   await story.write('/f', 70)
   await story.write('/pinned', 8)
@@ -29,7 +29,7 @@ test('rebalancing gives machines that joined their share, leaves what is pinned,
   expect(await story.storesOf('/f')).toEqual(balanced)
 })
 
-test('health says whose copies are being made, how many are left, and about how long that takes', async () => {
+test('the health report shows the replaced stores, the remaining replicas and a time estimate', async () => {
   const story = await Story.begin()
   const { grid, simulation } = story
   await story.write('/f', 150)
@@ -50,7 +50,7 @@ test('health says whose copies are being made, how many are left, and about how 
   expect(repairing!.leftMs! / (simulation.nowMs - toldMs)).toBeCloseTo(1, 0)
 })
 
-test('an only copy that was damaged, and has been put again since, counts again', async () => {
+test('counts a damaged sole replica again once it has been uploaded again', async () => {
   const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
   const { grid, simulation } = story
   await story.write('/f')
@@ -68,7 +68,7 @@ test('an only copy that was damaged, and has been put again since, counts again'
   expect(health!.byCopies.slice(0, 2)).toEqual([0, 1])
 })
 
-test('a damaged copy is mended within minutes though the leader who was told of it restarts', async () => {
+test('repairs a damaged replica within minutes even if the leader restarts after the report', async () => {
   const story = await Story.begin()
   const { grid, simulation } = story
   await story.write('/f', 12)
@@ -78,7 +78,7 @@ test('a damaged copy is mended within minutes though the leader who was told of 
   const unlucky = (await story.storesOf('/f')).flat().find((store) => store !== leader)!
   const { disk, daemon } = grid.machines.get(unlucky)!
   disk.rot(simulation.rng, 1)
-  // So that it cannot be mended before.
+  // Prevent the repair until the leader has crashed.
   for (const machine of grid.machines.values()) machine.disk.isFull = true
   daemon!.store.scrub()
   await simulation.run(10_000)
@@ -91,7 +91,7 @@ test('a damaged copy is mended within minutes though the leader who was told of 
   expect(grid.lacking).toBeUndefined()
 })
 
-test('mending goes on after capabilities were revoked', async () => {
+test('repair continues after capabilities are revoked', async () => {
   const story = await Story.begin()
   const { grid, simulation } = story
   await story.write('/f', 12)

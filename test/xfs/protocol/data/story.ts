@@ -5,13 +5,13 @@ import { OBJECT_BYTES_MAX, type VolumePolicy } from '../../../../xfs/protocol/in
 
 export const BOUND_MS = 30 * 60_000
 
-/** Six simulated machines with a volume, and the user who made it. */
+/** Six simulated machines with one volume. Operations run as the volume's owner. */
 export class Story {
   readonly simulation = new Simulation({ seed: 1 })
   readonly grid = new FilesGrid(this.simulation, 6)
   #piecesCount = 0
 
-  /** `awayCount` of them, the last ones, are switched off. */
+  /** Creates the volume while the last `awayCount` machines are down. */
   static async begin(policy: Partial<VolumePolicy> = {}, awayCount = 0): Promise<Story> {
     const story = new Story()
     for (const id of story.grid.ids.slice(6 - awayCount)) story.grid.crash(id)
@@ -24,14 +24,14 @@ export class Story {
     return this.simulation.converse(() => act(this.grid.daemons[0]!), BOUND_MS)
   }
 
-  /** Of pieces that all differ. */
+  /** Writes a file whose chunks are all different. */
   write(path: string, piecesCount = 1): Promise<unknown> {
     const pieces = Array.from({ length: piecesCount }, () => new Uint8Array(OBJECT_BYTES_MAX).fill(++this.#piecesCount))
     const options = { mode: 0o644, signal: new Abort() }
     return this.do(({ writer, volume }) => writer.write(volume, path, ReadableStream.from(pieces), options))
   }
 
-  /** For each piece. */
+  /** Returns the stores of each chunk of a file. */
   async storesOf(path: string): Promise<PeerId[][]> {
     const { stores, extents } = await this.do(({ volume }) => volume.ask('file', { type: 'open', place: { path } }))
     return extents.map((extent) => extent.stores.map((at) => stores[at]!).sort())

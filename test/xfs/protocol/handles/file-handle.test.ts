@@ -6,7 +6,7 @@ import { digestOf } from '../../../../sim/files/object-disk.ts'
 import type { FileHandle, OpenOptions } from '../../../../xfs/protocol/index.ts'
 import { LOCK_MS } from '../../../../xfs/protocol/catalog/locks.ts'
 
-/** Handles as daemons have them, on simulated machines that share files. */
+/** File handles on simulated machines that share a volume. */
 
 const MIB = 1_048_576
 const BOUND_MS = 60 * 60_000
@@ -30,14 +30,14 @@ const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 const fails = (code: string) => expect.objectContaining({ code })
 
-/** Bytes that are not zeros, by where they stand. */
+/** A model of a file: its non-zero bytes by offset, and its size. */
 interface Content {
   readonly bytes: ReadonlyMap<number, number>
   readonly sizeBytes: number
 }
 type Change = { readonly at: number; readonly written: readonly number[] } | { readonly sizeBytes: number }
 
-/** What becomes of a file when a change is made to it. */
+/** Applies a change to the model. */
 function changed({ bytes, sizeBytes }: Content, change: Change): Content {
   if ('sizeBytes' in change)
     return { bytes: new Map([...bytes].filter(([at]) => at < change.sizeBytes)), sizeBytes: change.sizeBytes }
@@ -45,14 +45,14 @@ function changed({ bytes, sizeBytes }: Content, change: Change): Content {
   return { bytes: new Map([...bytes, ...written]), sizeBytes: Math.max(sizeBytes, change.at + written.length) }
 }
 
-/** A handle, and what is to be seen through it: the file as it was, and all that was done to it since. */
+/** A handle and its expected view: the file as it was opened, plus the handle's own changes. */
 interface Seen {
   readonly handle: FileHandle
   view: Content | undefined
   changes: Change[]
 }
 
-test('law: two who write to one file see it as it was, with what they wrote; in the end all changes are there, in the order of their syncs', async () => {
+test('property: two writers each see their own changes, and the file ends up with all changes in sync order', async () => {
   const rng = seededRng(7)
   const drawAt = (): number => Math.max(0, rng.below(20) * MIB + rng.below(5) - 2)
   for (let round = 0; round < 3; round++) {
@@ -100,7 +100,7 @@ test('law: two who write to one file see it as it was, with what they wrote; in 
 })
 
 describe('a handle', () => {
-  test('reads on in a file that was removed, and says that what was written to it is lost', async () => {
+  test('can still read a deleted file, and reports that its writes are lost', async () => {
     await run(async () => {
       const handle = await open(0, '/gone')
       await handle.write(0, bytesOf('hello'))
@@ -112,7 +112,7 @@ describe('a handle', () => {
     })
   })
 
-  test('that was left alone for hours still has what it wrote, which no store had to keep for so long', async () => {
+  test('keeps its writes after hours of inactivity, even if the stores have deleted them', async () => {
     const whole = Uint8Array.from({ length: MIB }, (_, at) => 1 + (at % 250))
     const handle = await run(async () => {
       const begun = await open(0, '/idle')
@@ -127,7 +127,7 @@ describe('a handle', () => {
     expect(await run(async () => (await open(2, '/idle')).read(0, MIB))).toEqual(whole)
   })
 
-  test('that is to be strict does not write over what others have written', async () => {
+  test('does not overwrite concurrent changes in strict mode', async () => {
     await run(async () => {
       const mine = await open(0, '/strict')
       await mine.write(0, bytesOf('mine'))
@@ -141,7 +141,7 @@ describe('a handle', () => {
     })
   })
 
-  test('that has a lock sees what was written under the one before', async () => {
+  test("sees the previous lock holder's writes after locking", async () => {
     await run(async () => {
       const [one, other] = [await open(0, '/counter'), await open(1, '/counter')]
       const whole = { from: 0 }
@@ -157,7 +157,7 @@ describe('a handle', () => {
   })
 })
 
-test('a machine that is cut off loses its locks, and writes nothing under them once others have had the file', async () => {
+test('a partitioned machine loses its locks and cannot commit the writes made under them', async () => {
   const [one, other] = await run(async () => [await open(0, '/cut'), await open(1, '/cut')])
   await run(() => one!.lock({ from: 0 }, { isExclusive: true }))
   await run(() => expect(other!.lock({ from: 0 }, { isExclusive: true, waitMs: 100 })).rejects.toEqual(fails('EAGAIN')))

@@ -11,7 +11,7 @@ import { serveFile } from '../../../support/web-server.ts'
 
 const PART = /^\.roost-.*\.part$/
 
-/** A file comes from a web server that stops in the middle; what it is to replace stays as it was. */
+/** Cancels a download from a stalled web server, and checks that the destination is unchanged. */
 async function cancelled(home: string, target: string): Promise<void> {
   writeFileSync(join(home, 'file'), 'as it was')
   const some = randomBytes(500_000)
@@ -31,7 +31,7 @@ async function cancelled(home: string, target: string): Promise<void> {
   })
   const failure = expect(copying).rejects.toThrow()
   await until(
-    'half of it is there',
+    'half of the file has arrived',
     () => record.bytes === some.length && readdirSync(home).some((name) => PART.test(name)),
   )
   ending.abort()
@@ -46,12 +46,12 @@ function directory(): string {
   return home
 }
 
-test('what is cancelled in the middle leaves nothing on this disk', async () => {
+test('a cancelled transfer leaves no partial file on the local disk', async () => {
   const home = directory()
   await cancelled(home, `file://${home}/file`)
 })
 
-test.skipIf(!hasSshd)('nor on that of another host, whose connection was ended with it (needs sshd)', async () => {
+test.skipIf(!hasSshd)('a cancelled transfer leaves no partial file on a remote host (needs sshd)', async () => {
   const home = directory()
   const host = await startSshd()
   const path = process.env['PATH']

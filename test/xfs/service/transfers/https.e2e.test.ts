@@ -12,7 +12,7 @@ import { copy } from '../../../../xfs/commands/copy.ts'
 import { makeVolume } from '../../../../xfs/commands/volumes.ts'
 import { LiveGrid } from '../../../support/live-grid.ts'
 
-/** Copies to and from web servers that speak TLS, by a real daemon that has been told to trust two certificates. */
+/** HTTPS transfers by a real daemon that is configured to trust two test certificates. */
 
 const HOST = '127.0.0.1'
 const home = mkdtempSync(join(tmpdir(), 'roost-https-'))
@@ -35,7 +35,7 @@ afterAll(async () => {
 
 const cp = (from: string, to: string): Promise<unknown> => grid.command(1, (context) => copy(context, [from], to, {}))
 
-test('a file goes to a server whose certificate is trusted, and comes back as it was', async () => {
+test('uploads to and downloads from a server with a trusted certificate', async () => {
   const { url, asked } = await serve(trusted)
   await cp('home:/large', url)
   await cp(url, 'home:/back')
@@ -44,9 +44,9 @@ test('a file goes to a server whose certificate is trusted, and comes back as it
 })
 
 test.each([
-  ['that nobody vouches for', unknown, 'self-signed certificate'],
-  ['of another host', ofAnother, 'does not match'],
-])('a server with a certificate %s is told nothing, and the user what to do', async (_what, identity, why) => {
+  ['that is not trusted', unknown, 'self-signed certificate'],
+  ['for another host', ofAnother, 'does not match'],
+])('sends no request to a server with a certificate %s, and gives a hint', async (_what, identity, why) => {
   const { url, asked } = await serve(identity)
   const refused = {
     code: 'TRANSFER_FAILED',
@@ -63,7 +63,7 @@ interface Identity {
   readonly cert: string
 }
 
-/** A new key, and a certificate for an address that is signed with it. */
+/** Generates a key and a self-signed certificate for an IP address. */
 async function identityOf(address: string): Promise<Identity> {
   const { privateKey, publicKey } = generateKeyPairSync('ed25519')
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
@@ -78,7 +78,7 @@ async function identityOf(address: string): Promise<Identity> {
   return { key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })), cert: certificate.toString('pem') }
 }
 
-/** A server that keeps one file and ends with the test: its URL, and the method of each request. */
+/** Starts a server that stores one file until the test ends. Returns its URL and the methods of its requests. */
 async function serve(identity: Identity): Promise<{ url: string; asked: string[] }> {
   const asked: string[] = []
   let file: Buffer | undefined

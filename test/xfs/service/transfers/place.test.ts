@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { nameOf, pathOf, schemeOf, toldOf, within } from '../../../../xfs/service/transfers/place.ts'
 
-test('a name is added where its place has names, whatever is in it', () => {
+test('appends a name with special characters to any kind of location', () => {
   const name = 'a b?#%.csv'
   expect(within({ volume: 'home', path: '/x/' }, name)).toEqual({ volume: 'home', path: `/x/${name}` })
   for (const url of ['file:///x', 'sftp://host/x/', 'https://host/x?key=1']) {
@@ -12,12 +12,12 @@ test('a name is added where its place has names, whatever is in it', () => {
   expect(pathOf(within({ url: 'https://host/x?key=1' }, 'y'))).toBe('https://host/x/y?key=1')
 })
 
-test('nobody is shown a password or a key', () => {
+test('hides passwords and query strings in messages', () => {
   expect(toldOf({ url: 'https://me:secret@host/x?key=secret#secret' })).toBe('https://me@host/x')
   expect(toldOf({ url: 'https://[?secret' })).not.toContain('secret')
 })
 
-test('what no transfer reaches is refused', () => {
+test('rejects unsupported and malformed URLs', () => {
   for (const url of ['gopher://host/x', 'x', 'file://host/x', 'sftp:///x', 'sftp://host'])
     expect(() => schemeOf({ url }), url).toThrow(expect.objectContaining({ code: 'USAGE' }))
   expect(() => pathOf({ url: 'file:///%00' })).toThrow(expect.objectContaining({ code: 'USAGE' }))

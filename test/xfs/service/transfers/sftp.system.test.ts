@@ -12,8 +12,8 @@ import { hasSshd, startSshd, type SshHost } from '../../../support/sshd.ts'
 
 const { signal } = new AbortController()
 
-/** Against an OpenSSH server, over the `ssh` of this machine. */
-describe.skipIf(!hasSshd)('another host, by sftp (needs sshd)', () => {
+/** Uses a real OpenSSH server and this machine's `ssh` client. */
+describe.skipIf(!hasSshd)('an SFTP site (needs sshd)', () => {
   const home = mkdtempSync(join(tmpdir(), 'roost-sftp-'))
   const path = process.env['PATH']
   let host: SshHost
@@ -30,7 +30,7 @@ describe.skipIf(!hasSshd)('another host, by sftp (needs sshd)', () => {
     rmSync(home, { recursive: true, force: true })
   })
 
-  test('files of any length come and go as they are, and one is written over another at once', async () => {
+  test('writes, replaces and reads files of any size', async () => {
     const aside = join(home, '.aside')
     for (const length of [0, 1, 32_768, 3_000_001]) {
       const content = randomBytes(length)
@@ -43,7 +43,7 @@ describe.skipIf(!hasSshd)('another host, by sftp (needs sshd)', () => {
     expect(readdirSync(home)).toEqual(['file'])
   })
 
-  test('directories and links are seen as they are', async () => {
+  test('creates and lists directories and links', async () => {
     await site.makeDirectory(join(home, 'tree'), 0o750)
     await site.makeLink(join(home, 'tree/link'), '../file')
     await site.makeLink(join(home, 'tree/link'), '../file')
@@ -83,7 +83,7 @@ describe.skipIf(!hasSshd)('another host, by sftp (needs sshd)', () => {
     expect(readTree(destination)).toEqual(expected)
   })
 
-  test('what is refused says what, where and why', async () => {
+  test('reports a missing file and a failed login', async () => {
     await expect(site.open(join(home, 'absent'))).rejects.toMatchObject({ code: 'ENOENT' })
     const stranger = new SftpSite(accountOf(new URL(host.url.replace('//', '//nobody-here-'))))
     await expect(stranger.look('/')).rejects.toMatchObject({
@@ -93,12 +93,12 @@ describe.skipIf(!hasSshd)('another host, by sftp (needs sshd)', () => {
   })
 })
 
-test('an address is never an option of ssh', () => {
+test('rejects URLs with a password or with parts that ssh would parse as options', () => {
   for (const url of ['sftp://-oProxyCommand=touch%20x/', 'sftp://-l@host/', 'sftp://user:secret@host/'])
     expect(() => accountOf(new URL(url))).toThrow(expect.objectContaining({ code: 'USAGE' }))
 })
 
-/** In pieces that fit no bound. */
+/** Yields data in parts that are not aligned with any buffer size. */
 async function* cut(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, void> {
   for (let at = 0; at < bytes.length; at += 100_003) yield bytes.subarray(at, at + 100_003)
 }

@@ -15,7 +15,7 @@ import { LiveGrid } from '../../../support/live-grid.ts'
 import { until } from '../../../support/machine.ts'
 import { hasSshd, startSshd, type SshHost } from '../../../support/sshd.ts'
 
-/** Copies to and from places outside the grid, by a real daemon, a web server and, where there is one, an OpenSSH server. */
+/** Transfers between a real daemon, a web server and, if available, an OpenSSH server. */
 
 const home = mkdtempSync(join(tmpdir(), 'roost-transfers-'))
 const large = randomBytes(2 * 1_048_576 + 7)
@@ -59,7 +59,7 @@ async function read(source: string): Promise<Buffer> {
   return readFileSync(file)
 }
 
-test('a file goes from place to place, whatever leads there, and comes back as it was', async () => {
+test('a file survives a round trip through every kind of location', async () => {
   const places = [`file://${home}/copy`, 'other:/copy', `${web.url}/copy`, ...(ssh ? [`${ssh.url}${home}/far`] : [])]
   for (const [number, place] of places.entries()) {
     expect(await cp('home:/large', place)).toEqual({ filesCount: 1, bytes: large.length })
@@ -69,7 +69,7 @@ test('a file goes from place to place, whatever leads there, and comes back as i
   expect(readdirSync(home).filter((name) => name.startsWith('.'))).toEqual([])
 })
 
-test('directories go whole, also into those that are there', async () => {
+test('copies directories recursively, also into existing ones', async () => {
   for (const place of [`file://${home}/tree`, 'other:/']) await cp('home:/tree', place, { recursive: true })
   expect((await read('other:/tree/below/small')).toString()).toBe('small')
   expect(readFileSync(join(home, 'tree/tree/below/small'), 'utf8')).toBe('small')
@@ -77,7 +77,7 @@ test('directories go whole, also into those that are there', async () => {
   await expect(cp('home:/tree', `${web.url}/tree`, { recursive: true })).rejects.toMatchObject({ code: 'EISDIR' })
 })
 
-test('what is moved is at the new place and no longer at the old one', async () => {
+test('a move creates the destination and removes the source', async () => {
   await cp('home:/tree', 'home:/moving', { recursive: true })
   const moveThere = async (from: string, to: string): Promise<void> => {
     await mv(from, to)
@@ -92,7 +92,7 @@ test('what is moved is at the new place and no longer at the old one', async () 
   expect(String(await read('home:/moved'))).toBe('small')
 })
 
-test('a move takes away neither what could not be copied nor what a link leads to', async () => {
+test("a move keeps the source if the copy fails, and never removes a link's target", async () => {
   await expect(mv('home:/moved', `${web.url}/closed`)).rejects.toMatchObject({ code: 'EACCES' })
   expect(String(await read('home:/moved'))).toBe('small')
   symlinkSync('tree', join(home, 'link'))
@@ -103,7 +103,7 @@ test('a move takes away neither what could not be copied nor what a link leads t
   expect(readdirSync(join(home, 'tree/below'))).toEqual(['small'])
 })
 
-test('pipes in a directory are passed by and told of, and a move leaves them with their directories', async () => {
+test('skips and reports pipes, and a move leaves them and their directories in place', async () => {
   for (const [number, origin] of ['file://', ...(ssh ? [ssh.url] : [])].entries()) {
     const mixed = join(home, `mixed-${number}`)
     for (const directory of ['plain', 'piped']) {
@@ -124,7 +124,7 @@ test('pipes in a directory are passed by and told of, and a move leaves them wit
   }
 })
 
-test('what a web server breaks off goes on where it was, or begins anew where that cannot be known', async () => {
+test('resumes an interrupted download, or restarts it if the server sends no ETag', async () => {
   for (const query of ['', '?untagged']) {
     web.breaksOffAt = 1_000_000
     await cp(`${web.url}/copy${query}`, 'home:/broken')
@@ -135,15 +135,15 @@ test('what a web server breaks off goes on where it was, or begins anew where th
   expect(all.slice(-2)).toMatchObject([{ beginningsCount: 1 }, { beginningsCount: 2, bytes: large.length }])
 })
 
-test('one that is cancelled leaves nothing, neither there nor here', async () => {
+test('a cancelled transfer leaves no files behind', async () => {
   web.stallsAt = 1_000_000
   const before = readdirSync(home)
   const started = await cp(`${web.url}/copy`, 'home:/never', { async: true })
   const [{ id }] = started.transfers
-  await until('something has come', async () => (await command((context) => transfers(context, id, {}))).bytes > 0)
+  await until('some data has arrived', async () => (await command((context) => transfers(context, id, {}))).bytes > 0)
   expect(await command((context) => transfers(context, id, { cancel: true }))).toMatchObject({ state: 'cancelled' })
   await expect(read('home:/never')).rejects.toMatchObject({ code: 'ENOENT' })
-  // Ctrl-c is the same for who waits.
+  // Ctrl-C in a waiting command cancels the transfer too.
   const interrupt = new AbortController()
   const waiting = command((context) => copy(context, [`${web.url}/copy`], 'home:/never', {}), interrupt.signal)
   setTimeout(() => interrupt.abort(), 500)
@@ -153,11 +153,11 @@ test('one that is cancelled leaves nothing, neither there nor here', async () =>
   expect(readdirSync(home)).toEqual(before)
 })
 
-test('a daemon that was killed begins anew what it had not ended', async () => {
+test('restarts unfinished transfers after the daemon was killed', async () => {
   const started = await cp(`${web.url}/copy?key=secret`, 'home:/later', { async: true })
   const [{ id }] = started.transfers
   const look = (): Promise<any> => command((context) => transfers(context, id, {}))
-  await until('something has come', async () => (await look()).bytes > 0)
+  await until('some data has arrived', async () => (await look()).bytes > 0)
   await grid.kill(1)
   web.stallsAt = undefined
   await grid.restart(1)
@@ -167,7 +167,7 @@ test('a daemon that was killed begins anew what it had not ended', async () => {
   expect(JSON.stringify(await look())).not.toContain('secret')
 })
 
-test('what cannot be says what and where', async () => {
+test('reports each kind of failure with its error code', async () => {
   await expect(cp(`${web.url}/absent`, 'home:/x')).rejects.toMatchObject({ code: 'ENOENT' })
   await expect(cp('home:/absent', `file://${home}/x`)).rejects.toMatchObject({ code: 'ENOENT' })
   await expect(cp('home:/large', `file://${home}/absent/x`)).rejects.toMatchObject({ code: 'ENOENT' })
@@ -178,14 +178,14 @@ test('what cannot be says what and where', async () => {
   await expect(command((context) => transfers(context, 'zz', {}))).rejects.toMatchObject({ code: 'TRANSFER_NOT_FOUND' })
 })
 
-/** A web server that keeps what it is given, and can be as bad as some are. */
+/** A web server that stores uploads and can be made to misbehave. */
 class Web {
   readonly ranges: (string | undefined)[] = []
   readonly #files = new Map<string, Buffer>()
   readonly #server: Server
-  /** It breaks off there, once. */
+  /** Drops the next download at this offset. */
   breaksOffAt: number | undefined
-  /** It says nothing more from there on. */
+  /** Stalls downloads at this offset. */
   stallsAt: number | undefined
 
   static async start(): Promise<Web> {

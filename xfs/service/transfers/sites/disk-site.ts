@@ -22,9 +22,9 @@ import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
 
 const READ_BYTES = 131_072
 
-/** The disk of this machine, as the user of the daemon may use it. */
+/** The local file system, accessed with the permissions of the daemon's user. */
 export class DiskSite implements Site {
-  /** They share the path aside. */
+  /** Files are written one at a time because they share a temporary path. */
   readonly atOnceCount = 1
 
   async look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
@@ -62,7 +62,7 @@ export class DiskSite implements Site {
   }
 
   async makeDirectory(path: string, mode: number): Promise<void> {
-    // Through a link one would write elsewhere.
+    // Do not accept a link to a directory, which would redirect later writes.
     if ((await lstat(path).catch(unless('ENOENT', path)))?.isDirectory()) return
     await mkdir(path, { mode }).catch(failed(path))
     await syncName(path).catch(failed(path))
@@ -94,7 +94,9 @@ export class DiskSite implements Site {
   close(): void {}
 }
 
-/** What was moved here is nowhere else a moment later. A directory that may be written to and not read cannot be synced. */
+/**
+ * Syncs a path's directory, because a move deletes the source right afterwards. Skips a directory that is not readable.
+ */
 async function syncName(path: string): Promise<void> {
   await using directory = await open(dirname(path)).catch(unless('EACCES', path))
   await directory?.sync()
@@ -129,7 +131,7 @@ function unless(errno: string, path: string): (thrown: unknown) => undefined {
   }
 }
 
-/** Those that mean for a disk what they mean for a volume. */
+/** The system errors that have a roost error code with the same name and meaning. */
 const SHARED_CODES: readonly string[] = [
   'ENOENT',
   'EEXIST',
@@ -146,6 +148,6 @@ function errorOf(path: string, thrown: unknown): RoostError {
   const known = SHARED_CODES.includes(errno) ? (errno as ErrorCode) : undefined
   return new RoostError(known ?? code ?? 'TRANSFER_FAILED', `file://${path}: ${words}`, {
     cause: thrown,
-    hint: 'this is the disk of the machine whose daemon copies, used as its user may',
+    hint: "file: URLs refer to the daemon's machine and use the permissions of the daemon's user",
   })
 }

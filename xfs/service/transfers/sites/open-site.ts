@@ -6,14 +6,14 @@ import { accountOf, SftpSite } from './sftp/index.ts'
 import type { Site } from './site.ts'
 import { VolumeSite } from './volume-site.ts'
 
-/** Reaches a place for a member; what is outside the grid as the user of the daemon does. */
+/** Opens the site of a location. Volumes are accessed as the member, and everything else as the daemon's user. */
 export async function openSite(place: TransferPlace, files: Files, member: Member): Promise<Site> {
   if ('volume' in place) return new VolumeSite(files, place.volume, member)
   switch (schemeOf(place)) {
     case 'sftp':
       return new SftpSite(accountOf(new URL(place.url)))
     case 'web':
-      // Loaded with the first such address: most daemons have none.
+      // Loaded on first use, since most daemons never need it.
       return new (await import('./web/index.ts')).WebSite()
     default:
       return new DiskSite()

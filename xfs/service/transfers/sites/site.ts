@@ -4,12 +4,12 @@ import type { Destination, DestinationEntry } from '../../../protocol/index.ts'
 export interface Thing extends DestinationEntry {
   /** Set in a listing if the name is not valid UTF-8. The name is then escaped, and only suitable for messages. */
   readonly isUndecodable?: true
-  /** Permissions. */
+  /** The permission bits. */
   readonly mode: number
 }
 
 export interface OpenedFile {
-  /** Absent where nobody says. */
+  /** Absent if the source does not report a size. */
   readonly sizeBytes?: number | undefined
   readonly bytes: AsyncIterable<Uint8Array>
 }
@@ -17,26 +17,26 @@ export interface OpenedFile {
 export interface WriteOptions {
   readonly mode: number
   readonly sizeBytes?: number | undefined
-  /** A path where nobody looks, on the same disk, for as long as the file is not whole. */
+  /** A hidden path on the same file system, which holds the file until it is complete. */
   readonly aside: string
   readonly signal: AbortSignal
 }
 
 /**
- * Where files can be read and written: a volume, this machine's disk, another host. Paths are its own. Whatever fails is a `RoostError` that
- * names the place.
+ * A place that a transfer reads or writes: a volume, the local disk or a remote host. Paths are specific to the site.
+ * Every failure is a `RoostError` that names the location.
  */
 export interface Site extends Destination {
-  /** Files that it takes side by side. */
+  /** The number of files that can be written concurrently. */
   readonly atOnceCount: number
-  /** What a path leads to; undefined where nothing is. `isLink`: a symbolic link itself is meant. */
+  /** Returns undefined if the path does not exist. With `isLink`, does not follow a final symbolic link. */
   look(path: string, options?: { readonly isLink: boolean }): Promise<Thing | undefined>
-  /** What is in a directory; links are links. */
+  /** Lists a directory without following links. */
   list(path: string): AsyncIterable<Thing & { readonly name: string }>
   open(path: string, signal: AbortSignal): Promise<OpenedFile>
-  /** The file is there with all of these bytes when it resolves, and until then as it was. */
+  /** Creates or replaces a file atomically. */
   write(path: string, bytes: AsyncIterable<Uint8Array>, options: WriteOptions): Promise<void>
-  /** Removes what a write has left aside that did not come to its end. */
+  /** Removes the temporary file of an unfinished write. */
   discard(aside: string): Promise<void>
   close(): void
 }

@@ -3,9 +3,9 @@ import type { Member } from '../../../protocol/index.ts'
 import type { Files } from '../../files.ts'
 import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
 
-/** A volume, as one member uses it. */
+/** A volume, accessed on behalf of one member. */
 export class VolumeSite implements Site {
-  /** Each holds some MiB, and makes its own way to the catalog. */
+  /** Each concurrent file uses a few MiB of memory and makes its own catalog requests. */
   readonly atOnceCount = 8
   readonly #files: Files
   readonly #volume: string
@@ -62,7 +62,7 @@ export class VolumeSite implements Site {
       if (asRoostError(thrown).code !== 'EEXIST') throw thrown
       const there = await this.#files.look(this.#volume, path, { member: this.#member, isLink: true })
       if (there.target !== target)
-        throw new RoostError('EEXIST', `${this.#volume}:${path} is there already, and no link to ${target}`)
+        throw new RoostError('EEXIST', `${this.#volume}:${path} already exists and is not a link to ${target}`)
     }
   }
 
@@ -78,7 +78,7 @@ export class VolumeSite implements Site {
     await this.#files.change(this.#volume, { type: 'remove', path, isDirectory: type === 'directory' }, this.#member)
   }
 
-  /** The pieces of a file that did not become one are the collector's. */
+  /** Does nothing: the chunks of an unfinished write are garbage-collected. */
   async discard(): Promise<void> {}
 
   close(): void {}

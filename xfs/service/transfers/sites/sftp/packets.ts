@@ -1,6 +1,6 @@
 /**
- * The SSH File Transfer Protocol, version 3 (draft-ietf-secsh-filexfer-02), which all servers speak: each packet is its length, a type, and fields one
- * after another. Every request has a number, which its answer repeats, in whatever order.
+ * The packet types of SFTP version 3 (draft-ietf-secsh-filexfer-02), which all servers support. A packet is a length, a
+ * type and a sequence of fields. Replies carry the id of their request and may arrive in any order.
  */
 export const PACKET = {
   init: 1,
@@ -29,14 +29,14 @@ export const PACKET = {
 
 export const STATUS = { ok: 0, endOfFile: 1, noSuchFile: 2, permissionDenied: 3 } as const
 
-/** Servers answer with less; whoever says more is none. */
+/** Real servers send smaller packets. A larger length means that the stream is not SFTP. */
 const PACKET_BYTES_MAX = 1_048_576
 
 const ATTRIBUTE = { size: 0x1, owner: 0x2, permissions: 0x4, times: 0x8, extended: 0x8000_0000 } as const
 
 export interface Attributes {
   readonly sizeBytes?: number | undefined
-  /** With the type of the file, as `stat` has it. */
+  /** The mode, including the file type bits, as in `stat`. */
   readonly permissions: number
 }
 
@@ -52,13 +52,13 @@ export function uint64(value: number): Uint8Array {
   return bytes
 }
 
-/** The protocol's string: bytes with their count. */
+/** Encodes an SFTP string: a length followed by bytes. */
 export function text(value: string | Uint8Array): Uint8Array {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value
   return Buffer.concat([uint32(bytes.length), bytes])
 }
 
-/** Attributes that say nothing but permissions. */
+/** Encodes an attribute block that contains only permissions. */
 export function permissions(mode: number): Uint8Array {
   return Buffer.concat([uint32(ATTRIBUTE.permissions), uint32(mode)])
 }
@@ -68,7 +68,7 @@ export function packet(type: number, fields: readonly Uint8Array[]): Uint8Array 
   return Buffer.concat([uint32(length), Uint8Array.of(type), ...fields])
 }
 
-/** Reads the fields of a packet; `RangeError` where it has fewer. */
+/** Reads the fields of a packet in order. Throws `RangeError` if the packet is too short. */
 export class Fields {
   readonly #bytes: Buffer
   #at = 0
@@ -122,7 +122,7 @@ export class Fields {
   }
 }
 
-/** Packets out of a stream of bytes, however that is cut. */
+/** Splits a byte stream into packets. */
 export async function* packetsOf(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
   let pieces: Buffer[] = []
   let length = 0
@@ -134,7 +134,7 @@ export async function* packetsOf(stream: AsyncIterable<Buffer>): AsyncGenerator<
     let bytes = Buffer.concat(pieces)
     for (;;) {
       wanted = bytes.length < 4 ? 4 : 4 + bytes.readUInt32BE()
-      if (wanted > PACKET_BYTES_MAX) throw new RangeError('what came is not SFTP')
+      if (wanted > PACKET_BYTES_MAX) throw new RangeError('the server did not respond with SFTP')
       if (bytes.length < wanted) break
       yield bytes.subarray(4, wanted)
       bytes = bytes.subarray(wanted)

@@ -6,9 +6,9 @@ import { STATUS, type Attributes } from './packets.ts'
 import { Sftp, SftpRefusal } from './sftp.ts'
 import { startSsh, type Account } from './ssh.ts'
 
-/** Another host, by its `sftp`. `/~/` is the directory of whom one is there. */
+/** A remote host accessed over SFTP. `/~/` is the remote user's home directory. */
 export class SftpSite implements Site {
-  /** They share the path aside. */
+  /** Files are written one at a time because they share a temporary path. */
   readonly atOnceCount = 1
   readonly #account: Account
   #sftp: Sftp | undefined
@@ -44,7 +44,7 @@ export class SftpSite implements Site {
 
   async makeDirectory(path: string, mode: number): Promise<void> {
     await this.#on(path, async (sftp, there) => {
-      // Through a link one would write elsewhere.
+      // Do not accept a link to a directory, which would redirect later writes.
       const found = await sftp.lstat(there).catch(unlessAbsent)
       if (!found || thingOf(found).type !== 'directory') await sftp.makeDirectory(there, mode)
     })
@@ -76,7 +76,7 @@ export class SftpSite implements Site {
     this.#sftp?.close()
   }
 
-  /** Over the connection that there is, or a new one where it has ended. */
+  /** Runs an operation on the current connection, reconnecting first if it has closed. */
   async #on<Result>(path: string, act: (sftp: Sftp, there: string) => Promise<Result>): Promise<Result> {
     try {
       return await act(this.#connected(), asThere(path))
@@ -108,7 +108,7 @@ export class SftpSite implements Site {
       status === STATUS.noSuchFile ? 'ENOENT' : status === STATUS.permissionDenied ? 'EACCES' : 'TRANSFER_FAILED'
     return new RoostError(code, `sftp://${this.#account.host}${path}: ${message}`, {
       cause: thrown,
-      hint: `\`sftp ${this.#account.host}\` shows what is there, and whose it is`,
+      hint: `check the path and its permissions with \`sftp ${this.#account.host}\``,
     })
   }
 }
@@ -118,7 +118,7 @@ function unlessAbsent(thrown: unknown): undefined {
   throw thrown
 }
 
-/** What is not absolute is from that user's own directory on. */
+/** Converts `/~/` to a relative path, which the server resolves from the home directory. */
 function asThere(path: string): string {
   return path.replace(/^\/~(\/|$)/, './')
 }

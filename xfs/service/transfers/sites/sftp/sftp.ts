@@ -14,10 +14,10 @@ import {
 } from './packets.ts'
 import type { SshProcess } from './ssh.ts'
 
-/** What every server takes at once, and how many of them are under way: together they fill a fast line over half the world. */
+/** A request size that every server accepts. With the pipeline depth below, it fills a fast intercontinental link. */
 const PIECE_BYTES = 32_768
 const UNDER_WAY_COUNT_MAX = 64
-/** What is kept of what `ssh` says: its last words are the reason. */
+/** How much of the end of ssh's stderr is kept. The last line explains a failure. */
 const WORDS_CHARS_MAX = 2_000
 
 const OPEN = { read: 0x1, write: 0x2, create: 0x8, truncate: 0x10 } as const
@@ -27,7 +27,7 @@ interface Answer {
   readonly fields: Fields
 }
 
-/** What a server refuses, by its number. */
+/** An error status returned by the server. */
 export class SftpRefusal extends Error {
   readonly status: number
 
@@ -37,7 +37,10 @@ export class SftpRefusal extends Error {
   }
 }
 
-/** Files of another host, over an `ssh` that has started its `sftp`. Fails with `SftpRefusal`, and with `HOST_UNREACHABLE` once the connection is gone. */
+/**
+ * An SFTP client on top of an `ssh` process. Throws `SftpStatusError`, or `HOST_UNREACHABLE` once the connection is
+ * lost.
+ */
 export class Sftp {
   readonly #ssh: SshProcess
   readonly #host: string
@@ -52,7 +55,7 @@ export class Sftp {
     this.#host = host
     this.#greeted.promise.catch(() => {})
     ssh.stderr.on('data', (words: Buffer) => (this.#words = `${this.#words}${words}`.slice(-WORDS_CHARS_MAX)))
-    // Said when it has ended.
+    // The failure is reported when the process exits.
     ssh.stdin.on('error', () => {})
     ssh.once('error', (cause) => this.#end(cause))
     ssh.once('close', () => this.#end())
@@ -68,7 +71,7 @@ export class Sftp {
     return (await this.#ask(PACKET.stat, [text(path)])).fields.attributes()
   }
 
-  /** Of a link itself. */
+  /** Returns a path's attributes without following a final symbolic link. */
   async lstat(path: string): Promise<Attributes> {
     return (await this.#ask(PACKET.lstat, [text(path)])).fields.attributes()
   }
@@ -81,7 +84,7 @@ export class Sftp {
         if (!page) return
         for (let count = page.fields.uint32(); count > 0; count--) {
           const name = page.fields.bytes()
-          // As `ls -l` would show it.
+          // Skip the `ls -l` style long name.
           page.fields.bytes()
           const attributes = page.fields.attributes()
           if (!['.', '..'].includes(name.toString())) yield { name, ...attributes }
@@ -92,13 +95,13 @@ export class Sftp {
     }
   }
 
-  /** From its beginning on. */
+  /** Streams a whole file. */
   async *read(path: string): AsyncGenerator<Uint8Array, void, void> {
     const handle = await this.#handle(PACKET.open, [text(path), uint32(OPEN.read), uint32(0)])
     try {
       const ahead: Promise<Uint8Array>[] = []
       let from = 0
-      // Most files are small: only one that goes on is asked for far ahead.
+      // Most files are small, so the read-ahead starts small and grows.
       for (let count = 2; ; count = Math.min(2 * count, UNDER_WAY_COUNT_MAX)) {
         for (; ahead.length < count; from += PIECE_BYTES) {
           const piece = this.#piece(handle, from)
@@ -114,7 +117,7 @@ export class Sftp {
     }
   }
 
-  /** A new file, or another content of one; on the host's disk where the host can say so. */
+  /** Creates or overwrites a file, and syncs it if the server supports that. */
   async write(path: string, bytes: AsyncIterable<Uint8Array>, mode: number): Promise<void> {
     const flags = uint32(OPEN.write | OPEN.create | OPEN.truncate)
     const handle = await this.#handle(PACKET.open, [text(path), flags, permissions(mode)])
@@ -137,7 +140,7 @@ export class Sftp {
     }
   }
 
-  /** Over what is there, where the host can do that at once. */
+  /** Renames a file. Replaces an existing one atomically if the server supports that. */
   async rename(from: string, to: string): Promise<void> {
     const names = [text(from), text(to)]
     if (await this.#can('posix-rename@openssh.com')) await this.#extended('posix-rename@openssh.com', names)
@@ -164,7 +167,7 @@ export class Sftp {
     return isUtf8(target) ? target.toString() : undefined
   }
 
-  /** The two are the other way round than in the draft, as OpenSSH and all after it have it. */
+  /** Creates a symbolic link. OpenSSH and later servers take the arguments in the opposite order to the draft. */
   async makeLink(path: string, target: string): Promise<void> {
     await this.#ask(PACKET.symlink, [text(target), text(path)])
   }
@@ -182,7 +185,7 @@ export class Sftp {
     await this.#ask(PACKET.close, [text(handle)]).catch(() => {})
   }
 
-  /** All of a piece, which a server may give in several; less only at the end of the file. */
+  /** Reads one full chunk, repeating the request after short reads. Returns less only at the end of the file. */
   async #piece(handle: Uint8Array, from: number): Promise<Uint8Array> {
     const parts: Uint8Array[] = []
     for (let length = 0; length < PIECE_BYTES;) {
@@ -250,14 +253,14 @@ export class Sftp {
 
 function unreachable(host: string, words: string, cause: unknown): RoostError {
   if ((cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT')
-    return new RoostError('HOST_UNREACHABLE', `${host}: there is no program \`ssh\` on this machine`, {
+    return new RoostError('HOST_UNREACHABLE', `cannot connect to ${host}: \`ssh\` is not installed`, {
       cause,
-      hint: 'install an OpenSSH client there',
+      hint: "install an OpenSSH client on the daemon's machine",
     })
-  const last = words.trim().split('\n').at(-1) || (cause instanceof Error ? cause.message : 'the connection has ended')
+  const last = words.trim().split('\n').at(-1) || (cause instanceof Error ? cause.message : 'connection closed')
   return new RoostError('HOST_UNREACHABLE', `${host}: ${last.trim()}`, {
     cause,
-    hint: `as the user of the daemon, \`sftp ${host}\` has to work without a question`,
+    hint: `check that the daemon's user can run \`sftp ${host}\` without being prompted`,
   })
 }
 

@@ -4,14 +4,17 @@ import { RoostError } from '../../../../../overlay/index.ts'
 
 export type SshProcess = ChildProcessByStdio<Writable, Readable, Readable>
 
-/** Whom to reach, as `sftp://USER@HOST:PORT` says it. */
+/** The parts of `sftp://USER@HOST:PORT`. */
 export interface Account {
   readonly host: string
   readonly user?: string | undefined
   readonly port?: string | undefined
 }
 
-/** What `ssh` is told: to ask nobody, and to notice within a minute that a host is gone. The rest is as its user has configured it. */
+/**
+ * Makes `ssh` never prompt, forward nothing, and detect a dead host within a minute. The user's configuration sets the
+ * rest.
+ */
 const OPTIONS = [
   'BatchMode=yes',
   'ConnectTimeout=15',
@@ -23,20 +26,22 @@ const OPTIONS = [
   'ClearAllForwardings=yes',
 ] as const
 
-/** `USAGE` for what is no host or user: `ssh` would take `-oProxyCommand=...` for an option. */
+/**
+ * Extracts the account from a URL. Throws `USAGE` for an invalid host or user, which `ssh` might parse as an option.
+ */
 export function accountOf(url: URL): Account {
   const host = decodeURIComponent(url.hostname).replace(/^\[(.*)\]$/, '$1')
   const user = decodeURIComponent(url.username)
   if (!/^[\w:][\w.:%-]*$/.test(host) || !/^([\w][\w.@+-]*)?$/.test(user))
-    throw new RoostError('USAGE', `${JSON.stringify(`${user}@${host}`)} is nobody whom ssh could reach`)
+    throw new RoostError('USAGE', `invalid SSH user or host ${JSON.stringify(`${user}@${host}`)}`)
   if (url.password !== '')
-    throw new RoostError('USAGE', 'a password in the address of an sftp: host is not used', {
-      hint: "have the daemon's user log in with a key: `ssh-copy-id USER@HOST`",
+    throw new RoostError('USAGE', 'passwords in sftp: URLs are not supported', {
+      hint: "set up key-based login for the daemon's user with `ssh-copy-id USER@HOST`",
     })
   return { host, ...(user !== '' && { user }), ...(url.port !== '' && { port: url.port }) }
 }
 
-/** Starts the `sftp` subsystem of a host, with the keys and the configuration of the user of this process. */
+/** Starts a host's `sftp` subsystem, using the current user's SSH keys and configuration. */
 export function startSsh({ host, user, port }: Account): SshProcess {
   const options = OPTIONS.flatMap((option) => ['-o', option])
   const account = [...(user === undefined ? [] : ['-l', user]), ...(port === undefined ? [] : ['-p', port])]

@@ -1,0 +1,76 @@
+import type { Command } from 'commander'
+
+/** Example command lines, without the leading `roost fs`. Each appears in the help of the command that it runs. */
+const EXAMPLES: readonly string[] = [
+  'mk home',
+  'mk vault --copies 2 --quota 100GiB --encrypted',
+  'policy home',
+  'policy home --copies 3 --quorum 2',
+  'key vault > vault.key',
+  'key vault --take < vault.key',
+  'revoke home',
+  'rm-volume scratch --yes',
+  'df',
+  'health',
+  'health home --now',
+  'repair home',
+  'rebalance home',
+  'scrub home',
+  'replica add home:/data.csv lab-3',
+  'replica rm home:/data.csv lab-3',
+  'snap make home monday',
+  'snap ls home',
+  'snap rm home monday',
+  'ls',
+  'ls -l home:/results',
+  'stat home:/data.csv',
+  'du home:/results',
+  "find home:/results 'size > 1GiB && run == 7'",
+  'where home:/data.csv',
+  'url home:/data.csv --for 10min',
+  'cat home:/notes.txt',
+  'head -n 5 home:/data.csv',
+  'tail -f home:/run.log',
+  'put data.csv home:/',
+  'put -r results home:/',
+  'put --append - home:/run.log < today.log',
+  'get home:/data.csv',
+  'get -r home:/results backup/',
+  'cp -r home:/.snap/monday/results home:/',
+  'cp https://example.org/data.csv home:/',
+  'transfers',
+  'transfers 3fa9 --cancel',
+  'mkdir -p home:/results/2026',
+  'rm -r home:/results',
+  "rm 'home:/*.tmp'",
+  'rmdir home:/empty',
+  'mv home:/draft.txt home:/final.txt',
+  'mv scratch:/results home:/',
+  'ln -s results/2026 home:/latest',
+  'touch home:/done',
+  'chmod 640 home:/data.csv',
+  'chmod -R g+rwX home:/shared',
+  'chown -R MEMBER_ID home:/shared',
+  'chgrp -R lab home:/shared',
+  'group home',
+  'group home lab MEMBER_ID',
+  'acl home:/shared',
+  'acl home:/shared user:MEMBER_ID:rwx',
+  'attr home:/data.csv run=7 -draft',
+  'lock --wait 60 home:/backup.lock -- ./backup.sh',
+  'locks home:/backup.lock',
+  'pin home:/data.csv --for 30d',
+  'unpin home:/data.csv',
+  "expire 'home:/*.tmp' --in 12h",
+  'reserve home:/results 50GiB --for 12h',
+  'unreserve home',
+]
+
+const OVERVIEW: readonly string[] = ['mk home', 'put data.csv home:/', 'ls home:/', 'get home:/data.csv copy.csv']
+
+/** Adds examples to the help of `roost fs` and of every command below it. `prefix` is the path to a subcommand. */
+export function addExamples(command: Command, prefix = ''): void {
+  const examples = prefix === '' ? OVERVIEW : EXAMPLES.filter((example) => `${example} `.startsWith(prefix))
+  command.addHelpText('after', `\nExamples:\n${examples.map((example) => `  roost fs ${example}`).join('\n')}`)
+  for (const child of command.commands) addExamples(child, `${prefix}${child.name()} `)
+}
