@@ -239,7 +239,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   ['nobody trims', 'copies that are too many go', () => plant(Copies.prototype, 'trim', async () => {})],
-  ['what is pinned is trimmed too', 'has lost a copy', () => plant(Catalog.prototype, 'isPinned', () => false)],
+  ['what is pinned is trimmed too', 'has lost a copy', () => plant(Pins.prototype, 'isOnMap', () => false)],
   [
     'nobody hears that a store leaves',
     'copies are made anew',

@@ -1,4 +1,5 @@
-export { Catalog, type CatalogKeeper } from './catalog.ts'
+export { Catalog } from './catalog.ts'
+export type { CatalogKeeper } from './handlers/index.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPlace } from './file-maps.ts'
 export { healthShape, REPLACED_COUNT_MAX, type Health } from './health.ts'

@@ -1,0 +1,17 @@
+export {
+  acceptGrant,
+  authorizeNode,
+  collectGarbage,
+  createVolume,
+  removeVolume,
+  setGroup,
+  setPolicy,
+} from './volume-commands.ts'
+export { createEntry, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'
+export { setAccess, setAttributes, setMetadata } from './metadata-commands.ts'
+export { addToDraft, amendFile, copyFile, requireReplaceable, stageExtents, writeFile } from './content-commands.ts'
+export { addCopy, clearMaintenanceFlag, dropCopy } from './replica-commands.ts'
+export { acquireLock, lockHolderOf, rangeOf } from './lock-commands.ts'
+export { answerPathQuery, issueCapability, listStoredObjects, readBlock } from './queries.ts'
+export { describeVolume, entryReplyWithDeadlines } from './replies.ts'
+export { CatalogState, type CatalogKeeper } from './state.ts'

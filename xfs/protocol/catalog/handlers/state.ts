@@ -1,0 +1,103 @@
+import { RoostError, type PeerId, type Policy, type Runtime } from '../../../../overlay/index.ts'
+import { volumeNameOf, type VolumeId } from '../../objects.ts'
+import { ChangedMaps } from '../changed-maps.ts'
+import { FileMaps } from '../file-maps.ts'
+import type { Health } from '../health.ts'
+import { Lending } from '../lending.ts'
+import { Locks } from '../locks.ts'
+import { MemberGroups } from '../member-groups.ts'
+import type { CatalogCommand, Place } from '../messages.ts'
+import { Peers } from '../peers.ts'
+import { posixError } from '../posix.ts'
+import { Retention } from '../retention.ts'
+import { Rows, type Volume } from '../rows.ts'
+import { Snapshots } from '../snapshots.ts'
+import { policyRequest, type Governed } from '../vo-policy.ts'
+import { Vouching } from '../vouching.ts'
+import { Tree } from '../tree.ts'
+
+/**
+ * The node that hosts a catalog replica. It helps to answer queries on the leader, but never affects the replicated
+ * state.
+ */
+export interface CatalogKeeper {
+  readonly runtime: Pick<Runtime, 'self' | 'wallMs' | 'crypto'>
+  /** The fingerprint of the grid's authority. */
+  readonly vo: string
+  readonly policy: Pick<Policy, 'authorize'>
+  /** Returns the nodes that replicate the volume's catalog. */
+  members(volume: VolumeId): readonly PeerId[]
+  /** Returns the result of this node's latest repair round. */
+  health(volume: VolumeId): Health | undefined
+  /** Records a store's report that it has lost an object. */
+  damaged(volume: VolumeId, copy: { readonly store: PeerId; readonly hash: string }): void
+  /** Starts the next repair round early. */
+  tend(): void
+}
+
+/** The time of a command, by the sender's wall clock (`atMs`) and by the group's clock (`groupMs`). */
+export interface Moment {
+  readonly atMs: number
+  readonly groupMs: number
+}
+
+export type CommandOf<Type extends CatalogCommand['type']> = Extract<CatalogCommand, { readonly type: Type }>
+
+/** The tables of one catalog, the views on them, and the checks that commands and queries share. */
+export class CatalogState {
+  readonly rows = new Rows()
+  readonly tree = new Tree(this.rows)
+  readonly maps = new FileMaps(this.rows)
+  readonly snapshots = new Snapshots(this.rows)
+  readonly retention = new Retention(this.rows, this.tree)
+  readonly changedMaps = new ChangedMaps(this.rows, this.maps)
+  readonly locks = new Locks(this.rows.locks)
+  readonly groups = new MemberGroups(this.rows.groups)
+  readonly peers = new Peers(this.rows.peers)
+  readonly authorizations = new Vouching(this.rows.vouched)
+  readonly grants = new Lending(this.rows.vouched)
+  readonly host: CatalogKeeper
+  /** The group time of the command being applied. During a query, the time of the last command. */
+  atMs = 0
+
+  constructor(host: CatalogKeeper) {
+    this.host = host
+  }
+
+  get volume(): Volume | undefined {
+    return this.rows.volume.get('')
+  }
+
+  requireVolume(): Volume {
+    if (this.volume) return this.volume
+    if (this.rows.removed.size > 0) throw new RoostError('VOLUME_NOT_FOUND', 'this volume was removed')
+    throw new RoostError('CONFLICT', 'this volume is still being created', { hint: 'try again in a moment' })
+  }
+
+  requireVolumeOwner(by: number): Volume {
+    const volume = this.requireVolume()
+    if (by === volume.owner) return volume
+    throw posixError('EPERM', volumeNameOf(volume.id), 'only the owner of the volume can do this')
+  }
+
+  /** Throws unless the node may act for the member and the grid's policy allows the action. */
+  requireAllowed(action: 'fs.read' | 'fs.write', by: PeerId, peer: PeerId): void {
+    this.authorizations.require(peer, by, this.atMs)
+    this.host.policy.authorize(policyRequest(by, action, this.policyResource()))
+  }
+
+  policyResource(): Governed {
+    const volume = this.requireVolume()
+    return { ...volume, owner: this.peers.peerOf(volume.owner) }
+  }
+
+  /** Selects the tree for reading a path: the live tree or that of a snapshot. */
+  selectTree(place: Place): { readonly tree: Tree; readonly place: Place } {
+    return this.snapshots.lead(place) ?? { tree: this.tree, place }
+  }
+
+  /** Derives the key that allows reading a map's blocks. It is only handed out when the file is opened. */
+  deriveKey(map: number | 'keepers'): Uint8Array {
+    return this.host.runtime.crypto.hash([this.requireVolume().secret, map])
+  }
+}

@@ -1,0 +1,119 @@
+import { inherited } from '../access.ts'
+import type { CatalogReply } from '../messages.ts'
+import { posixError } from '../posix.ts'
+import type { Inode } from '../rows.ts'
+import type { FoundSpot } from '../tree.ts'
+import { entryReply } from './replies.ts'
+import type { CatalogState, CommandOf, Moment } from './state.ts'
+
+/** Commands that create, rename and remove directory entries. */
+
+export function createEntry(
+  state: CatalogState,
+  { place, atMs }: CommandOf<'make-directory' | 'make-link'>,
+  by: number,
+  made: Pick<Inode, 'type' | 'mode' | 'target'> & Partial<Inode>,
+): CatalogReply {
+  const spot = state.tree.find(place, by, { isLink: true })
+  const name = state.tree.requireFree(spot, by)
+  if (made.target === '') throw posixError('ENOENT', spot.path, 'the target of a symbolic link cannot be empty')
+  return entryReply(state, createInode(state, spot.directory, name, { ...made, owner: by }, atMs))
+}
+
+export function linkEntry(state: CatalogState, { from, to, atMs }: CommandOf<'link'>, by: number): CatalogReply {
+  const { inode: number, path } = state.tree.findExisting(from, by, { isLink: true })
+  const inode = state.tree.inode(number)
+  if (inode.type === 'directory') throw posixError('EPERM', path, 'cannot create a hard link to a directory')
+  const spot = state.tree.find(to, by, { isLink: true })
+  const name = state.tree.requireFree(spot, by)
+  state.tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1, changedMs: atMs })
+  state.tree.attach(spot.directory, name, number, atMs)
+  return entryReply(state, number)
+}
+
+/** Renames an entry atomically: a reader always sees exactly one of the two names. */
+export function renameEntry(
+  state: CatalogState,
+  { from, to, atMs }: CommandOf<'rename'>,
+  by: number,
+  groupMs: number,
+): CatalogReply {
+  for (const place of [from, to]) state.tree.requireOwnName(place, by)
+  const source = state.tree.findExisting(from, by, { isLink: true })
+  const target = state.tree.find(to, by, { isLink: true })
+  if (source.name === undefined) throw posixError('EINVAL', source.path, 'cannot rename "/", "." or ".."')
+  if (target.name === undefined) throw posixError('EINVAL', target.path, 'cannot rename to "/", "." or ".."')
+  // As in POSIX, renaming one hard link onto another of the same file does nothing.
+  if (source.inode === target.inode) return entryReply(state, source.inode)
+  const isDirectory = state.tree.inode(source.inode).type === 'directory'
+  if (isDirectory && state.tree.isWithin(target.directory, source.inode))
+    throw posixError('EINVAL', target.path, 'a directory cannot be moved into itself')
+  state.tree.requireRemovable(source, by)
+  state.tree.require('write', target.directory, by, target.path)
+  if (target.inode !== undefined) {
+    const replaced = { ...target, inode: target.inode }
+    requireRemovable(state, replaced, by, isDirectory)
+    unlink(state, replaced, { atMs, groupMs })
+  }
+  state.retention.setEnd(target, state.retention.endOf(source))
+  state.retention.setEnd(source, undefined)
+  state.tree.detach(source.directory, source.name, atMs)
+  state.tree.attach(target.directory, target.name, source.inode, atMs)
+  state.tree.setInode(source.inode, { ...state.tree.inode(source.inode), changedMs: atMs })
+  return entryReply(state, source.inode)
+}
+
+export function removeEntry(
+  state: CatalogState,
+  { place, isDirectory, atMs }: CommandOf<'remove'>,
+  by: number,
+  groupMs: number,
+): CatalogReply {
+  state.tree.requireOwnName(place, by)
+  const spot = state.tree.findExisting(place, by, { isLink: true })
+  if (spot.name === undefined) throw posixError('EINVAL', spot.path, 'cannot remove "/", "." or ".."')
+  requireRemovable(state, spot, by, isDirectory)
+  unlink(state, spot, { atMs, groupMs })
+  return { type: 'done' }
+}
+
+export function createInode(
+  state: CatalogState,
+  directory: number,
+  name: string,
+  made: Pick<Inode, 'type' | 'mode' | 'owner'> & Partial<Inode>,
+  atMs: number,
+): number {
+  const volume = state.requireVolume()
+  const number = volume.nextInode
+  state.rows.volume.set('', { ...volume, nextInode: number + 1 })
+  const times = { modifiedMs: atMs, changedMs: atMs }
+  const access = inherited(state.tree.inode(directory), made)
+  state.tree.setInode(number, { linksCount: 1, sizeBytes: 0, version: 0, ...times, ...made, ...access })
+  state.tree.attach(directory, name, number, atMs)
+  return number
+}
+
+/** Throws unless the member may remove the entry and its type matches `isDirectory`. */
+function requireRemovable(state: CatalogState, spot: FoundSpot, by: number, isDirectory: boolean): void {
+  state.tree.requireRemovable(spot, by)
+  const isOne = state.tree.inode(spot.inode).type === 'directory'
+  if (isOne !== isDirectory) throw posixError(isOne ? 'EISDIR' : 'ENOTDIR', spot.path)
+  if (isDirectory && !state.tree.isEmpty(spot.inode)) throw posixError('ENOTEMPTY', spot.path)
+  state.retention.pins.requireNone(spot.inode, state.atMs, spot.path)
+}
+
+/** Removes a directory entry, and also the inode if this was its last link. */
+export function unlink(state: CatalogState, spot: FoundSpot, { atMs, groupMs }: Moment): void {
+  const { directory, name, inode: number } = spot
+  state.retention.setEnd(spot, undefined)
+  state.tree.detach(directory, name!, atMs)
+  const inode = state.tree.inode(number)
+  if (inode.type !== 'directory' && inode.linksCount > 1) {
+    state.tree.setInode(number, { ...inode, linksCount: inode.linksCount - 1, changedMs: atMs })
+    return
+  }
+  if (inode.map !== undefined) state.maps.retire(inode.map, groupMs)
+  state.retention.quota.use(-inode.sizeBytes)
+  state.rows.inodes.delete(String(number))
+}

@@ -1,0 +1,104 @@
+import { RoostError, type ApplyContext } from '../../../../overlay/index.ts'
+import { volumeNameOf } from '../../objects.ts'
+import type { CatalogReply } from '../messages.ts'
+import type { Volume } from '../rows.ts'
+import { ROOT } from '../tree.ts'
+import { unlink } from './tree-commands.ts'
+import { entryReply } from './replies.ts'
+import type { CatalogState, CommandOf, Moment } from './state.ts'
+
+/** Commands that apply to a volume as a whole. */
+
+/** Rows removed by one garbage collection command. This blocks other commands for a few milliseconds. */
+const TIDIED_COUNT_MAX = 1_000
+
+export function createVolume(
+  state: CatalogState,
+  { type: _type, by, atMs, word, ...volume }: CommandOf<'found'>,
+  said: Pick<ApplyContext, 'peer' | 'atMs'>,
+): CatalogReply {
+  if (state.volume) throw new RoostError('CONFLICT', 'the volume already exists')
+  requireQuorum(volume)
+  state.authorizations.take(word, by, { name: volumeNameOf(volume.id), ...said }, state.host)
+  const owner = state.peers.numberOf(by)
+  state.rows.volume.set('', { ...volume, owner, usedBytes: 0, nextInode: ROOT + 1 })
+  const times = { modifiedMs: atMs, changedMs: atMs }
+  state.tree.setInode(ROOT, {
+    type: 'directory',
+    mode: 0o755,
+    owner,
+    linksCount: 2,
+    sizeBytes: 0,
+    ...times,
+    version: 0,
+    parent: ROOT,
+  })
+  return entryReply(state, ROOT)
+}
+
+export function collectGarbage(state: CatalogState, moment: Moment): CatalogReply {
+  const hasEnded = state.retention.sweep(moment.groupMs, TIDIED_COUNT_MAX, (spot) => unlink(state, spot, moment))
+  return { type: 'tidied', isAll: hasEnded && state.maps.sweep(moment.groupMs, TIDIED_COUNT_MAX) }
+}
+
+export function setPolicy(
+  state: CatalogState,
+  { type: _type, by: _by, atMs: _atMs, quotaBytes, ...policy }: CommandOf<'set-policy'>,
+  by: number,
+): CatalogReply {
+  const { quotaBytes: quotaBefore, ...before } = state.requireVolumeOwner(by)
+  const volume = { ...before, ...policy }
+  const hasSurplus = volume.copiesCount < before.copiesCount || (volume.spareCount ?? 0) < (before.spareCount ?? 0)
+  requireQuorum(volume)
+  if (quotaBytes) state.retention.quota.requireKept(quotaBytes, { atMs: state.atMs, path: volumeNameOf(volume.id) })
+  const quota = quotaBytes ?? quotaBefore
+  state.rows.volume.set('', {
+    ...volume,
+    ...(quota && { quotaBytes: quota }),
+    ...(hasSurplus && { hasSurplus }),
+  })
+  return { type: 'done' }
+}
+
+export function removeVolume(state: CatalogState, { id, atMs }: CommandOf<'remove-volume'>, by: number): CatalogReply {
+  if (state.requireVolumeOwner(by).id !== id)
+    throw new RoostError('CONFLICT', `volume ${id} has been replaced by another volume with the same name`)
+  state.rows.clear()
+  state.peers.forget()
+  state.rows.removed.set(id, atMs)
+  return { type: 'done' }
+}
+
+export function setGroup(state: CatalogState, { name, given, gone }: CommandOf<'set-group'>, by: number): CatalogReply {
+  state.requireVolumeOwner(by)
+  state.groups.change(name, {
+    given: given.map((member) => state.peers.numberOf(member)),
+    gone: gone.flatMap((member) => state.peers.find(member) ?? []),
+  })
+  return { type: 'done' }
+}
+
+export function authorizeNode(
+  state: CatalogState,
+  { by, word }: CommandOf<'vouch'>,
+  said: Pick<ApplyContext, 'peer' | 'atMs'>,
+): CatalogReply {
+  state.authorizations.take(word, by, { name: volumeNameOf(state.requireVolume().id), ...said }, state.host)
+  return { type: 'done' }
+}
+
+export function acceptGrant(
+  state: CatalogState,
+  { by, loan }: CommandOf<'borrow'>,
+  { peer: to, atMs }: Pick<ApplyContext, 'peer' | 'atMs'>,
+): CatalogReply {
+  const { vo, runtime } = state.host
+  const { crypto } = runtime
+  state.grants.take(loan, { by, to, atMs }, { name: volumeNameOf(state.requireVolume().id), vo, crypto })
+  return { type: 'done' }
+}
+
+function requireQuorum({ copiesCount, quorumCount }: Pick<Volume, 'copiesCount' | 'quorumCount'>): void {
+  if (quorumCount > copiesCount)
+    throw new RoostError('USAGE', `write quorum ${quorumCount} exceeds the number of copies (${copiesCount})`)
+}
