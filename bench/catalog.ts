@@ -1,6 +1,6 @@
 /** What does a directory with a million files cost its catalog: a new file, a page, a snapshot of the volume, one for other replicas? */
 import { seededRng, SnapshotTable, shape } from '../overlay/index.ts'
-import { KeptCatalog } from '../test/xfs/protocol/catalog/keeper.ts'
+import { KeptCatalog } from '../test/xfs/protocol/catalog/catalog-fixture.ts'
 import { header, quick, row, summary } from './support/report.ts'
 
 const filesCount = quick ? 20_000 : 1_000_000

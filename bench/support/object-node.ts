@@ -4,7 +4,7 @@ import { callerOf, type Network } from '../../node/net/index.ts'
 import type { Host, NodeInfo, RouteBindings } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../overlay/index.ts'
 import { openStore, type ObjectStore } from '../../xfs/store/index.ts'
-import { startTransfer, type Transfer, type TransferDependencies } from '../../xfs/transfer/index.ts'
+import { startTransfer, type Transfer, type TransferDependencies } from '../../xfs/transport/index.ts'
 import { startNetwork } from './network.ts'
 
 /** With this everything is allowed, and nothing without. */

@@ -12,7 +12,7 @@ import type {
   VolumeList,
 } from '../service/index.ts'
 import { BATCH_COUNT_MAX } from '../protocol/index.ts'
-import { textOfKey } from '../sealing/index.ts'
+import { textOfKey } from '../encryption/index.ts'
 import type { GridPath, PhysicalName } from './grid-path.ts'
 
 /** How long a signature is reused. This is well below the 5 minutes for which nodes accept it. */

@@ -12,7 +12,7 @@ import { requireUtf8Arguments } from './utf8-arguments.ts'
 import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
 
-export { forPrograms, type FileBytes } from './for-programs.ts'
+export { forPrograms, type FileBytes } from './client-api.ts'
 
 /** Declares the `roost fs` commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {

@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { drawKey, keyOfText, textOfKey, volumeCipher } from '../sealing/index.ts'
+import { drawKey, keyOfText, textOfKey, volumeCipher } from '../encryption/index.ts'
 import type { VolumeReport } from '../service/index.ts'
 import { GridFiles } from './grid-files.ts'
 

@@ -27,6 +27,6 @@ export {
   type VolumeId,
 } from './objects.ts'
 export { placesFor, type StoreOffer } from './placement.ts'
-export { Batches, several } from './turns/index.ts'
+export { Batches, several } from './concurrency/index.ts'
 export { copiedDirectoryMode, TreeWriter, type Destination, type DestinationEntry } from './tree-writer.ts'
 export { escapeName, UndecodableNames } from './undecodable-names.ts'

@@ -1,7 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
 import { GROUP_MEMBERS_COUNT_MAX, UsedVolume, type Volumes } from '../protocol/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from './describing.ts'
+import { json, refuseInvalid, SIGNED, taken } from './openapi.ts'
 import type { Members } from './members.ts'
 import { volumeParamsSchema } from './schemas.ts'
 

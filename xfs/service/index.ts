@@ -15,5 +15,5 @@ export type {
 } from './schemas.ts'
 export type { SnapshotList } from './snapshot-routes.ts'
 export { startFiles } from './start.ts'
-export type { Scrubbed } from './upkeep-schemas.ts'
+export type { Scrubbed } from './maintenance-schemas.ts'
 export type { NewTransfer, TransferPlace, TransferReport } from './transfers/index.ts'

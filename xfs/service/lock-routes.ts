@@ -1,6 +1,6 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from './describing.ts'
+import { json, refuseInvalid, SIGNED, taken } from './openapi.ts'
 import {
   heldLocksSchema,
   lockedFileSchema,

@@ -10,7 +10,7 @@ import {
   type Runtime,
 } from '../../overlay/index.ts'
 import { USE_ACTION, type Member } from '../protocol/index.ts'
-import { keyOfText } from '../sealing/index.ts'
+import { keyOfText } from '../encryption/index.ts'
 
 /** The header that carries a signed `fs.use` request, as base64-encoded CBOR. */
 export const STATEMENT_HEADER = 'roost-statement'

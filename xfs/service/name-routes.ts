@@ -1,10 +1,10 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { bytes, failure, json, refuseInvalid, SIGNED, taken } from './describing.ts'
+import { bytes, failure, json, refuseInvalid, SIGNED, taken } from './openapi.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
 import { lookQuerySchema, volumeParamsSchema } from './schemas.ts'
-import { TRANSPORT_MS_MAX, type TransportNames } from './transport-names.ts'
+import { TRANSPORT_MS_MAX, type TransportNames } from './temporary-urls.ts'
 
 const routes = {
   physical: createRoute({

@@ -2,7 +2,7 @@ import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError, errorFromRecord, type PeerId } from '../../overlay/index.ts'
 import type { VolumeId } from '../protocol/index.ts'
 import type { ObjectStore } from '../store/index.ts'
-import { scrubbedSchema, type Scrubbed } from './upkeep-schemas.ts'
+import { scrubbedSchema, type Scrubbed } from './maintenance-schemas.ts'
 
 /** How long a store scrubs before it replies. */
 const PAGE_MS = 2_000

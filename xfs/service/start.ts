@@ -18,13 +18,13 @@ import {
   Volumes,
   type DataHost,
 } from '../protocol/index.ts'
-import { volumeCipher } from '../sealing/index.ts'
+import { volumeCipher } from '../encryption/index.ts'
 import { objectHash, openStore } from '../store/index.ts'
-import { startTransfer } from '../transfer/index.ts'
-import { gridFiles } from './borrowed.ts'
+import { startTransfer } from '../transport/index.ts'
+import { gridFiles } from './granted-volume.ts'
 import { Files } from './files.ts'
 import { groupRoutes } from './group-routes.ts'
-import { offerOf } from './leaving.ts'
+import { offerOf } from './store-attributes.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
 import { Members } from './members.ts'
@@ -34,9 +34,9 @@ import { asRoutes, fileRoutes } from './routes.ts'
 import { Scrubbing } from './scrubbing.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
-import { TransportNames } from './transport-names.ts'
-import { Upkeep } from './upkeep.ts'
-import { upkeepRoutes } from './upkeep-routes.ts'
+import { TransportNames } from './temporary-urls.ts'
+import { Upkeep } from './maintenance.ts'
+import { upkeepRoutes } from './maintenance-routes.ts'
 
 /** The default store capacity, as a fraction of the total size of its disk. */
 const SHARE = 0.5

@@ -7,7 +7,7 @@ import { isDamage, ObjectIndex, type ObjectEntry } from './object-index.ts'
 import type { Place } from './pack.ts'
 import { Packs } from './packs.ts'
 import { recover } from './recover.ts'
-import { keepTidy } from './tidy.ts'
+import { keepTidy } from './maintenance.ts'
 import { Space } from './space.ts'
 import { storeError } from './store-error.ts'
 

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { VOLUME } from '../../../sim/files/index.ts'
 import { Catalog } from '../../../xfs/protocol/catalog/index.ts'
 import { Files } from '../../../xfs/service/files.ts'
-import { Story } from '../protocol/data/story.ts'
+import { Story } from '../protocol/data/volume-fixture.ts'
 
 /** Makes catalogs reject a query type, as older versions do. */
 function forgetQuestion(type: string): void {

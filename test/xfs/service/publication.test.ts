@@ -3,7 +3,7 @@ import type { PublishedFile, Publishing } from '../../../overlay/contract/index.
 import { asRoostError } from '../../../overlay/index.ts'
 import type { CatalogCommand, CatalogQuery, FileWriter, UsedVolume } from '../../../xfs/protocol/index.ts'
 import { publish } from '../../../xfs/service/publication.ts'
-import { KeptCatalog } from '../protocol/catalog/keeper.ts'
+import { KeptCatalog } from '../protocol/catalog/catalog-fixture.ts'
 
 /** Atomic publication of directories, with a real catalog and publishers that crash at every step. */
 

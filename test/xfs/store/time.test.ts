@@ -8,7 +8,7 @@ import { nodeDisk } from '../../../xfs/store/disk.ts'
 import type { FileStore } from '../../../xfs/store/file-store.ts'
 import { objectHash } from '../../../xfs/store/object-hash.ts'
 import { openFileStore } from '../../../xfs/store/open-store.ts'
-import { scrub } from '../../../xfs/store/tidy.ts'
+import { scrub } from '../../../xfs/store/maintenance.ts'
 
 const DAY_MS = 86_400_000
 

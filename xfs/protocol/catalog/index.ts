@@ -27,6 +27,6 @@ export { NAME_BYTES_MAX, below, safeName, SNAPSHOTS_NAME, withoutSlash } from '.
 export { CONSISTENCIES, COPIES_COUNT_MAX, STRIPE_COUNT_MAX, type Tuning } from './policy.ts'
 export { posixError, type PosixCode } from './posix.ts'
 export { BLOCK_BYTES, BLOCK_EXTENTS_COUNT, SECRET_BYTES, type Extent } from './rows.ts'
-export { USE_ACTION, type Word } from './vouching.ts'
+export { USE_ACTION, type Word } from './node-authorizations.ts'
 export { GROUP_MEMBERS_COUNT_MAX } from './member-groups.ts'
 export { FILES_POLICY_SCHEMA, makingRequest } from './vo-policy.ts'

@@ -1,5 +1,5 @@
 import { weigh } from '../../../overlay/index.ts'
-import { PAGE_WEIGHT_MAX } from './finding.ts'
+import { PAGE_WEIGHT_MAX } from './search.ts'
 import { posixError } from './posix.ts'
 import type { FoundSpot, Tree } from './tree.ts'
 

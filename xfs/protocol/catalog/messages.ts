@@ -19,7 +19,7 @@ import {
   TARGET_CHARS_MAX,
   type Extent,
 } from './rows.ts'
-import { wordShape } from './vouching.ts'
+import { wordShape } from './node-authorizations.ts'
 
 /**
  * The catalog's commands, queries and replies. `by` is the member on whose behalf a request is made.

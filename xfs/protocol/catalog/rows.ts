@@ -4,9 +4,9 @@ import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } fr
 import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
-import { PastTrees } from './past-trees.ts'
+import { PastTrees } from './snapshot-trees.ts'
 import { COPIES_COUNT_MAX, tuning, type Tuning } from './policy.ts'
-import { vouchedShape, type Vouched } from './vouching.ts'
+import { vouchedShape, type Vouched } from './node-authorizations.ts'
 
 /**
  * The rows of a catalog. The numbers of inodes, maps and peers are never reused. Members and stores are stored as

@@ -2,7 +2,7 @@ import { mayUse, STICKY, type Right } from './access.ts'
 import { LINKS_COUNT_MAX, namesOf, SNAPSHOTS_NAME, wantsDirectory, withoutSlash } from './path.ts'
 import { posixError } from './posix.ts'
 import type { Place } from './messages.ts'
-import type { TreeTables } from './past-trees.ts'
+import type { TreeTables } from './snapshot-trees.ts'
 import type { Inode, Rows, Volume } from './rows.ts'
 
 export const ROOT = 1

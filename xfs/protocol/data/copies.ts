@@ -5,7 +5,7 @@ import { placesFor } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { firstCopy, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
-import type { UsedVolume } from './used-volume.ts'
+import type { UsedVolume } from './volume-session.ts'
 import type { Volume } from './volumes.ts'
 
 const COPY_MS = 30_000

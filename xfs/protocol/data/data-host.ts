@@ -1,5 +1,5 @@
 import type { Groups, Log, Nodes, PeerId, Policy, Runtime } from '../../../overlay/index.ts'
-import type { Cipher } from './sealer.ts'
+import type { Cipher } from './cipher.ts'
 
 /** The dependencies of the file protocols: a subset of the plugin host, plus sleeping, hashing and encryption. */
 export interface DataHost {

@@ -2,11 +2,11 @@ import { asRoostError, RoostError, shuffle, type AbortSignalLike, type PeerId } 
 import { BLOCK_EXTENTS_COUNT, type Entry, type Located, type Place } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import { Ending } from './ending.ts'
+import { Ending } from './linked-abort.ts'
 import { Hedging, type HedgingOptions } from './hedging.ts'
 import type { Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
-import type { UsedVolume } from './used-volume.ts'
+import type { UsedVolume } from './volume-session.ts'
 
 /** The number of chunks read ahead, which is also a reader's memory limit in MiB. */
 const AHEAD_COUNT = 8

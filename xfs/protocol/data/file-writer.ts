@@ -3,13 +3,13 @@ import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../c
 import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { placesFor, stripedPlacesFor, type StoreOffer } from '../placement.ts'
 import { ORPHAN_MS } from './collector.ts'
-import { cut } from './cut.ts'
+import { cut } from './chunking.ts'
 import type { DataHost } from './data-host.ts'
-import { Ending } from './ending.ts'
+import { Ending } from './linked-abort.ts'
 import type { Objects } from './objects.ts'
 import { Resumption } from './resumption.ts'
 import type { Stores } from './stores.ts'
-import type { UsedVolume } from './used-volume.ts'
+import type { UsedVolume } from './volume-session.ts'
 
 /**
  * The limit on concurrent object uploads from this node, which also bounds their memory in MiB for files of any size.

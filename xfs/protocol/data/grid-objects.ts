@@ -2,7 +2,7 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { AskObjects, Objects, PutOptions, TransferOptions } from './objects.ts'
-import type { OwnObjects } from './own-objects.ts'
+import type { OwnObjects } from './local-objects.ts'
 
 export interface GridObjectsDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime' | 'hash'>

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
 import { Distances } from './distances.ts'
-import { Ending } from './ending.ts'
+import { Ending } from './linked-abort.ts'
 import { RecentTimes } from './recent-times.ts'
 
 /** A store counts as late after this multiple of the recent median response time. */

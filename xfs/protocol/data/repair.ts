@@ -3,7 +3,7 @@ import { COPIES_COUNT_MAX, REPLACED_COUNT_MAX, type Catalog, type Health } from 
 import type { VolumeId } from '../objects.ts'
 import { placesFor, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
-import { leavingStores } from './leaving.ts'
+import { leavingStores } from './draining.ts'
 import { firstCopy, type Objects } from './objects.ts'
 import { zoneOf, type Stores } from './stores.ts'
 import { Survey, type Standing } from './survey.ts'

@@ -2,7 +2,7 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
-import { LEAVING_ATTRIBUTE } from './leaving.ts'
+import { LEAVING_ATTRIBUTE } from './draining.ts'
 
 /** The node attribute that advertises the free space of its store. */
 export const ROOM_ATTRIBUTE = 'FreeStore'

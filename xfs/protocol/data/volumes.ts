@@ -21,9 +21,9 @@ import {
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { chooseKeepers, joined, KEEPERS_COUNT } from './keepers.ts'
-import { VolumeKeys } from './sealer.ts'
-import type { Member } from './used-volume.ts'
+import { chooseKeepers, joined, KEEPERS_COUNT } from './catalog-replicas.ts'
+import { VolumeKeys } from './cipher.ts'
+import type { Member } from './volume-session.ts'
 
 /** The kind of the replica groups that hold catalogs. */
 export const VOLUMES_KIND = 'volume'

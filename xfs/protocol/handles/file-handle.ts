@@ -24,9 +24,9 @@ import {
 } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
-import { ChangedPiece } from './changed-piece.ts'
+import { ChangedPiece } from './dirty-chunk.ts'
 import { lockFile, RENEW_MS, type LockOptions, type LockRange } from './file-locks.ts'
-import { SeenPieces } from './seen-pieces.ts'
+import { SeenPieces } from './chunk-cache.ts'
 
 /** The number of dirty chunks (1 MiB each) that a handle buffers before it uploads them ahead of the commit. */
 const BUFFERED_COUNT_MAX = 16

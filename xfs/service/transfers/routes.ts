@@ -1,7 +1,7 @@
 import { createRoute, OpenAPIHono } from '@hono/zod-openapi'
 import type { Caller, RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from '../describing.ts'
+import { json, refuseInvalid, SIGNED, taken } from '../openapi.ts'
 import type { Members } from '../members.ts'
 import { newTransferSchema, transferParamsSchema, transferSchema, transfersSchema } from './schemas.ts'
 import type { Transfers } from './transfers.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { accessText, changeOf } from '../../../../xfs/commands/access.ts'
 import { mayUse, type AccessChange, type Right } from '../../../../xfs/protocol/catalog/access.ts'
-import { foundIn, KeptCatalog, OTHER, OWNER, STORE } from './keeper.ts'
+import { foundIn, KeptCatalog, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 const place = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })

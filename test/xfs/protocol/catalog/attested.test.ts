@@ -3,7 +3,7 @@ import { weigh } from '../../../../overlay/replica/model/plain.ts'
 import { COMMAND_WEIGHT_MAX } from '../../../../overlay/replica/model/entry.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_STORES_COUNT_MAX, COPIES_COUNT_MAX } from '../../../../xfs/protocol/catalog/index.ts'
 import { acknowledge } from '../../../../xfs/protocol/index.ts'
-import { cryptoOf, KeptCatalog, MIB, OTHER, OWNER, STORE } from './keeper.ts'
+import { cryptoOf, KeptCatalog, MIB, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 const hash = 'a'.repeat(64)
 const copyAt = (store: string, of = hash) =>

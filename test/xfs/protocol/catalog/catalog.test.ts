@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { COMMAND_WEIGHT_MAX, weigh, type DefinedValue } from '../../../../overlay/index.ts'
 import { BLOCK_EXTENTS_COUNT, type CatalogReply, type Word } from '../../../../xfs/protocol/index.ts'
 import { RETIRED_MS, UPLOAD_MS } from '../../../../xfs/protocol/catalog/file-maps.ts'
-import { VOUCHED_MS } from '../../../../xfs/protocol/catalog/vouching.ts'
-import { foundIn, KeptCatalog, MIB, OTHER, OWNER, STORE, wordOf } from './keeper.ts'
+import { VOUCHED_MS } from '../../../../xfs/protocol/catalog/node-authorizations.ts'
+import { foundIn, KeptCatalog, MIB, OTHER, OWNER, STORE, wordOf } from './catalog-fixture.ts'
 
 const at = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })

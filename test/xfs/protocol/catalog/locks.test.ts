@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RoostError } from '../../../../overlay/index.ts'
 import { LOCK_MS } from '../../../../xfs/protocol/catalog/locks.ts'
-import { KeptCatalog, OTHER, OWNER } from './keeper.ts'
+import { KeptCatalog, OTHER, OWNER } from './catalog-fixture.ts'
 
 const BYTES_COUNT = 12
 const HANDLES = [1, 2, 3] as const

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { foundIn, KeptCatalog, OTHER, OWNER } from './keeper.ts'
+import { foundIn, KeptCatalog, OTHER, OWNER } from './catalog-fixture.ts'
 
 const place = (path: string) => ({ place: { path } })
 const moving = (from: string, to: string) => ({ from: { path: from }, to: { path: to } })

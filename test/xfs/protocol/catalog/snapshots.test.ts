@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { foundIn, KeptCatalog, OTHER } from './keeper.ts'
+import { foundIn, KeptCatalog, OTHER } from './catalog-fixture.ts'
 
 const place = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })

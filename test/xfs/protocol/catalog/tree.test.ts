@@ -5,7 +5,7 @@ import type { Catalog } from '../../../../xfs/protocol/index.ts'
 import { faultOf } from '../../../../sim/files/catalog-fault.ts'
 import { RETIRED_MS, type FileMaps } from '../../../../xfs/protocol/catalog/file-maps.ts'
 import type { Tree } from '../../../../xfs/protocol/catalog/tree.ts'
-import { foundIn, KeptCatalog, MIB, STORE } from './keeper.ts'
+import { foundIn, KeptCatalog, MIB, STORE } from './catalog-fixture.ts'
 import { Failure, OFFSETS, ReferenceTree, type Directory, type Step } from './reference.ts'
 
 /** Few names and short paths make operations collide often. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { RoostError, type PolicyRequest } from '../../../../overlay/index.ts'
-import { KeptCatalog, OTHER, OWNER, STORE } from './keeper.ts'
+import { KeptCatalog, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 function watched(): { kept: KeptCatalog; asked: PolicyRequest[] } {
   const asked: PolicyRequest[] = []

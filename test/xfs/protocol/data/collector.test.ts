@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Collector, Losses, type CatalogQuery, type Health, type Volumes } from '../../../../xfs/protocol/index.ts'
 import { objectHash, openStore, type ObjectStore } from '../../../../xfs/store/index.ts'
-import { KeptCatalog, STORE } from '../catalog/keeper.ts'
+import { KeptCatalog, STORE } from '../catalog/catalog-fixture.ts'
 
 /** Garbage collection with a real store and a real catalog. Only the network between them is omitted. */
 

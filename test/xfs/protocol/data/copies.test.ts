@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../../../../overlay/index.ts'
-import { BOUND_MS, Story } from './story.ts'
+import { BOUND_MS, Story } from './volume-fixture.ts'
 
 /** Silently corrupts all objects of a store. */
 function rot({ grid, simulation }: Story, store: PeerId): void {

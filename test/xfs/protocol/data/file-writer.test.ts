@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { VOLUME } from '../../../../sim/files/index.ts'
 import { Abort } from '../../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
-import { Story } from './story.ts'
+import { Story } from './volume-fixture.ts'
 
 /** Writes `count` deterministic chunks. Returns how many the writer consumed, and the error code if any. */
 async function write(story: Story, path: string, count: number, how: Partial<WriteOptions> & { breaks?: true } = {}) {

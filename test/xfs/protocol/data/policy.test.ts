@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Abort } from '../../../../overlay/index.ts'
-import { Story } from './story.ts'
+import { Story } from './volume-fixture.ts'
 
 const options = { mode: 0o644, signal: new Abort() }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { FileDaemon } from '../../../../sim/files/index.ts'
 import type { Health } from '../../../../xfs/protocol/index.ts'
-import { BOUND_MS, Story } from './story.ts'
+import { BOUND_MS, Story } from './volume-fixture.ts'
 
 async function rebalance(story: Story): Promise<void> {
   await story.do(({ volume }) => volume.tell('done', { type: 'rebalance' }))

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../../overlay/index.ts'
 import { CAPABILITY_MS, signCapability } from '../../capability.ts'
-import { findBelow } from '../finding.ts'
+import { findBelow } from '../search.ts'
 import { pageOf } from '../listing.ts'
 import { LOCK_END } from '../lock-ranges.ts'
 import { HELD_COUNT_MAX, LOCKS_COUNT_MAX, type CatalogQuery, type CatalogReply } from '../messages.ts'

@@ -1,0 +1,109 @@
+import { shuffle, type Absences, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { zoneByZone } from '../placement.ts'
+import type { DataHost } from './data-host.ts'
+import { leavingAmong } from './draining.ts'
+import { zoneOf, type Stores } from './stores.ts'
+import type { Volume } from './volumes.ts'
+
+/** The number of catalog replicas. Three tolerate the loss of any one. */
+export const KEEPERS_COUNT = 3
+/** How long a replica may be down before it is replaced. This allows for a restart or a nightly update. */
+const REPLACE_MS = 10 * 60_000
+const POLL_MS = 25
+
+type Runtime = Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime'>
+
+/**
+ * Chooses nodes for further catalog replicas, in different zones if possible. Never grows one replica to two, because
+ * the failure of either would then stop the catalog.
+ */
+export function chooseKeepers(
+  host: Runtime,
+  except: ReadonlySet<PeerId> = new Set([host.self]),
+  among: readonly { readonly id: PeerId }[] = host.nodes.list(),
+): PeerId[] {
+  const spares = among.filter(({ id }) => host.nodes.get(id)?.state === 'alive' && !except.has(id))
+  const wantedCount = KEEPERS_COUNT - except.size
+  if (except.size === 1 && spares.length < wantedCount) return []
+  const drawn = shuffle(spares, host.runtime.rng).map(({ id }) => ({ id, zone: zoneOf(host, id) }))
+  return zoneByZone(
+    drawn,
+    Array.from(except, (id) => zoneOf(host, id)),
+  ).slice(0, wantedCount)
+}
+
+/** Waits until all learners of a group have become voters, or until the timeout. */
+export async function joined(
+  { groups, runtime, sleep }: Pick<DataHost, 'groups' | 'runtime' | 'sleep'>,
+  { kind, name }: Pick<GroupState, 'kind' | 'name'>,
+  timeoutMs: number,
+): Promise<void> {
+  const untilMs = runtime.nowMs + timeoutMs
+  const isComplete = (): boolean => {
+    const group = groups.list().find((one) => one.kind === kind && one.name === name)
+    return group === undefined || group.configuration.learners.length === 0
+  }
+  while (!isComplete() && runtime.nowMs < untilMs) await sleep(POLL_MS)
+}
+
+export interface KeepersCare {
+  readonly host: Runtime & Pick<DataHost, 'log'>
+  readonly absences: Absences
+  readonly stores: Stores
+}
+
+interface Change {
+  readonly fresh: readonly PeerId[]
+  readonly going?: PeerId | undefined
+}
+const NO_CHANGE: Change = { fresh: [] }
+
+/**
+ * Brings a catalog that this node leads up to its full number of replicas, and replaces a replica that is draining or
+ * has been down for too long. Makes at most one change, and returns whether it did.
+ */
+export async function tendKeepers(
+  care: KeepersCare,
+  volume: Pick<Volume, 'name' | 'group' | 'change'>,
+): Promise<boolean> {
+  const { host } = care
+  const { group, name } = volume
+  if (group?.role !== 'leader') return false
+  const { fresh, going } = await nextChange(care, group)
+  if (fresh.length === 0 && going === undefined) return false
+  await Promise.all(fresh.map((peer) => volume.change('add', peer)))
+  // A single replica may hand over to another single one, but a catalog with three never drops below three.
+  const leftCountMin = group.configuration.voters.length < KEEPERS_COUNT ? 1 : KEEPERS_COUNT
+  if (going !== undefined) await volume.change('remove', going, leftCountMin)
+  host.log.info({ volume: name, fresh, going }, 'changed the catalog replicas of a volume')
+  return true
+}
+
+async function nextChange(
+  { host, absences, stores }: KeepersCare,
+  { configuration: { voters, learners } }: GroupState,
+): Promise<Change> {
+  const isGone = (peer: PeerId): boolean => absences.awayMs(peer) > REPLACE_MS
+  // A replica is already joining. Wait for it unless it has failed.
+  if (learners.length > 0) return { fresh: [], going: learners.find(isGone) }
+  const keepers = new Set(voters.map(({ peer }) => peer))
+  const gone = [...keepers].find(isGone)
+  const more = gone === undefined && keepers.size < KEEPERS_COUNT ? chooseKeepers(host, keepers) : []
+  if (more.length > 0) return { fresh: more }
+  const [going] = gone === undefined ? await leavingAmong(host, keepers) : [gone]
+  // Four replicas tolerate no more failures than three.
+  if (keepers.size > KEEPERS_COUNT)
+    return { fresh: [], going: going ?? [...keepers].find((peer) => peer !== host.self) }
+  if (going === undefined) return NO_CHANGE
+  // Any node is better than a dead one. A draining node is only replaced by one with free space, which is not draining.
+  const among = going === gone ? host.nodes.list() : await stores.renew().then(() => stores.offers())
+  const staying = new Set([...keepers].filter((peer) => peer !== going))
+  const [spare] = chooseKeepers(
+    host,
+    staying,
+    among.filter(({ id }) => id !== going),
+  )
+  if (spare !== undefined) return { fresh: [spare], going }
+  // Two replicas are less available than one, because both must be up.
+  return keepers.size === 2 ? { fresh: [], going } : NO_CHANGE
+}

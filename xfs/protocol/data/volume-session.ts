@@ -1,0 +1,104 @@
+import { asRoostError, type VolumeGrant, type PeerId } from '../../../overlay/index.ts'
+import type { Capability } from '../capability.ts'
+import type { CatalogCommand, CatalogQuery, CatalogReply, Word } from '../catalog/index.ts'
+import type { DataHost } from './data-host.ts'
+import type { Sealer } from './cipher.ts'
+import type { ReplyOf, Volume, VolumeInfo } from './volumes.ts'
+
+type Unsaid<Said, Known extends string> = Said extends unknown ? Omit<Said, Known> : never
+
+/** The member on whose behalf a request is made, with any credentials that came with the request. */
+export interface Member {
+  readonly id: PeerId
+  readonly word?: Word
+  /** A volume grant, which any node working for the member may present. */
+  readonly loan?: VolumeGrant
+  /** The key of an encrypted volume. It is never sent to the catalog. */
+  readonly key?: Uint8Array
+}
+
+/** Accesses a volume on behalf of one member. */
+export class UsedVolume {
+  readonly #volume: Volume
+  readonly #member: Member
+  readonly #host: Pick<DataHost, 'runtime'>
+
+  constructor(volume: Volume, member: Member, host: Pick<DataHost, 'runtime'>) {
+    this.#volume = volume
+    this.#member = member
+    this.#host = host
+    if (member.key) volume.keys.bring(member.id, member.key)
+  }
+
+  get name(): string {
+    return this.#volume.name
+  }
+
+  /** Returns the volume's cached id and policy. */
+  known(): Promise<VolumeInfo> {
+    return this.#volume.known()
+  }
+
+  /** Returns the cipher for the volume's chunks. Throws `KEY_REQUIRED` if the member has not supplied the key. */
+  async sealer(): Promise<Sealer> {
+    return this.#volume.keys.sealerFor(this.#member.id, await this.#volume.known())
+  }
+
+  ask<Type extends CatalogReply['type']>(type: Type, query: Unsaid<CatalogQuery, 'by'>): Promise<ReplyOf<Type>> {
+    const said = { ...query, by: this.#member.id } as CatalogQuery
+    return this.#vouched(() => this.#volume.ask(type, said))
+  }
+
+  tell<Type extends CatalogReply['type']>(
+    type: Type,
+    command: Unsaid<CatalogCommand, 'by' | 'atMs'>,
+  ): Promise<ReplyOf<Type>> {
+    const said = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
+    return this.#vouched(() => this.#volume.tell(type, said))
+  }
+
+  /** Returns a capability that lets this node access the volume's objects. */
+  capability(right: Capability['right']): Promise<Capability> {
+    return this.#vouched(() => this.#volume.capability(right, this.#member.id))
+  }
+
+  /**
+   * Runs a store request. If the store rejects the capability, because it was revoked or its signer has left, retries
+   * once with a new one. A member who has lost access then gets the error from the catalog.
+   */
+  async withCapability<Result>(
+    right: Capability['right'],
+    ask: (capability: Capability) => Promise<Result>,
+  ): Promise<Result> {
+    const shown = await this.capability(right)
+    try {
+      return await ask(shown)
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'DENIED') throw thrown
+      this.#volume.doubtCapability(right, this.#member.id)
+      const other = await this.capability(right)
+      if (other === shown) throw thrown
+      return ask(other)
+    }
+  }
+
+  /** Runs a catalog request. If this node is not authorised yet, presents the member's credentials and retries. */
+  async #vouched<Result>(ask: () => Promise<Result>): Promise<Result> {
+    try {
+      return await ask()
+    } catch (thrown) {
+      const { id: by, word, loan } = this.#member
+      if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan)) throw thrown
+      const said = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
+      await this.#volume.tell('done', { ...said, by, atMs: this.#atMs }).catch((refused: unknown) => {
+        // A concurrent request has already presented the authorisation.
+        if (asRoostError(refused).code !== 'STATEMENT_STALE' || !word) throw refused
+      })
+      return ask()
+    }
+  }
+
+  get #atMs(): number {
+    return Math.floor(this.#host.runtime.wallMs)
+  }
+}

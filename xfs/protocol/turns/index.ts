@@ -1,2 +1,0 @@
-export { Batches } from './batches.ts'
-export { several } from './several.ts'

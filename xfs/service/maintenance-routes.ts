@@ -1,0 +1,128 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { RouteBindings } from '../../overlay/contract/index.ts'
+import { json, refuseInvalid, SIGNED, taken } from './openapi.ts'
+import type { Members } from './members.ts'
+import { volumeParamsSchema, volumeSchema } from './schemas.ts'
+import type { Scrubbing } from './scrubbing.ts'
+import type { Upkeep } from './maintenance.ts'
+import {
+  policySchema,
+  removeVolumeQuerySchema,
+  replicaResultSchema,
+  replicaSchema,
+  scrubbedSchema,
+  scrubQuerySchema,
+  tendedSchema,
+} from './maintenance-schemas.ts'
+
+const routes = {
+  policy: createRoute({
+    method: 'patch',
+    path: '/volumes/{volume}',
+    summary: "Change a volume's policy; copies are adjusted in the background",
+    description: SIGNED,
+    request: { params: volumeParamsSchema, body: taken(policySchema) },
+    responses: json(volumeSchema, 'The updated volume'),
+  }),
+  remove: createRoute({
+    method: 'delete',
+    path: '/volumes/{volume}',
+    summary: 'Delete a volume and all its files',
+    description: SIGNED,
+    request: { params: volumeParamsSchema, query: removeVolumeQuerySchema },
+    responses: json(z.object({}), 'The volume was deleted; stores free its space within an hour'),
+  }),
+  tend: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/tend',
+    summary: 'Start a repair round now: count copies and create missing ones',
+    request: { params: volumeParamsSchema },
+    responses: json(tendedSchema, 'The round has been scheduled'),
+  }),
+  rebalance: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/rebalance',
+    summary: "Redistribute a volume's copies across the current nodes",
+    description: SIGNED,
+    request: { params: volumeParamsSchema },
+    responses: json(tendedSchema, 'Rebalancing has been scheduled'),
+  }),
+  revoke: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/revocations',
+    summary: "Revoke a volume's capabilities; members who still have access get new ones",
+    description: SIGNED,
+    request: { params: volumeParamsSchema },
+    responses: json(z.object({}), 'Stores will reject the old capabilities within a minute'),
+  }),
+  replica: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/replicas',
+    summary: 'Add or remove a copy of a file on a node',
+    description: SIGNED,
+    request: { params: volumeParamsSchema, body: taken(replicaSchema) },
+    responses: json(replicaResultSchema, 'The number of chunks copied or released'),
+  }),
+  scrub: createRoute({
+    method: 'post',
+    path: '/scrub',
+    summary: "Verify this node's objects of a volume, for a few seconds per request",
+    request: { query: scrubQuerySchema },
+    responses: json(scrubbedSchema, 'The number of objects checked and damaged'),
+  }),
+  scrubAt: createRoute({
+    method: 'post',
+    path: '/stores/{store}/scrub',
+    summary: "Verify a given node's objects of a volume, for a few seconds per request",
+    request: { params: z.object({ store: z.string().max(64) }), query: scrubQuerySchema },
+    responses: json(scrubbedSchema, 'The number of objects checked and damaged'),
+  }),
+}
+
+export interface UpkeepAnswering {
+  readonly upkeep: Upkeep
+  readonly scrubbing: Scrubbing
+  readonly members: Members
+}
+
+/** Creates the volume maintenance routes, relative to `/xfs`. */
+export function upkeepRoutes({ upkeep, scrubbing, members }: UpkeepAnswering) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+    .openapi(routes.policy, async (context) => {
+      const { volume } = context.req.valid('param')
+      return context.json(
+        await upkeep.setPolicy(volume, context.req.valid('json'), members.memberOf(volume, context)),
+        200,
+      )
+    })
+    .openapi(routes.remove, async (context) => {
+      const { volume } = context.req.valid('param')
+      await upkeep.remove(volume, context.req.valid('query').id, members.memberOf(volume, context))
+      return context.json({}, 200)
+    })
+    .openapi(routes.tend, async (context) => context.json(await upkeep.tend(context.req.valid('param').volume), 200))
+    .openapi(routes.rebalance, async (context) => {
+      const { volume } = context.req.valid('param')
+      return context.json(await upkeep.rebalance(volume, members.memberOf(volume, context)), 200)
+    })
+    .openapi(routes.revoke, async (context) => {
+      const { volume } = context.req.valid('param')
+      await upkeep.revoke(volume, members.memberOf(volume, context))
+      return context.json({}, 200)
+    })
+    .openapi(routes.replica, async (context) => {
+      const { volume } = context.req.valid('param')
+      return context.json(
+        await upkeep.replica(volume, context.req.valid('json'), members.memberOf(volume, context)),
+        200,
+      )
+    })
+    .openapi(routes.scrub, async (context) => {
+      const { id, after } = context.req.valid('query')
+      return context.json(await scrubbing.own(id, after), 200)
+    })
+    .openapi(routes.scrubAt, async (context) => {
+      const { id, after } = context.req.valid('query')
+      return context.json(await scrubbing.at(context.req.valid('param').store, id, after), 200)
+    })
+}

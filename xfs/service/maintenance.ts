@@ -1,0 +1,53 @@
+import type { Host } from '../../overlay/contract/index.ts'
+import { UsedVolume, type Copies, type Member, type Volumes } from '../protocol/index.ts'
+import { reported } from './files.ts'
+import type { VolumeReport } from './schemas.ts'
+import type { Policy, Replica } from './maintenance-schemas.ts'
+
+export interface UpkeepDependencies {
+  readonly host: Pick<Host, 'runtime'>
+  readonly volumes: Volumes
+  readonly copies: Copies
+}
+
+/** Implements the administrative operations on volumes and their replicas. */
+export class Upkeep {
+  readonly #dependencies: UpkeepDependencies
+
+  constructor(dependencies: UpkeepDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  async setPolicy(name: string, policy: Policy, member: Member): Promise<VolumeReport> {
+    const known = Object.fromEntries(Object.entries(policy).filter(([, value]) => value !== undefined))
+    await this.#use(name, member).tell('done', { type: 'set-policy', ...known })
+    await this.tend(name)
+    return reported(name, await this.#dependencies.volumes.of(name).info())
+  }
+
+  async remove(name: string, id: string, member: Member): Promise<void> {
+    await this.#use(name, member).tell('done', { type: 'remove-volume', id })
+  }
+
+  async rebalance(name: string, member: Member): Promise<{ atMs: number }> {
+    await this.#use(name, member).tell('done', { type: 'rebalance' })
+    return this.tend(name)
+  }
+
+  async revoke(name: string, member: Member): Promise<void> {
+    await this.#use(name, member).tell('done', { type: 'revoke' })
+  }
+
+  async tend(name: string): Promise<{ atMs: number }> {
+    const { atMs } = await this.#dependencies.volumes.of(name).ask('tended', { type: 'tend' })
+    return { atMs }
+  }
+
+  async replica(name: string, { path, store, action }: Replica, member: Member): Promise<{ piecesCount: number }> {
+    return { piecesCount: await this.#dependencies.copies[action](this.#use(name, member), path, store) }
+  }
+
+  #use(name: string, member: Member): UsedVolume {
+    return new UsedVolume(this.#dependencies.volumes.of(name), member, this.#dependencies.host)
+  }
+}

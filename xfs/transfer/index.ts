@@ -1,1 +1,0 @@
-export { startTransfer, type Transfer, type TransferDependencies } from './transfer.ts'

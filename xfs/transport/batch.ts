@@ -1,0 +1,53 @@
+import { RoostError } from '../../overlay/index.ts'
+import { SMALL_OBJECT_BYTES_MAX, type MakeRoom, type ObjectRequest } from '../protocol/index.ts'
+import { readHead, type Frame } from './frame.ts'
+import type { Inflow } from './socket-reader.ts'
+import { parseRequest } from './message.ts'
+import { PUTS_COUNT_MAX } from './parameters.ts'
+
+interface Asked {
+  readonly request: ObjectRequest
+  readonly body: Uint8Array
+}
+
+/**
+ * Marks requests as a batch by setting `hasNext` on all but the last. They are served concurrently and answered in
+ * order. An older listener ignores the flag and serves them one by one, with the same results.
+ */
+export function asBatch(requests: readonly Frame[]): Frame[] {
+  const followed = requests
+    .slice(0, -1)
+    .map(({ head, body }) => ({ head: { ...(head as object), hasNext: true }, body }))
+  return [...followed, requests.at(-1)!]
+}
+
+/**
+ * Reports whether a request may be batched. A put without a body may not, since it makes the store read an object of
+ * any size.
+ */
+export function isSmallPut({ method }: ObjectRequest, bodyBytes: number): boolean {
+  return method === 'put' && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
+}
+
+/** Reads the rest of a batch whose first head has been read. Rejects with the same errors as `readHead`. */
+export async function readBatch(
+  first: Awaited<ReturnType<typeof readHead>>,
+  inflow: Inflow,
+  makeRoom: MakeRoom,
+): Promise<Asked[]> {
+  const batch: Asked[] = []
+  for (let next = first; ; next = await readHead(inflow)) {
+    const request = parseRequest(next.head)
+    const hasNext = (next.head as { readonly hasNext?: unknown }).hasNext === true
+    const isAlone = batch.length === 0 && !hasNext
+    if (!isAlone && (batch.length === PUTS_COUNT_MAX || !isSmallPut(request, next.bodyBytes)))
+      throw new RoostError(
+        'MESSAGE_TOO_LARGE',
+        `a batch may only contain small puts, and at most ${PUTS_COUNT_MAX} of them`,
+      )
+    const body = isAlone ? makeRoom(next.bodyBytes) : Buffer.allocUnsafe(next.bodyBytes)
+    await inflow.fill(body)
+    batch.push({ request, body })
+    if (!hasNext) return batch
+  }
+}

@@ -1,0 +1,122 @@
+import type { Host } from '../../overlay/contract/index.ts'
+import { asRoostError, errorFromRecord, Semaphore, type PeerId } from '../../overlay/index.ts'
+import { type ObjectRequest } from '../protocol/index.ts'
+import { isSmallPut } from './batch.ts'
+import { Connection } from './connection.ts'
+import type { Frame } from './frame.ts'
+import { GRANT_MS } from './connection-keys.ts'
+import { hostsOf } from './hosts.ts'
+import { writeRequest, type Invitation } from './message.ts'
+import { SmallPuts } from './small-puts.ts'
+import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS } from './parameters.ts'
+
+/**
+ * How long a connection is reused. Its key has at least half of its lifetime left, and the peer closes it on expiry.
+ */
+const CONNECTION_MS_MAX = GRANT_MS / 2 - REQUEST_MS
+/** How long to use libp2p for a peer whose listener is unreachable before trying the listener again. */
+const SHUT_MS = 300_000
+
+interface Channel {
+  readonly semaphore: Semaphore
+  readonly smallPuts: SmallPuts
+  readonly idle: { readonly connection: Connection; readonly openedMs: number }[]
+  shutUntilMs: number
+}
+
+export interface ChannelsDependencies {
+  readonly host: Pick<Host, 'nodes' | 'runtime'>
+  /** Asks a peer for the port and key of its listener. */
+  readonly askInvitation: (peer: PeerId, signal: AbortSignal) => Promise<Invitation>
+}
+
+/** A pool of direct connections to other nodes' object listeners. */
+export class Channels {
+  readonly #dependencies: ChannelsDependencies
+  /** Bounded by the number of nodes in the grid. */
+  readonly #channels = new Map<PeerId, Channel>()
+
+  constructor(dependencies: ChannelsDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /**
+   * Sends a request. Returns undefined if the peer's listener is unreachable, and rejects if the peer returns an error.
+   */
+  async ask(
+    peer: PeerId,
+    request: ObjectRequest,
+    body: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array | undefined> {
+    const frame = { head: writeRequest(request), body }
+    const answer = isSmallPut(request, body.length)
+      ? await this.#channelTo(peer).smallPuts.ask(frame, signal)
+      : (await this.#askAll(peer, [frame], signal))?.[0]
+    if (answer === undefined || answer.head === null) return answer?.body
+    throw errorFromRecord((answer.head as { readonly error?: unknown }).error)
+  }
+
+  close(): void {
+    for (const { idle } of this.#channels.values()) for (const { connection } of idle) connection.close()
+  }
+
+  async #askAll(peer: PeerId, requests: readonly Frame[], signal: AbortSignal): Promise<Frame[] | undefined> {
+    const channel = this.#channelTo(peer)
+    const askOn = async (open: Channel['idle'][number]): Promise<Frame[]> => {
+      try {
+        return await open.connection.ask(requests, signal)
+      } finally {
+        if (open.connection.isOpen) channel.idle.push(open)
+      }
+    }
+    return channel.semaphore.run(async () => {
+      const idle = this.#takeIdle(channel)
+      try {
+        if (idle) return await askOn(idle)
+      } catch (thrown) {
+        // The peer may have closed the idle connection. Requests are idempotent, so retry on a new one.
+        if (signal.aborted || asRoostError(thrown).code !== 'CONNECTION_LOST') throw thrown
+      }
+      const open = await this.#open(peer, channel, signal)
+      return open && askOn(open)
+    })
+  }
+
+  #channelTo(peer: PeerId): Channel {
+    const known = this.#channels.get(peer)
+    if (known !== undefined) return known
+    const channel: Channel = {
+      semaphore: new Semaphore(CONNECTIONS_PER_PEER_MAX),
+      smallPuts: new SmallPuts((requests, signal) => this.#askAll(peer, requests, signal)),
+      idle: [],
+      shutUntilMs: 0,
+    }
+    this.#channels.set(peer, channel)
+    return channel
+  }
+
+  #takeIdle({ idle }: Channel): Channel['idle'][number] | undefined {
+    const { nowMs } = this.#dependencies.host.runtime
+    for (let open = idle.pop(); open !== undefined; open = idle.pop()) {
+      if (open.connection.isOpen && nowMs - open.openedMs < CONNECTION_MS_MAX) return open
+      open.connection.close()
+    }
+    return undefined
+  }
+
+  async #open(peer: PeerId, channel: Channel, signal: AbortSignal): Promise<Channel['idle'][number] | undefined> {
+    const { host, askInvitation } = this.#dependencies
+    if (channel.shutUntilMs > host.runtime.nowMs) return undefined
+    // If this fails, the libp2p fallback will fail too and report the reason.
+    const invitation = await askInvitation(peer, signal).catch(() => undefined)
+    if (invitation === undefined) return undefined
+    const openedMs = host.runtime.nowMs
+    for (const address of hostsOf(host.nodes.get(peer)?.addresses ?? [])) {
+      const connection = await Connection.open(address, invitation).catch(() => undefined)
+      if (connection !== undefined) return { connection, openedMs }
+    }
+    channel.shutUntilMs = host.runtime.nowMs + SHUT_MS
+    return undefined
+  }
+}

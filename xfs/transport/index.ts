@@ -1,0 +1,1 @@
+export { startTransfer, type Transfer, type TransferDependencies } from './transport.ts'

@@ -1,0 +1,133 @@
+import type { AddressInfo } from 'node:net'
+import { createServer, type Server, type TLSSocket } from 'node:tls'
+import type { Host } from '../../overlay/contract/index.ts'
+import { asRoostError, free, RoostError, type PeerId } from '../../overlay/index.ts'
+import { readBatch } from './batch.ts'
+import { Buffers } from './buffers.ts'
+import { readHead, writeFrames } from './frame.ts'
+import { Grants, type Grant } from './connection-keys.ts'
+import { isLoopback } from './hosts.ts'
+import { Inflow } from './socket-reader.ts'
+import type { OwnObjects } from '../protocol/index.ts'
+import type { Invitation } from './message.ts'
+import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS, TLS } from './parameters.ts'
+
+/** The limit on connections from all peers. Further ones are closed immediately. */
+const CONNECTIONS_COUNT_MAX = 1_024
+const HANDSHAKE_MS = 5_000
+/** The limit per peer. It leaves room for connections that the peer has closed without this node noticing yet. */
+const CONNECTIONS_OF_PEER_MAX = 2 * CONNECTIONS_PER_PEER_MAX
+/** How long an idle connection stays open. */
+const IDLE_MS = 2 * REQUEST_MS
+
+export interface ListenerDependencies {
+  readonly host: Pick<Host, 'self' | 'runtime' | 'nodes'>
+  readonly own: OwnObjects
+}
+
+/** Serves objects to other nodes over TLS, authenticated by pre-shared keys that were issued over libp2p. */
+export class Listener {
+  readonly #dependencies: ListenerDependencies
+  readonly #port: number
+  readonly #grants: Grants
+  readonly #grantOf = new WeakMap<TLSSocket, Grant>()
+  readonly #sockets = new Map<TLSSocket, PeerId>()
+  readonly #buffers = new Buffers()
+  #listening: Promise<Server> | undefined
+
+  /** Port 0 selects any free port. */
+  constructor(dependencies: ListenerDependencies, { port }: { readonly port: number }) {
+    const { runtime } = dependencies.host
+    this.#dependencies = dependencies
+    this.#port = port
+    this.#grants = new Grants(() => runtime.nowMs)
+  }
+
+  /** Issues a connection key to a peer. The first call starts the server. */
+  async invite(peer: PeerId): Promise<Invitation> {
+    this.#listening ??= this.#listen()
+    const server = await this.#listening.catch((cause: unknown) => {
+      this.#listening = undefined
+      throw new RoostError('PORT_TAKEN', `cannot listen for object transfers on port ${this.#port}`, { cause })
+    })
+    const { identity, key } = this.#grants.give(peer)
+    return { port: (server.address() as AddressInfo).port, identity, key }
+  }
+
+  async close(): Promise<void> {
+    const server = await this.#listening?.catch(() => undefined)
+    for (const socket of this.#sockets.keys()) socket.destroy()
+    await new Promise<unknown>((resolve) => (server === undefined ? resolve(undefined) : server.close(resolve)))
+  }
+
+  async #listen(): Promise<Server> {
+    const { nodes, self } = this.#dependencies.host
+    const pskCallback = (socket: TLSSocket, identity: string): Uint8Array | null => {
+      const grant = this.#grants.find(identity)
+      if (grant !== undefined) this.#grantOf.set(socket, grant)
+      return grant?.key ?? null
+    }
+    const server = createServer({ ...TLS, noDelay: true, handshakeTimeout: HANDSHAKE_MS, pskCallback }, (socket) => {
+      void this.#serve(socket)
+    })
+    server.maxConnections = CONNECTIONS_COUNT_MAX
+    server.on('tlsClientError', (_error, socket) => socket.destroy())
+    // If the node only listens on loopback, do not expose this port either.
+    const addresses = nodes.get(self)?.addresses ?? []
+    const host = addresses.length > 0 && addresses.every(isLoopback) ? '127.0.0.1' : undefined
+    await new Promise<void>((resolve, reject) => {
+      server.once('error', reject)
+      server.listen({ port: this.#port, host }, resolve)
+    })
+    return server.unref()
+  }
+
+  /** Serves batches in sequence until the peer disconnects, sends an invalid frame, or its key expires. */
+  async #serve(socket: TLSSocket): Promise<void> {
+    const grant = this.#grantOf.get(socket)
+    const inflow = new Inflow(() => socket.resume())
+    socket.on('data', (bytes: Buffer) => {
+      if (!inflow.take(bytes)) socket.pause()
+      free(bytes)
+    })
+    socket.on('error', () => undefined)
+    socket.on('close', () => {
+      this.#sockets.delete(socket)
+      inflow.end('the peer closed the connection')
+    })
+    socket.setTimeout(IDLE_MS, () => socket.destroy())
+    if (grant === undefined || this.#countOf(grant.peer) >= CONNECTIONS_OF_PEER_MAX) return void socket.destroy()
+    this.#sockets.set(socket, grant.peer)
+    try {
+      while (this.#grants.find(grant.identity) !== undefined) await this.#serveBatch(grant.peer, socket, inflow)
+    } catch (thrown) {
+      if (!socket.destroyed) await writeFrames(socket, [refusal(thrown)]).catch(() => undefined)
+    }
+    socket.destroySoon()
+  }
+
+  async #serveBatch(peer: PeerId, socket: TLSSocket, inflow: Inflow): Promise<void> {
+    const { own } = this.#dependencies
+    const first = await readHead(inflow)
+    await this.#buffers.lend(async (makeRoom) => {
+      // Without a deadline, a slow peer could keep a buffer from others indefinitely.
+      const late = setTimeout(() => socket.destroy(), REQUEST_MS)
+      try {
+        const answers = (await readBatch(first, inflow, makeRoom)).map(({ request, body }) =>
+          own.answer(peer, request, { body, makeRoom }).then((bytes) => ({ head: null, body: bytes }), refusal),
+        )
+        await writeFrames(socket, await Promise.all(answers))
+      } finally {
+        clearTimeout(late)
+      }
+    })
+  }
+
+  #countOf(peer: PeerId): number {
+    return [...this.#sockets.values()].filter((other) => other === peer).length
+  }
+}
+
+function refusal(thrown: unknown): { head: unknown; body: Uint8Array } {
+  return { head: { error: asRoostError(thrown) }, body: new Uint8Array() }
+}
