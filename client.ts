@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { hc } from 'hono/client'
 import { loadSubmitJob, type Job, type JobApp, type JobAction } from './aem/index.ts'
-import { loadForPrograms, type FileApp, type FileBytes } from './xfs/index.ts'
+import { loadFileClient, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
   findStream,
   keyringOf,
@@ -74,7 +74,7 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   const core = hc<CoreRoutes>('http://roost', { fetch })
   const node = async (): Promise<string> => (await (await core.status.$get()).json()).id
   const context = { fetch, sign, node, keys: keyringOf(userDir, fetch) }
-  const { fetch: signingFetch, ...fileBytes } = (await loadForPrograms())(context)
+  const { fetch: signingFetch, ...fileBytes } = (await loadFileClient())(context)
   return {
     ...fileBytes,
     core,

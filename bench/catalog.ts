@@ -1,6 +1,6 @@
 /** What does a directory with a million files cost its catalog: a new file, a page, a snapshot of the volume, one for other replicas? */
 import { seededRng, SnapshotTable, shape } from '../overlay/index.ts'
-import { KeptCatalog } from '../test/xfs/protocol/catalog/catalog-fixture.ts'
+import { CatalogFixture } from '../test/xfs/protocol/catalog/catalog-fixture.ts'
 import { header, quick, row, summary } from './support/report.ts'
 
 const filesCount = quick ? 20_000 : 1_000_000
@@ -8,7 +8,7 @@ const samplesCount = 1_000
 
 header('What does a directory with a million files cost its catalog?', { filesCount, samplesCount })
 
-const kept = new KeptCatalog()
+const fixture = new CatalogFixture()
 const rng = seededRng(1)
 const nameOf = (number: number): string => `/file-${rng.next().toString(36)}-${number}`
 const msOf = (act: () => void): number => {
@@ -19,8 +19,8 @@ const msOf = (act: () => void): number => {
 const times = (act: () => void): number[] => Array.from({ length: samplesCount }, () => 1_000 * msOf(act))
 
 let number = 0
-const write = (): void => void kept.write(nameOf(number++), 5_000)
-const list = (): void => void kept.ask({ type: 'list', place: { path: '/' }, after: nameOf(0).slice(1) })
+const write = (): void => void fixture.write(nameOf(number++), 5_000)
+const list = (): void => void fixture.query({ type: 'list', place: { path: '/' }, after: nameOf(0).slice(1) })
 const few = times(write)
 const fewListed = times(list)
 while (number < filesCount) write()
@@ -30,21 +30,26 @@ row('a new file among all', times(write), 'µs', summary(few).median)
 row('a page of a hundred among a thousand', fewListed, 'µs')
 row('a page of a hundred among all', times(list), 'µs', summary(fewListed).median)
 
-row('to make a snapshot of the volume', [msOf(() => void kept.tell({ type: 'make-snapshot', name: 'all' }))], 'ms')
+row(
+  'to make a snapshot of the volume',
+  [msOf(() => void fixture.execute({ type: 'make-snapshot', name: 'all' }))],
+  'ms',
+)
 row('a new file after it', times(write), 'µs', summary(few).median)
-const first = kept.ask({ type: 'list', place: { path: '/.snap/all' }, after: '' })
+const first = fixture.query({ type: 'list', place: { path: '/.snap/all' }, after: '' })
 const names = first.type === 'entries' ? first.entries.map(({ name }) => name) : []
 const removed = names.map(
-  (name) => 1_000 * msOf(() => void kept.tell({ type: 'remove', place: { path: `/${name}` }, isDirectory: false })),
+  (name) =>
+    1_000 * msOf(() => void fixture.execute({ type: 'remove', place: { path: `/${name}` }, isDirectory: false })),
 )
 row('to remove a file that it has', removed, 'µs')
 row(
   'a page of a hundred in it',
-  times(() => void kept.ask({ type: 'list', place: { path: '/.snap/all' }, after: nameOf(0).slice(1) })),
+  times(() => void fixture.query({ type: 'list', place: { path: '/.snap/all' }, after: nameOf(0).slice(1) })),
   'µs',
   summary(fewListed).median,
 )
-row('to remove it', [msOf(() => void kept.tell({ type: 'remove-snapshot', name: 'all' }))], 'ms')
+row('to remove it', [msOf(() => void fixture.execute({ type: 'remove-snapshot', name: 'all' }))], 'ms')
 
 const table = new SnapshotTable(shape.integer())
 for (let key = 0; key < filesCount; key++) table.set(String(key), key)
@@ -53,7 +58,7 @@ row('to begin a snapshot of a plain table', beginMs, 'ms')
 let drawing: Iterator<unknown>
 row(
   'to begin that of the catalog',
-  [msOf(() => void (drawing = kept.catalog.snapshot()[Symbol.iterator]()))],
+  [msOf(() => void (drawing = fixture.catalog.snapshot()[Symbol.iterator]()))],
   'ms',
   beginMs[0],
 )

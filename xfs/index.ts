@@ -18,4 +18,4 @@ export type { FileApp } from './service/index.ts'
 export type { FileBytes } from './commands/index.ts'
 
 /** Loads the file methods of the client library. */
-export const loadForPrograms = async () => (await import('./commands/index.ts')).forPrograms
+export const loadFileClient = async () => (await import('./commands/index.ts')).createFileClient

@@ -4,7 +4,7 @@ import { callerOf, type Network } from '../../node/net/index.ts'
 import type { Host, NodeInfo, RouteBindings } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../overlay/index.ts'
 import { openStore, type ObjectStore } from '../../xfs/store/index.ts'
-import { startTransfer, type Transfer, type TransferDependencies } from '../../xfs/transport/index.ts'
+import { startTransport, type Transport, type TransportDependencies } from '../../xfs/transport/index.ts'
 import { startNetwork } from './network.ts'
 
 /** With this everything is allowed, and nothing without. */
@@ -14,8 +14,8 @@ export const CAPABILITY = new TextEncoder().encode('get and put')
 export interface ObjectNode {
   readonly network: Network
   readonly store: ObjectStore
-  readonly transfer: Transfer
-  readonly host: TransferDependencies['host']
+  readonly transfer: Transport
+  readonly host: TransportDependencies['host']
   /** Connects to another one. Without hosts that one is reached over libp2p alone. */
   meet(peer: PeerId, addresses: readonly string[], options?: { readonly hasHosts: boolean }): Promise<void>
   stop(): Promise<void>
@@ -35,7 +35,7 @@ export async function startObjectNode(directory: string, capacityBytes: number):
     if (Buffer.compare(capability as Uint8Array, CAPABILITY) !== 0)
       throw new RoostError('DENIED', 'not with this capability')
   }
-  const transfer = startTransfer({ host, store, check })
+  const transfer = startTransport({ host, store, check })
   const app = new Hono<RouteBindings>()
   app.onError((error) => Response.json({ error: asRoostError(error) }, { status: 500 }))
   app.route('/xfs', transfer.routes)

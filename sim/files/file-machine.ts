@@ -3,23 +3,23 @@ import type { AnyService, Groups, MemoryDisk, ReplicaEvent } from '../../overlay
 import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
   Capabilities,
-  Caretaker,
+  RepairLoop,
   Collector,
   Copies,
   FileHandles,
   FileReader,
   FileWriter,
   GridObjects,
-  LEAVING_ATTRIBUTE,
+  DRAINING_ATTRIBUTE,
   Losses,
   OBJECT_BYTES_MAX,
-  OwnObjects,
+  LocalObjects,
   Repair,
-  ROOM_ATTRIBUTE,
+  FREE_SPACE_ATTRIBUTE,
   STORED_BYTES_MAX,
   Stores,
   USE_ACTION,
-  UsedVolume,
+  VolumeSession,
   Volumes,
   type DataHost,
   type FileReaderDependencies,
@@ -65,7 +65,7 @@ export interface FileDaemon {
   readonly objects: Objects
   readonly store: ObjectStore & { scrub(): void }
   readonly member: Member
-  readonly volume: UsedVolume
+  readonly volume: VolumeSession
   readonly runtime: Runtime
   sleep(delayMs: number): Promise<void>
 }
@@ -125,11 +125,11 @@ export class FileMachine {
       rng: runtime.rng,
       wallMs: () => runtime.wallMs,
       after: (delayMs, run) => timers.after(delayMs, run),
-      onDamaged: (name) => void losses.tell(name).catch(() => {}),
+      onDamaged: (name) => void losses.report(name).catch(() => {}),
       onRemove: (name) => onRemove(self, name),
     })
     const { check } = new Capabilities(host, volumes)
-    const own = new OwnObjects({ host, store, check })
+    const own = new LocalObjects({ host, store, check })
     const objects = new GridObjects({
       host,
       own,
@@ -140,15 +140,15 @@ export class FileMachine {
     const parts = { host, objects, stores }
     const repair = new Repair(parts)
     const copies = new Copies(parts)
-    const caretaker = new Caretaker({ host, volumes, repair, copies, stores })
+    const repairLoop = new RepairLoop({ host, volumes, repair, copies, stores })
     void volumes.keep({
       health: (volume) => repair.health(volume),
       damaged: (volume, copy) => repair.damaged(volume, copy),
-      tend: () => caretaker.hurry(),
+      requestRepair: () => repairLoop.checkSoon(),
     })
     nodes.offer('xfs', () => ({
-      [ROOM_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : ROOM_BYTES,
-      ...(this.isLeaving && { [LEAVING_ATTRIBUTE]: true }),
+      [FREE_SPACE_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : ROOM_BYTES,
+      ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),
     }))
     const collector = new Collector({ host, store, volumes, losses })
     collector.run().catch(() => {})
@@ -167,7 +167,7 @@ export class FileMachine {
       objects,
       store,
       member,
-      volume: new UsedVolume(volumes.of(VOLUME), member, host),
+      volume: new VolumeSession(volumes.of(VOLUME), member, host),
       runtime,
       sleep: host.sleep,
     }

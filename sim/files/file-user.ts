@@ -62,7 +62,7 @@ export class FileUser {
       rng.below(2) === 0
         ? ({ type: 'pin', place: { path: `${directory}/${drawTwo(rng)[0]}` }, forMs } as const)
         : ({ type: 'reserve', place: { path: directory }, bytes: RESERVED_BYTES, forMs } as const)
-    await this.#daemon.volume.tell('entry', command).catch(() => {})
+    await this.#daemon.volume.execute('entry', command).catch(() => {})
   }
 
   /** Moves a directory, be it into itself. Histories know nothing of these: the tree is looked at as a whole. */
@@ -70,17 +70,17 @@ export class FileUser {
     const { volume } = this.#daemon
     const draw = (): { readonly path: string } => ({ path: `${directory}/${pick(NESTED, this.#dependencies.rng)}` })
     const from = draw()
-    await volume.tell('entry', { type: 'make-directory', place: from, mode: 0o777 }).catch(() => {})
-    await volume.tell('entry', { type: 'rename', from, to: draw() })
+    await volume.execute('entry', { type: 'make-directory', place: from, mode: 0o777 }).catch(() => {})
+    await volume.execute('entry', { type: 'rename', from, to: draw() })
   }
 
   /** Gives a file a second name, of which histories know nothing, in place of the one that had it. */
   async #link(directory: string): Promise<void> {
     const { volume } = this.#daemon
     const to = { path: `${directory}/${LINKED}` }
-    await volume.tell('done', { type: 'remove', place: to, isDirectory: false }).catch(() => {})
+    await volume.execute('done', { type: 'remove', place: to, isDirectory: false }).catch(() => {})
     const from = { path: `${directory}/${pick(NAMES, this.#dependencies.rng)}` }
-    await volume.tell('entry', { type: 'link', from, to })
+    await volume.execute('entry', { type: 'link', from, to })
   }
 
   /** Has this machine keep a file, and then any one no longer. */
@@ -111,14 +111,14 @@ export class FileUser {
       case 'patch':
         return this.#change(placeOf(input.name).path, input)
       case 'remove':
-        await volume.tell('done', { type: 'remove', place: placeOf(input.name), isDirectory: false })
+        await volume.execute('done', { type: 'remove', place: placeOf(input.name), isDirectory: false })
         return 'done'
       case 'resize':
-        await volume.tell('entry', { type: 'set', place: placeOf(input.name), sizeBytes: input.sizeBytes })
+        await volume.execute('entry', { type: 'set', place: placeOf(input.name), sizeBytes: input.sizeBytes })
         return 'done'
       case 'rename':
       case 'copy':
-        await volume.tell('entry', { type: input.type, from: placeOf(input.from), to: placeOf(input.to) })
+        await volume.execute('entry', { type: input.type, from: placeOf(input.from), to: placeOf(input.to) })
         return 'done'
     }
   }
@@ -138,7 +138,7 @@ export class FileUser {
   async #snapshot(directory: string): Promise<FileOutput> {
     const { moment, snapshots } = this.#dependencies
     const name = String(moment())
-    await this.#daemon.volume.tell('done', { type: 'make-snapshot', name })
+    await this.#daemon.volume.execute('done', { type: 'make-snapshot', name })
     const path = `/.snap/${name}${directory}`
     const content = await this.readAll(path)
     snapshots!.set(path, content)
@@ -151,7 +151,7 @@ export class FileUser {
     const path = paths[rng.below(paths.length)]!
     snapshots!.delete(path)
     const [, , name = ''] = path.split('/')
-    await this.#daemon.volume.tell('done', { type: 'remove-snapshot', name }).catch(() => {})
+    await this.#daemon.volume.execute('done', { type: 'remove-snapshot', name }).catch(() => {})
   }
 
   async #read(path: string): Promise<FileOutput> {

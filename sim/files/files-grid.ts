@@ -12,7 +12,7 @@ import { digestOf } from './object-disk.ts'
 /** A catalog is looked at as a whole after one command in so many. */
 const LOOK_EVERY = 16
 /** Of a catalog. */
-const KEEPERS_COUNT = 3
+const CATALOG_REPLICAS_COUNT = 3
 
 /** Machines that share files, and what must hold of them at any moment. */
 export class FilesGrid {
@@ -92,7 +92,7 @@ export class FilesGrid {
     const { id: volume, quorumCount } = this.catalog!.volume!
     const key = this.#key
     return piecesOf(bytes).every((piece) => {
-      const hash = digestOf(key ? cheapCipher.seal(key, piece) : piece)
+      const hash = digestOf(key ? cheapCipher.encrypt(key, piece) : piece)
       return this.#countOf({ volume, hash }) >= quorumCount
     })
   }
@@ -115,7 +115,7 @@ export class FilesGrid {
     if (!catalog?.volume) return 'there is no volume'
     const group = this.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')
     const voters = group?.configuration.voters.filter(({ peer }) => this.#simulation.isUp(peer)) ?? []
-    if (voters.length !== KEEPERS_COUNT || group?.configuration.voters.length !== KEEPERS_COUNT)
+    if (voters.length !== CATALOG_REPLICAS_COUNT || group?.configuration.voters.length !== CATALOG_REPLICAS_COUNT)
       return `${voters.length} nodes keep the catalog`
     const { id: volume, copiesCount } = catalog.volume
     for (const { extent } of catalog.maps.extentsFrom('')) {

@@ -50,11 +50,11 @@ export async function forgeFormer(daemons: readonly FileDaemon[]): Promise<strin
       .flatMap(({ groups }) => groups.list())
       .flatMap(({ role, configuration }) => (role === 'leader' ? configuration.voters.map(({ peer }) => peer) : []))
   const revoked = await holder.volume.capability('write')
-  await owner.volume.tell('done', { type: 'revoke' })
+  await owner.volume.execute('done', { type: 'revoke' })
   const before = keepers()
   await owner.sleep(HEARD_MS)
   if (await isTaken(revoked, holder, owner)) return `${owner.self} took an object by a capability that was revoked`
-  const { id, epoch = 0 } = await owner.volume.ask('volume', { type: 'volume' })
+  const { id, epoch = 0 } = await owner.volume.query('volume', { type: 'volume' })
   for (const thief of daemons.filter(({ self }) => ![...before, ...keepers()].includes(self))) {
     const untilMs = Math.floor(thief.runtime.wallMs) + CAPABILITY_MS
     const own = signCapability({ volume: id, right: 'write', holder: thief.self, untilMs, epoch }, thief.runtime)

@@ -158,7 +158,7 @@ export class FileFaults {
   /** The volume is to have fewer copies, until the story wants others. */
   #trim(): void {
     this.counts.trims++
-    this.#grid.daemons[0]?.volume.tell('done', { type: 'set-policy', copiesCount: COPIES_COUNT_MIN }).catch(() => {})
+    this.#grid.daemons[0]?.volume.execute('done', { type: 'set-policy', copiesCount: COPIES_COUNT_MIN }).catch(() => {})
   }
 
   #forAWhile(what: keyof Counts, begin: () => void, end: () => void, msMax = SPLIT_MS_MAX): void {
@@ -186,7 +186,7 @@ export class FileFaults {
 
   /** By the first machine's user, who has made the volume. */
   #rebalance(): void {
-    this.#grid.daemons[0]?.volume.tell('done', { type: 'rebalance' }).catch(() => {})
+    this.#grid.daemons[0]?.volume.execute('done', { type: 'rebalance' }).catch(() => {})
   }
 
   #changeKeepers(): void {

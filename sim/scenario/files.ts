@@ -160,7 +160,7 @@ class FilesStory {
       const consistency = this.#isStrict ? 'strict' : 'close-to-open'
       await maker!.volumes.make(VOLUME, maker!.member, { ...POLICY, keyId, consistency })
       for (const path of directories) {
-        await maker!.volume.tell('entry', { type: 'make-directory', place: { path }, mode: 0o777 })
+        await maker!.volume.execute('entry', { type: 'make-directory', place: { path }, mode: 0o777 })
       }
     }, FORMING_MS)
     return directories
@@ -247,7 +247,7 @@ class FilesStory {
     const { volume } = this.#grid.daemons[0]!
     for (const name of NAMES) {
       const pin = { type: 'pin', place: { path: `${pinned}/${name}` }, forMs: REPAIR_MS } as const
-      await simulation.converse(() => volume.tell('entry', pin).catch(() => {}), OPERATION_MS)
+      await simulation.converse(() => volume.execute('entry', pin).catch(() => {}), OPERATION_MS)
     }
     this.#grid.machines.get(unlucky)!.disk.rot(simulation.rng, ROTTEN_EVERY)
     await this.#wantCopies(1)
@@ -268,7 +268,7 @@ class FilesStory {
     const { volume } = this.#grid.daemons[0]!
     const quorumCount = Math.min(copiesCount, POLICY.quorumCount)
     const policy = { type: 'set-policy', copiesCount, quorumCount } as const
-    await this.#stage.simulation.converse(() => volume.tell('done', policy), OPERATION_MS)
+    await this.#stage.simulation.converse(() => volume.execute('done', policy), OPERATION_MS)
   }
 
   /** What nobody wants goes, and nothing else. */

@@ -38,10 +38,10 @@ export const slowStores: Scenario = {
         }
       simulation.network.slow(slow, 1)
     }
-    const { secondsCount } = hedged.reader.hedging
+    const { hedgedCount } = hedged.reader.hedging
     const readsCount = hedged.waitedMs.length
-    const isFew = secondsCount <= SECONDS_COUNT + SECOND_SHARE * readsCount
-    simulation.require('few are asked twice', isFew, `${secondsCount} of ${readsCount}`)
+    const isFew = hedgedCount <= SECONDS_COUNT + SECOND_SHARE * readsCount
+    simulation.require('few are asked twice', isFew, `${hedgedCount} of ${readsCount}`)
     const [before, after] = [alone, hedged].map(({ waitedMs }) => quantile(waitedMs, 0.99)) as [number, number]
     simulation.require(
       'a slow store is not waited for',
@@ -49,7 +49,7 @@ export const slowStores: Scenario = {
       `${after} ms, and ${before} by one store alone`,
     )
     return {
-      files: { reads: readsCount, secondRequests: secondsCount },
+      files: { reads: readsCount, secondRequests: hedgedCount },
       aloneMs: figuresOf(alone.waitedMs),
       hedgedMs: figuresOf(hedged.waitedMs),
     }

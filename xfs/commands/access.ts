@@ -29,7 +29,7 @@ export async function access(
   const files: { readonly path: string; readonly entries: readonly string[] }[] = []
   for (const place of await expand(grid, [path])) {
     const entry = await (changes.length === 0
-      ? grid.look(place)
+      ? grid.lookup(place)
       : grid.change(place.volume, { type: 'set-access', path: place.path, changes }))
     files.push({ path: textOf(place), entries: accessText(entry!) })
   }

@@ -13,7 +13,7 @@ export async function attributes(context: CommandContext, path: string, changes:
   const files: { readonly path: string; readonly attributes: Readonly<Record<string, string>> }[] = []
   for (const place of await expand(grid, [path])) {
     const entry = await (changes.length === 0
-      ? grid.look(place)
+      ? grid.lookup(place)
       : grid.change(place.volume, { ...change, path: place.path }))
     files.push({ path: textOf(place), attributes: entry?.attributes ?? {} })
   }

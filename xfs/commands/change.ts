@@ -42,7 +42,7 @@ export async function remove(
       for await (const { name, type } of grid.list(place)) yield* removals(within(place, name), type === 'directory')
     yield { type: 'remove', path: place.path, isDirectory }
     removedCount++
-    line.say(() => `${removedCount} removed so far`)
+    line.update(() => `${removedCount} removed so far`)
   }
   const places = await expand(grid, paths, { keepsUnmatched: force === true })
   // The catalog would reject such a path too, but only after its contents had been deleted.
@@ -57,7 +57,7 @@ export async function remove(
     try {
       // With a trailing slash, a link would be resolved to the directory that it points to.
       const name = { ...place, path: withoutSlash(place.path) }
-      const isDirectory = (await grid.look(name, { isLink: true })).type === 'directory'
+      const isDirectory = (await grid.lookup(name, { isLink: true })).type === 'directory'
       await grid.changeAll(place.volume, removals(place, isDirectory && recursive === true))
     } catch (thrown) {
       if (!force || asRoostError(thrown).code !== 'ENOENT') throw thrown

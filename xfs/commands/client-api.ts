@@ -23,7 +23,7 @@ export interface FileBytes {
 type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
 
 /** Creates the file methods of the client library, and a `fetch` that signs requests for volumes. */
-export function forPrograms(context: FilesContext): FileBytes & { readonly fetch: Fetch } {
+export function createFileClient(context: FilesContext): FileBytes & { readonly fetch: Fetch } {
   const grid = new GridFiles(context)
   return {
     read: (path, range) => (range ? grid.readPart(gridPath(path), range) : grid.read(gridPath(path))),

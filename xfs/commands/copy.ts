@@ -9,7 +9,7 @@ import type { FileEntry, TransferPlace, TransferReport } from '../service/index.
 import {
   copiedDirectoryMode,
   escapeName,
-  several,
+  runConcurrently,
   SNAPSHOTS_NAME,
   TreeWriter,
   UndecodableNames,
@@ -18,10 +18,18 @@ import { expand } from './expand.ts'
 import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
-import { bytesIn, makeLocalDirectory, openStandardInput, READ_BYTES, reading, STDIN, unwritten } from './local-file.ts'
+import {
+  openLocalFile,
+  makeLocalDirectory,
+  openStandardInput,
+  READ_BYTES,
+  readLocal,
+  STDIN,
+  writeError,
+} from './local-file.ts'
 import { Tally } from './tally.ts'
-import { asDirectory, placeOf, sayStarted, startTransfer, waitForTransfer } from './transfers.ts'
-import { treeOf } from './tree.ts'
+import { asDirectory, placeOf, printStarted, startTransfer, waitForTransfer } from './transfers.ts'
+import { walkTree } from './tree.ts'
 import { volumeDestination } from './volume-destination.ts'
 
 export interface CopyOptions {
@@ -42,7 +50,7 @@ export async function put(
   const tally = new Tally(context.output)
   const to = gridPath(target)
   const undecodable = new UndecodableNames()
-  const place = placing(grid, to, sources.length)
+  const place = destinationResolver(grid, to, sources.length)
   for (const source of sources) {
     const upload = { grid, tally, options, undecodable, writer: newTreeWriter(grid, to, options) }
     if (source === STDIN) await putPiped(upload, openStandardInput(), await place(undefined))
@@ -68,11 +76,11 @@ export async function get(
     throw new RoostError('USAGE', `${target} is neither a file nor a directory`, {
       hint: 'use `roost fs cat` to write a file to standard output',
     })
-  const things = await expand(grid, sources)
-  if (things.length > 1 && !isDirectory) throw notDirectory(target)
+  const matches = await expand(grid, sources)
+  if (matches.length > 1 && !isDirectory) throw notDirectory(target)
   if (isDirectory) await makeLocalDirectory(target)
-  for (const source of things) {
-    const entry = await grid.look(source)
+  for (const source of matches) {
+    const entry = await grid.lookup(source)
     const path = isDirectory ? join(target, copiedName(source) || source.volume) : target
     await getTree({ grid, tally, options, namedPath: resolve(target) }, source, entry, path)
   }
@@ -94,7 +102,7 @@ export function copy(
   target: string,
   options: TransferOptions,
 ): Promise<void> {
-  return carry(context, sources, target, { ...options, isMove: false })
+  return copyOrMove(context, sources, target, { ...options, isMove: false })
 }
 
 /**
@@ -107,10 +115,10 @@ export function move(
   target: string,
   options: TransferOptions = {},
 ): Promise<void> {
-  return carry(context, sources, target, { ...options, isMove: true })
+  return copyOrMove(context, sources, target, { ...options, isMove: true })
 }
 
-async function carry(
+async function copyOrMove(
   context: CommandContext,
   sources: readonly string[],
   target: string,
@@ -119,21 +127,21 @@ async function carry(
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
   const to = placeOf(target)
-  const things: TransferPlace[] = []
+  const matches: TransferPlace[] = []
   for (const source of sources) {
     const place = placeOf(source)
-    things.push(...('url' in place ? [place] : await expand(grid, [source])))
+    matches.push(...('url' in place ? [place] : await expand(grid, [source])))
   }
   const started: TransferReport[] = []
-  for (const from of things)
+  for (const from of matches)
     if ('volume' in from && 'volume' in to && from.volume === to.volume)
       await (isMove ? moveWithin : copyWithin)(
         { grid, tally, options, writer: newTreeWriter(grid, to, options) },
         from,
-        await placing(grid, to, things.length)(copiedName(from)),
+        await destinationResolver(grid, to, matches.length)(copiedName(from)),
       )
     else {
-      const into = things.length > 1 ? asDirectory(to) : to
+      const into = matches.length > 1 ? asDirectory(to) : to
       const transfer = await startTransfer(grid, {
         from,
         to: into,
@@ -144,17 +152,17 @@ async function carry(
       started.push(transfer)
       if (!options.async) tally.add(await waitForTransfer(context, grid, transfer))
     }
-  if (options.async) sayStarted(context.output, started)
+  if (options.async) printStarted(context.output, started)
   else tally.end()
 }
 
-interface Copying {
+interface CopyContext {
   readonly grid: GridFiles
   readonly tally: Tally
   readonly options: CopyOptions
 }
 
-interface VolumeCopy extends Copying {
+interface VolumeCopy extends CopyContext {
   readonly writer: TreeWriter
 }
 
@@ -162,7 +170,7 @@ interface Upload extends VolumeCopy {
   readonly undecodable: UndecodableNames
 }
 
-interface Download extends Copying {
+interface Download extends CopyContext {
   /** The absolute path that the user gave as the destination. It may be a link to a directory. */
   readonly namedPath: string
 }
@@ -187,7 +195,11 @@ function copiedName(source: GridPath): string {
  * Returns a function that maps a source's name to its destination: a path inside the target if that is a directory, or
  * the target itself if there is only one source.
  */
-function placing(grid: GridFiles, target: GridPath, count: number): (name: string | undefined) => Promise<GridPath> {
+function destinationResolver(
+  grid: GridFiles,
+  target: GridPath,
+  count: number,
+): (name: string | undefined) => Promise<GridPath> {
   const found = grid.find(target)
   found.catch(() => {})
   return async (name) => {
@@ -206,27 +218,27 @@ function placing(grid: GridFiles, target: GridPath, count: number): (name: strin
  * Uploads a local tree. Creates directories during the walk and uploads files concurrently. Follows a symbolic link
  * only if it is the source itself.
  */
-async function putTree(copying: Upload, source: string, target: GridPath): Promise<void> {
-  const { tally, options, writer, undecodable } = copying
+async function putTree(operation: Upload, source: string, target: GridPath): Promise<void> {
+  const { tally, options, writer, undecodable } = operation
   const walk = async function* (from: string, to: GridPath): AsyncGenerator<() => Promise<void>, void, void> {
     const isNamed = from === source
-    const found = await reading<Stats>(from, isNamed ? stat : lstat)
+    const found = await readLocal<Stats>(from, isNamed ? stat : lstat)
     if (found.isDirectory()) {
       requireRecursive(options, from)
       await writer.writeDirectory(to.path, found.mode)
-      for (const name of await reading(from, (path) => readdir(path, 'buffer')))
+      for (const name of await readLocal(from, (path) => readdir(path, 'buffer')))
         if (isUtf8(name)) yield* walk(join(from, name.toString()), within(to, name.toString()))
         else undecodable.add(join(from, escapeName(name)))
-    } else if (found.isFile()) yield () => putFile(copying, from, found, to)
-    else if (found.isSymbolicLink()) yield () => putLink(copying, from, to)
-    else if (isNamed) yield async () => putPiped(copying, await bytesIn(from), to)
+    } else if (found.isFile()) yield () => putFile(operation, from, found, to)
+    else if (found.isSymbolicLink()) yield () => putLink(operation, from, to)
+    else if (isNamed) yield async () => putPiped(operation, await openLocalFile(from), to)
     else tally.skip(from)
   }
-  await several(walk(source, target), PUT_AT_ONCE_COUNT)
+  await runConcurrently(walk(source, target), PUT_CONCURRENCY)
 }
 
 /** Concurrent uploads. Higher than for downloads, which each read ahead, so that small files can be sent in batches. */
-const PUT_AT_ONCE_COUNT = 64
+const PUT_CONCURRENCY = 64
 
 async function putFile(
   { grid, tally, writer }: Upload,
@@ -236,12 +248,12 @@ async function putFile(
 ): Promise<void> {
   await writer.writeFile(target.path, async (path) => {
     if (size <= READ_BYTES) {
-      const bytes = await reading(source, () => readFileSync(source))
+      const bytes = await readLocal(source, () => readFileSync(source))
       await grid.write({ ...target, path }, bytes, { mode })
       tally.bytes(bytes.length)
     } else {
       tally.expect(size)
-      const bytes = tally.counting(await bytesIn(source))
+      const bytes = tally.counting(await openLocalFile(source))
       await grid.write({ ...target, path }, disposable(bytes), { mode, sizeBytes: size })
     }
   })
@@ -249,7 +261,7 @@ async function putFile(
 }
 
 async function putLink({ tally, writer, undecodable }: Upload, source: string, { path }: GridPath): Promise<void> {
-  const linkTarget = await reading(source, () => readlink(source, 'buffer'))
+  const linkTarget = await readLocal(source, () => readlink(source, 'buffer'))
   if (!isUtf8(linkTarget)) return undecodable.add(source)
   await writer.writeLink(path, linkTarget.toString())
   tally.file()
@@ -264,71 +276,71 @@ async function putPiped(
   tally.file()
 }
 
-async function getTree(copying: Download, source: GridPath, entry: FileEntry, target: string): Promise<void> {
-  if (entry.type === 'directory') requireRecursive(copying.options, textOf(source))
+async function getTree(operation: Download, source: GridPath, entry: FileEntry, target: string): Promise<void> {
+  if (entry.type === 'directory') requireRecursive(operation.options, textOf(source))
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { place, entry: found, names } of treeOf(copying.grid, source, entry)) {
+    for await (const { place, entry: found, names } of walkTree(operation.grid, source, entry)) {
       const path = join(target, ...names)
-      if (found.type === 'directory') await getDirectory(copying, found, path)
-      else yield () => getFile(copying, place, found, path)
+      if (found.type === 'directory') await getDirectory(operation, found, path)
+      else yield () => getFile(operation, place, found, path)
     }
   }
-  await several(walk())
+  await runConcurrently(walk())
 }
 
 async function getDirectory({ options, namedPath }: Download, { mode }: FileEntry, target: string): Promise<void> {
   const existing = resolve(target) === namedPath ? undefined : await lstat(target).catch(() => undefined)
   if (existing && !existing.isDirectory()) {
     if (!options.force) throw alreadyExists(target)
-    await rm(target).catch((thrown: unknown) => Promise.reject(unwritten(target, thrown)))
+    await rm(target).catch((thrown: unknown) => Promise.reject(writeError(target, thrown)))
   }
   await makeLocalDirectory(target, copiedDirectoryMode(mode))
 }
 
-async function getFile(copying: Copying, source: GridPath, entry: FileEntry, target: string): Promise<void> {
-  const { grid, tally, options } = copying
-  const leadsTo = entry.type === 'link' ? (await grid.look(source, { isLink: true })).target! : undefined
+async function getFile(operation: CopyContext, source: GridPath, entry: FileEntry, target: string): Promise<void> {
+  const { grid, tally, options } = operation
+  const linkTarget = entry.type === 'link' ? (await grid.lookup(source, { isLink: true })).target! : undefined
   const found = await lstat(target).catch(() => undefined)
   const replacesDirectory = found?.isDirectory() === true
   if (found && !options.force) {
     // Accept an entry that an earlier attempt has already downloaded.
     const isSame = found.isSymbolicLink()
-      ? (await readlink(target)) === leadsTo
+      ? (await readlink(target)) === linkTarget
       : entry.type === 'file' &&
         found.isFile() &&
         found.size === entry.sizeBytes &&
         found.mtime.getTime() === entry.modifiedMs
     if (!isSame) throw alreadyExists(target)
-  } else if (leadsTo !== undefined) {
+  } else if (linkTarget !== undefined) {
     await rm(target, { force: true, recursive: replacesDirectory })
-      .then(() => symlink(leadsTo, target))
-      .catch((thrown: unknown) => Promise.reject(unwritten(target, thrown)))
+      .then(() => symlink(linkTarget, target))
+      .catch((thrown: unknown) => Promise.reject(writeError(target, thrown)))
   } else await fetchFile({ grid, tally, replacesDirectory }, source, entry, target)
   tally.file()
 }
 
-async function moveWithin({ grid, tally }: Copying, source: GridPath, target: GridPath): Promise<void> {
+async function moveWithin({ grid, tally }: CopyContext, source: GridPath, target: GridPath): Promise<void> {
   await grid.change(target.volume, { type: 'rename', from: source.path, to: target.path })
   tally.file()
 }
 
 /** Copies a file or tree within one volume. */
-async function copyWithin(copying: VolumeCopy, source: GridPath, target: GridPath): Promise<void> {
-  const { grid } = copying
-  const entry = await grid.look(source)
-  if (entry.type === 'directory') requireRecursive(copying.options, textOf(source))
+async function copyWithin(operation: VolumeCopy, source: GridPath, target: GridPath): Promise<void> {
+  const { grid } = operation
+  const entry = await grid.lookup(source)
+  if (entry.type === 'directory') requireRecursive(operation.options, textOf(source))
   // A snapshot shares its inode numbers with the live tree, so the check below would wrongly reject a restore.
-  const isPast = source.path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
-  if (entry.type === 'directory' && !isPast && (await isBelow(grid, target, entry.inode)))
+  const isSnapshot = source.path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
+  if (entry.type === 'directory' && !isSnapshot && (await isBelow(grid, target, entry.inode)))
     throw new RoostError('EINVAL', `${textOf(source)} cannot be copied into itself`)
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { place, entry: found, names } of treeOf(grid, source, entry)) {
+    for await (const { place, entry: found, names } of walkTree(grid, source, entry)) {
       const to = names.reduce(within, target)
-      if (found.type === 'directory') await copying.writer.writeDirectory(to.path, found.mode)
-      else yield () => copyFile(copying, place, found, to)
+      if (found.type === 'directory') await operation.writer.writeDirectory(to.path, found.mode)
+      else yield () => copyFile(operation, place, found, to)
     }
   }
-  await several(walk())
+  await runConcurrently(walk())
 }
 
 /**
@@ -338,7 +350,7 @@ async function copyWithin(copying: VolumeCopy, source: GridPath, target: GridPat
 async function isBelow(grid: GridFiles, place: GridPath, directory: number): Promise<boolean> {
   let at = (await grid.find(place)) ? place : { ...place, path: posix.dirname(place.path) }
   for (let below: number | undefined; ; at = within(at, '..')) {
-    const { inode, type } = await grid.look(at)
+    const { inode, type } = await grid.lookup(at)
     if (inode === directory) return true
     if (inode === below || type !== 'directory') return false
     below = inode
@@ -351,7 +363,7 @@ async function copyFile(
   entry: FileEntry,
   target: GridPath,
 ): Promise<void> {
-  if (entry.type === 'link') await writer.writeLink(target.path, (await grid.look(source, { isLink: true })).target!)
+  if (entry.type === 'link') await writer.writeLink(target.path, (await grid.lookup(source, { isLink: true })).target!)
   else await writer.writeFile(target.path, (to) => grid.change(target.volume, { type: 'copy', from: source.path, to }))
   tally.file()
 }

@@ -60,7 +60,7 @@ async function typeOf(
   options: { readonly isLink: boolean },
 ): Promise<FileEntry['type'] | undefined> {
   try {
-    return (await grid.look(place, options)).type
+    return (await grid.lookup(place, options)).type
   } catch (thrown) {
     if (['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'].includes(asRoostError(thrown).code)) return undefined
     throw thrown

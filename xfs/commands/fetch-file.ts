@@ -7,14 +7,14 @@ import { OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import type { GridFiles } from './grid-files.ts'
 import { textOf, type GridPath } from './grid-path.ts'
-import { unwritten } from './local-file.ts'
+import { writeError } from './local-file.ts'
 import type { Tally } from './tally.ts'
 
 /** Files of at least this size are written by the daemon directly, and their downloads can be resumed. */
 const DELIVERED_BYTES_MIN = 8 * 1_048_576
-const LOOK_MS = 200
+const POLL_MS = 200
 
-interface Fetching {
+interface FetchContext {
   readonly grid: GridFiles
   readonly tally: Tally
   /** Whether the target is a directory, to be deleted once the download is complete. */
@@ -25,34 +25,39 @@ interface Fetching {
  * Downloads one file under a temporary name, so that a partial file is never mistaken for a complete one. If a large
  * download is interrupted, the partial file is kept for the next attempt, under a name that identifies this version.
  */
-export async function fetchFile(fetching: Fetching, source: GridPath, entry: FileEntry, target: string): Promise<void> {
+export async function fetchFile(
+  context: FetchContext,
+  source: GridPath,
+  entry: FileEntry,
+  target: string,
+): Promise<void> {
   const { sizeBytes, mode, version, modifiedMs } = entry
-  const left = leftPathOf(source, entry, target)
+  const left = partialPathOf(source, entry, target)
   const part = `${left}.${process.pid}`
   const isLarge = sizeBytes >= DELIVERED_BYTES_MIN
-  let isAsLookedAt = true
+  let isExpectedVersion = true
   try {
-    const from = isLarge ? await takeUp(left, part) : 0
-    fetching.tally.expect(sizeBytes - from)
+    const from = isLarge ? await resumePartial(left, part) : 0
+    context.tally.expect(sizeBytes - from)
     await using file = await open(part, from > 0 ? 'a' : 'w', 0o600)
-    if (from > 0 || !isLarge || !(await byDaemon(fetching, { ...source, version }, file.fd, part))) {
+    if (from > 0 || !isLarge || !(await requestDelivery(context, { ...source, version }, file.fd, part))) {
       const tag = `"${version}"`
-      const response = await fetching.grid.read(source, from > 0 ? { range: `bytes=${from}-`, 'if-match': tag } : {})
-      isAsLookedAt = response.headers.get('etag') === tag
-      await byCommand(fetching, response, file.fd)
+      const response = await context.grid.read(source, from > 0 ? { range: `bytes=${from}-`, 'if-match': tag } : {})
+      isExpectedVersion = response.headers.get('etag') === tag
+      await writeResponse(context, response, file.fd)
     }
-    if (isAsLookedAt) await file.utimes(new Date(), new Date(modifiedMs))
+    if (isExpectedVersion) await file.utimes(new Date(), new Date(modifiedMs))
     await file.chmod(mode & 0o777)
     await file.close()
-    if (fetching.replacesDirectory) await rm(target, { recursive: true })
+    if (context.replacesDirectory) await rm(target, { recursive: true })
     await rename(part, target)
   } catch (thrown) {
     if (
-      isAsLookedAt &&
+      isExpectedVersion &&
       thrown instanceof RoostError &&
       thrown.code !== 'ESTALE' &&
       thrown.code !== 'DISK_FULL' &&
-      (await leave(part, left))
+      (await keepPartial(part, left))
     )
       throw new RoostError(thrown.code, thrown.message, {
         cause: thrown,
@@ -60,18 +65,18 @@ export async function fetchFile(fetching: Fetching, source: GridPath, entry: Fil
       })
     // If the file could not be created, removing it fails too.
     await rm(part).catch(() => {})
-    throw thrown instanceof RoostError ? thrown : unwritten(target, thrown)
+    throw thrown instanceof RoostError ? thrown : writeError(target, thrown)
   }
 }
 
 /** Returns the path for a resumable partial download. Hashing keeps it short however long the file's name is. */
-function leftPathOf(source: GridPath, { inode, version, modifiedMs }: FileEntry, target: string): string {
+function partialPathOf(source: GridPath, { inode, version, modifiedMs }: FileEntry, target: string): string {
   const digest = hash('sha256', JSON.stringify([textOf(source), inode, version, modifiedMs, basename(target)]))
   return resolve(dirname(target), `.roost-${digest.slice(0, 16)}.part`)
 }
 
 /** Syncs a partial download and renames it for a later attempt. Returns false if it is too small or cannot be kept. */
-async function leave(part: string, left: string): Promise<boolean> {
+async function keepPartial(part: string, left: string): Promise<boolean> {
   try {
     await using file = await open(part, 'r+')
     if ((await file.stat()).size < DELIVERED_BYTES_MIN) return false
@@ -87,7 +92,7 @@ async function leave(part: string, left: string): Promise<boolean> {
  * Takes over a partial download and returns the offset to resume from. Discards the last chunk, which may have gaps
  * because the daemon writes the parts of a chunk concurrently.
  */
-async function takeUp(left: string, part: string): Promise<number> {
+async function resumePartial(left: string, part: string): Promise<number> {
   const found = await lstat(left).catch(() => undefined)
   // In a world-writable directory, another user could have planted the file.
   if (!found?.isFile() || found.uid !== process.getuid?.()) return 0
@@ -97,7 +102,7 @@ async function takeUp(left: string, part: string): Promise<number> {
   return wholeBytes
 }
 
-async function byCommand({ tally }: Fetching, { body }: Response, fd: number): Promise<void> {
+async function writeResponse({ tally }: FetchContext, { body }: Response, fd: number): Promise<void> {
   for await (const bytes of tally.counting(body ?? [])) {
     // The command has no other work, and waking a worker thread would take longer than the write itself.
     writeFileSync(fd, bytes)
@@ -106,20 +111,20 @@ async function byCommand({ tally }: Fetching, { body }: Response, fd: number): P
 }
 
 /** Asks the daemon to write the file directly. Returns false if it cannot, or if the file's version has changed. */
-async function byDaemon(
-  { grid, tally }: Fetching,
+async function requestDelivery(
+  { grid, tally }: FetchContext,
   { volume, path, version }: GridPath & Pick<FileEntry, 'version'>,
   fd: number,
   file: string,
 ): Promise<boolean> {
   const { dev, ino } = fstatSync(fd, { bigint: true })
   let seenBytes = 0
-  const look = (): void => {
+  const pollSize = (): void => {
     const { size } = fstatSync(fd)
     tally.bytes(size - seenBytes)
     seenBytes = size
   }
-  const looking = setInterval(look, LOOK_MS)
+  const poller = setInterval(pollSize, POLL_MS)
   try {
     const asked = { path, ifVersion: version, file, identity: `${dev}:${ino}` }
     return (await grid.send<{ isDelivered: boolean }>(volume, 'POST', `/volumes/${volume}/deliveries`, asked))
@@ -129,7 +134,7 @@ async function byDaemon(
     if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return false
     throw thrown
   } finally {
-    clearInterval(looking)
-    look()
+    clearInterval(poller)
+    pollSize()
   }
 }

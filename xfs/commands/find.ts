@@ -24,7 +24,7 @@ export async function find(context: CommandContext, paths: readonly string[], wh
     for await (const page of grid.search(directory, where)) {
       closedCount += page.closedCount
       foundCount += page.found.length
-      if (page.found.length === 0) line.say(() => `${foundCount} found so far`)
+      if (page.found.length === 0) line.update(() => `${foundCount} found so far`)
       else line.end()
       for (const { path: below, ...entry } of page.found) {
         const found = textOf(within(directory, below))

@@ -15,7 +15,7 @@ export function countText(count: number, one: string, many = `${one}s`): string 
 }
 
 /** Formats the number of files that have been copied completely. */
-export function wholeText(filesCount: number): string {
+export function completedText(filesCount: number): string {
   return `${countText(filesCount, 'file')} complete`
 }
 

@@ -7,7 +7,7 @@ import type {
   FoundFiles,
   FileEntry,
   FileNames,
-  FilePieces,
+  FileChunks,
   NameChange,
   VolumeList,
 } from '../service/index.ts'
@@ -46,17 +46,17 @@ export class GridFiles {
 
   /** Lists all known volumes, including unreachable ones. */
   volumes(): Promise<VolumeList> {
-    return this.ask('/volumes')
+    return this.get('/volumes')
   }
 
-  async look({ volume, path }: GridPath, { isLink = false } = {}): Promise<FileEntry> {
+  async lookup({ volume, path }: GridPath, { isLink = false } = {}): Promise<FileEntry> {
     return this.#json(volume, `/volumes/${volume}/entry?${new URLSearchParams({ path, isLink: String(isLink) })}`)
   }
 
   /** Returns an entry's metadata, or undefined if the path does not exist. */
   async find(place: GridPath, options?: { readonly isLink: boolean }): Promise<FileEntry | undefined> {
     try {
-      return await this.look(place, options)
+      return await this.lookup(place, options)
     } catch (thrown) {
       if (asRoostError(thrown).code === 'ENOENT') return undefined
       throw thrown
@@ -97,7 +97,7 @@ export class GridFiles {
     }
   }
 
-  where({ volume, path }: GridPath): Promise<FilePieces> {
+  where({ volume, path }: GridPath): Promise<FileChunks> {
     return this.#json(volume, `/volumes/${volume}/where?${new URLSearchParams({ path })}`)
   }
 
@@ -130,11 +130,12 @@ export class GridFiles {
    * Reads as much of a range as exists. Also handles empty ranges and ranges past the end, which HTTP does not allow.
    */
   async readPart(place: GridPath, { from, until = Infinity }: Part): Promise<Response> {
-    if (until <= from) return this.look(place).then(() => new Response())
+    if (until <= from) return this.lookup(place).then(() => new Response())
     try {
       return await this.read(place, { range: `bytes=${from}-${until === Infinity ? '' : until - 1}` })
     } catch (thrown) {
-      if (asRoostError(thrown).code === 'INTERNAL' && (await this.look(place)).sizeBytes <= from) return new Response()
+      if (asRoostError(thrown).code === 'INTERNAL' && (await this.lookup(place)).sizeBytes <= from)
+        return new Response()
       throw thrown
     }
   }
@@ -165,7 +166,7 @@ export class GridFiles {
   }
 
   /** Sends an unsigned GET request and returns the JSON reply. */
-  async ask<Reply>(path: string): Promise<Reply> {
+  async get<Reply>(path: string): Promise<Reply> {
     return (await (await this.#context.fetch(`http://roost/xfs${path}`)).json()) as Reply
   }
 

@@ -11,9 +11,9 @@ import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 const POLL_MS = 500
 
 /** The routes that start a repair round. `tend` starts an ordinary one. */
-type Occasion = 'tend' | 'rebalance'
+type RepairRoute = 'tend' | 'rebalance'
 
-interface Looked {
+interface CheckedVolume {
   readonly volume: VolumeReport
   readonly health: VolumeHealth
 }
@@ -25,10 +25,10 @@ export async function health(
   { now }: { readonly now?: true },
 ): Promise<void> {
   const { output } = context
-  const { listing, healths } = await lookAt(context, volume, now && 'tend')
+  const { listing, healths } = await checkVolumes(context, volume, now && 'tend')
   output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
   const nodeName = await loadNodeNames(context)
-  for (const looked of healths) output.line(healthText(looked, nodeName))
+  for (const checked of healths) output.line(healthText(checked, nodeName))
   reportUnreachable(output, listing)
 }
 
@@ -36,16 +36,16 @@ export async function health(
  * Implements `roost fs repair`, which creates missing replicas immediately, and `roost fs rebalance`, which also moves
  * badly placed ones.
  */
-export async function repair(context: CommandContext, volume: string | undefined, occasion: Occasion): Promise<void> {
+export async function repair(context: CommandContext, volume: string | undefined, route: RepairRoute): Promise<void> {
   const { output } = context
-  const { listing, healths } = await lookAt(context, volume, occasion)
+  const { listing, healths } = await checkVolumes(context, volume, route)
   output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
   const nodeName = await loadNodeNames(context)
-  for (const looked of healths) {
-    const { repairedCount = 0, failedCount = 0 } = looked.health
+  for (const checked of healths) {
+    const { repairedCount = 0, failedCount = 0 } = checked.health
     const failed = failedCount === 0 ? '' : `, ${failedCount} failed`
-    output.line(`${looked.volume.name}: created ${countText(repairedCount, 'copy', 'copies')}${failed}`)
-    output.line(healthText(looked, nodeName))
+    output.line(`${checked.volume.name}: created ${countText(repairedCount, 'copy', 'copies')}${failed}`)
+    output.line(healthText(checked, nodeName))
   }
   reportUnreachable(output, listing)
   const incomplete = healths.filter((one) => (one.health.failedCount ?? 0) > 0).map((one) => one.volume.name)
@@ -55,33 +55,33 @@ export async function repair(context: CommandContext, volume: string | undefined
     })
 }
 
-async function lookAt(
+async function checkVolumes(
   context: CommandContext,
   volume: string | undefined,
-  occasion: Occasion | undefined,
-): Promise<{ readonly listing: VolumeList; readonly healths: readonly Looked[] }> {
+  route: RepairRoute | undefined,
+): Promise<{ readonly listing: VolumeList; readonly healths: readonly CheckedVolume[] }> {
   const grid = new GridFiles(context)
   const listing = volume === undefined ? await grid.volumes() : { volumes: [volume] }
   const healths = await Promise.all(
     reachableVolumes(listing).map(async (name) => ({
-      volume: await grid.ask<VolumeReport>(`/volumes/${name}`),
-      health: await (occasion ? newHealth(context, name, occasion) : grid.ask<VolumeHealth>(`/volumes/${name}/health`)),
+      volume: await grid.get<VolumeReport>(`/volumes/${name}`),
+      health: await (route ? awaitNewHealth(context, name, route) : grid.get<VolumeHealth>(`/volumes/${name}/health`)),
     })),
   )
   return { listing, healths }
 }
 
 /** Starts a repair round and waits for the result of a round that began after the request. */
-async function newHealth(context: CommandContext, name: string, occasion: Occasion): Promise<VolumeHealth> {
+async function awaitNewHealth(context: CommandContext, name: string, route: RepairRoute): Promise<VolumeHealth> {
   const grid = new GridFiles(context)
   const line = new ProgressLine(context.output)
-  const { atMs } = await grid.send<{ atMs: number }>(name, 'POST', `/volumes/${name}/${occasion}`)
+  const { atMs } = await grid.send<{ atMs: number }>(name, 'POST', `/volumes/${name}/${route}`)
   const nodeName = await loadNodeNames(context)
   try {
     for (;;) {
-      const found = await grid.ask<VolumeHealth>(`/volumes/${name}/health`)
+      const found = await grid.get<VolumeHealth>(`/volumes/${name}/health`)
       const { repairing, fromMs = 0 } = found
-      if (repairing) line.say(() => `${name}: ${repairingText(repairing, nodeName)}`)
+      if (repairing) line.update(() => `${name}: ${repairingText(repairing, nodeName)}`)
       else if (fromMs >= atMs) return found
       await sleep(POLL_MS, undefined, { signal: context.signal })
     }
@@ -99,7 +99,7 @@ function repairingText(
   return `${countText(leftCount, 'copy', 'copies')} left to create (${sizeText(leftBytes)}${time})${whose}`
 }
 
-function healthText({ volume: { name, copiesCount }, health: found }: Looked, nodeName: NodeNamer): string {
+function healthText({ volume: { name, copiesCount }, health: found }: CheckedVolume, nodeName: NodeNamer): string {
   const { objectsCount, bytes = 0, byCopies = [], leavingCount = 0, atMs } = found
   if (objectsCount === undefined || atMs === undefined) return `${name}: not checked yet; wait a minute or use --now`
   const fewer = byCopies

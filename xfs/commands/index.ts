@@ -12,7 +12,7 @@ import { requireUtf8Arguments } from './utf8-arguments.ts'
 import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
 
-export { forPrograms, type FileBytes } from './client-api.ts'
+export { createFileClient, type FileBytes } from './client-api.ts'
 
 /** Declares the `roost fs` commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
@@ -75,7 +75,7 @@ function registerVolumes(fs: Command, context: CommandContext): void {
     )
   fs.command('df')
     .description('show volume usage and the free space on each node')
-    .action(async () => (await import('./list.ts')).room(context))
+    .action(async () => (await import('./list.ts')).showSpace(context))
   fs.command('health')
     .description('show the replication status of volumes')
     .argument('[volume]', 'volume to show (default: all)')
@@ -211,7 +211,7 @@ function registerCopying(fs: Command, context: CommandContext): void {
       wholeNumber,
     )
     .action(async (paths: string[], options: CopyOptions & { append?: true; at?: number }) => {
-      const [sources, target] = lastApart(paths)
+      const [sources, target] = splitDestination(paths)
       if (options.append) await (await import('./put-part.ts')).append(context, sources, target)
       else if (options.at === undefined) await (await import('./copy.ts')).put(context, sources, target, options)
       else await (await import('./put-part.ts')).overwrite(context, sources, { target, offset: options.at })
@@ -222,7 +222,7 @@ function registerCopying(fs: Command, context: CommandContext): void {
     .option('-r, --recursive', 'copy directories recursively')
     .option('--force', 'replace existing files, and directories that are in the way of a file')
     .action(async (paths: string[], options: CopyOptions) =>
-      (await import('./copy.ts')).get(context, ...lastApart(paths, '.'), options),
+      (await import('./copy.ts')).get(context, ...splitDestination(paths, '.'), options),
     )
   fs.command('cp')
     .description('copy files within or between volumes, or have the daemon copy to or from a URL')
@@ -234,7 +234,7 @@ function registerCopying(fs: Command, context: CommandContext): void {
     .option('--force', 'let a file or link replace a directory that is not empty')
     .option('--async', 'print the transfer ids and return without waiting')
     .action(async (paths: string[], options: TransferOptions) =>
-      (await import('./copy.ts')).copy(context, ...lastApart(paths), options),
+      (await import('./copy.ts')).copy(context, ...splitDestination(paths), options),
     )
   fs.command('transfers')
     .description("list the daemon's current and past transfers")
@@ -271,7 +271,7 @@ function registerChanging(fs: Command, context: CommandContext): void {
     .option('--force', 'when copying, let a file or link replace a directory that is not empty')
     .option('--async', 'print the transfer ids and return without waiting')
     .action(async (paths: string[], options: TransferOptions) =>
-      (await import('./copy.ts')).move(context, ...lastApart(paths), options),
+      (await import('./copy.ts')).move(context, ...splitDestination(paths), options),
     )
   fs.command('ln')
     .description('create a hard or symbolic link')
@@ -397,7 +397,7 @@ function registerRetention(fs: Command, context: CommandContext): void {
 }
 
 /** Splits arguments into the sources and the destination, which comes last. */
-function lastApart(paths: readonly string[], otherwise?: string): [sources: readonly string[], target: string] {
+function splitDestination(paths: readonly string[], otherwise?: string): [sources: readonly string[], target: string] {
   if (paths.length === 1 && otherwise !== undefined) return [paths, otherwise]
   if (paths.length > 1) return [paths.slice(0, -1), paths.at(-1)!]
   throw new RoostError('USAGE', 'missing destination')

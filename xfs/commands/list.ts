@@ -8,7 +8,7 @@ import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
 import { loadNodeNames } from './node-names.ts'
 import { ProgressLine } from './progress-line.ts'
-import { treeOf } from './tree.ts'
+import { walkTree } from './tree.ts'
 import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 type Named = FileEntry & { readonly name: string }
@@ -33,14 +33,14 @@ export async function list(
   const places = await expand(grid, [path])
   // Multiple matches may be in different directories, so show their paths from the root.
   const place = places.length === 1 ? places[0]! : { ...places[0]!, path: '/' }
-  const found = await grid.look(place).catch((thrown: unknown) => {
+  const found = await grid.lookup(place).catch((thrown: unknown) => {
     // A dangling or circular link is still listed.
     if (!['ENOENT', 'ELOOP'].includes(asRoostError(thrown).code)) throw thrown
-    return grid.look(place, { isLink: true })
+    return grid.lookup(place, { isLink: true })
   })
   const entries: Named[] = []
   if (places.length > 1)
-    for (const one of places) entries.push({ name: one.path.slice(1), ...(await grid.look(one, { isLink: true })) })
+    for (const one of places) entries.push({ name: one.path.slice(1), ...(await grid.lookup(one, { isLink: true })) })
   else if (found.type !== 'directory') entries.push({ name: nameOf(place), ...found })
   else if (long || output.json) for await (const entry of grid.list(place)) entries.push(entry)
   else for await (const names of grid.names(place)) output.line(names.join('\n'))
@@ -54,8 +54,8 @@ export async function list(
 const COLUMNS = ['mode', 'links', 'owner', 'group', 'size', 'modified', 'name']
 
 async function row(grid: GridFiles, directory: GridPath, entry: Named): Promise<Record<string, string | number>> {
-  const leadsTo =
-    entry.type === 'link' ? (await grid.look(within(directory, entry.name), { isLink: true })).target : undefined
+  const linkTarget =
+    entry.type === 'link' ? (await grid.lookup(within(directory, entry.name), { isLink: true })).target : undefined
   return {
     mode: modeText(entry),
     links: entry.linksCount,
@@ -63,7 +63,7 @@ async function row(grid: GridFiles, directory: GridPath, entry: Named): Promise<
     group: entry.group ?? '-',
     size: entry.sizeBytes,
     modified: timeText(entry.modifiedMs),
-    name: leadsTo === undefined ? entry.name : `${entry.name} -> ${leadsTo}`,
+    name: linkTarget === undefined ? entry.name : `${entry.name} -> ${linkTarget}`,
   }
 }
 
@@ -71,7 +71,7 @@ async function row(grid: GridFiles, directory: GridPath, entry: Named): Promise<
 export async function show(context: CommandContext, path: string): Promise<void> {
   const grid = new GridFiles(context)
   const place = await expandOne(grid, path)
-  const entry = await grid.look(place, { isLink: true })
+  const entry = await grid.lookup(place, { isLink: true })
   const { output } = context
   output.document(entry)
   output.line(`${textOf(place)}: ${entry.type}${entry.target === undefined ? '' : ` to ${entry.target}`}`)
@@ -94,11 +94,11 @@ export async function usage(context: CommandContext, path: string): Promise<void
   using line = new ProgressLine(context.output)
   let [bytes, filesCount] = [0, 0]
   for (const place of await expand(grid, [path]))
-    for await (const { entry } of treeOf(grid, place, await grid.look(place))) {
+    for await (const { entry } of walkTree(grid, place, await grid.lookup(place))) {
       if (entry.type === 'directory') continue
       bytes += entry.sizeBytes
       filesCount++
-      line.say(() => `${sizeText(bytes)} in ${filesCount} files so far`)
+      line.update(() => `${sizeText(bytes)} in ${filesCount} files so far`)
     }
   line.end()
   context.output.document({ path: textOf(gridPath(path)), bytes, filesCount })
@@ -106,11 +106,11 @@ export async function usage(context: CommandContext, path: string): Promise<void
 }
 
 /** Implements `roost fs df`: shows volume usage, reservations and the free space of each store. */
-export async function room(context: CommandContext): Promise<void> {
+export async function showSpace(context: CommandContext): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
-  const [listing, { stores }] = await Promise.all([grid.volumes(), grid.ask<StoreList>('/stores')])
-  const volumes = await Promise.all(reachableVolumes(listing).map((name) => grid.ask<VolumeReport>(`/volumes/${name}`)))
+  const [listing, { stores }] = await Promise.all([grid.volumes(), grid.get<StoreList>('/stores')])
+  const volumes = await Promise.all(reachableVolumes(listing).map((name) => grid.get<VolumeReport>(`/volumes/${name}`)))
   output.document({ ...listing, volumes, stores })
   const volumeRows = volumes.map(({ name, usedBytes, quotaBytes, inodesCount, copiesCount, quorumCount }) => ({
     volume: name,

@@ -12,7 +12,10 @@ export const STDIN = '-'
 export const READ_BYTES = 1_048_576
 
 /** Runs a read operation on a local path, and converts any failure to `FILE_UNREADABLE`. */
-export async function reading<Result>(path: string, read: (path: string) => Result | Promise<Result>): Promise<Result> {
+export async function readLocal<Result>(
+  path: string,
+  read: (path: string) => Result | Promise<Result>,
+): Promise<Result> {
   try {
     return await read(path)
   } catch (cause) {
@@ -24,8 +27,8 @@ export async function reading<Result>(path: string, read: (path: string) => Resu
  * Returns a stream of a local file. Opens the file first, because an error on a stream without a reader would crash the
  * process.
  */
-export async function bytesIn(path: string): Promise<Readable> {
-  return (await reading(path, open)).createReadStream({ highWaterMark: READ_BYTES })
+export async function openLocalFile(path: string): Promise<Readable> {
+  return (await readLocal(path, open)).createReadStream({ highWaterMark: READ_BYTES })
 }
 
 /** Opens standard input. `process.stdin` would present a directory or a block device as an empty stream. */
@@ -37,7 +40,7 @@ export function openStandardInput(): Readable {
 }
 
 /** Converts a system error from writing a local path to a `RoostError`. */
-export function unwritten(path: string, cause: unknown): RoostError {
+export function writeError(path: string, cause: unknown): RoostError {
   const { code = 'DIRECTORY_UNWRITABLE', words } = diskFault(cause)
   const hint =
     code === 'DISK_FULL'
@@ -52,7 +55,7 @@ export async function makeLocalDirectory(path: string, mode?: number): Promise<v
   if (dirname(path) !== path) await makeLocalDirectory(dirname(path))
   await mkdir(path, { mode }).catch(async (thrown: unknown) => {
     // Another process may have created it in the meantime.
-    if (!(await isDirectory(path))) throw unwritten(path, thrown)
+    if (!(await isDirectory(path))) throw writeError(path, thrown)
   })
 }
 

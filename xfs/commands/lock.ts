@@ -32,15 +32,17 @@ export async function lock(
 ): Promise<void> {
   const grid = new GridFiles(context)
   const place = gridPath(path)
-  const held = await waited(grid, place, options)
+  const held = await acquireLock(grid, place, options)
   const address = `/volumes/${place.volume}/locks/${held.inode}/${held.handle}`
   const over = new AbortController()
   const child = spawn(command[0]!, command.slice(1), { stdio: 'inherit' })
   const ended = once(child, 'close') as Promise<[status: number | null, signal: NodeJS.Signals | null]>
-  const lost = keep(grid, place, { address, renewMs: held.renewMs, signal: over.signal }).catch((thrown: unknown) => {
-    child.kill()
-    throw thrown
-  })
+  const lost = renewLock(grid, place, { address, renewMs: held.renewMs, signal: over.signal }).catch(
+    (thrown: unknown) => {
+      child.kill()
+      throw thrown
+    },
+  )
   // The error is reported after the program has exited.
   lost.catch(() => {})
   try {
@@ -73,7 +75,11 @@ export async function listLocks(context: CommandContext, path: string): Promise<
 }
 
 /** Waits for the lock and acquires it. Creates the file if it does not exist. */
-async function waited(grid: GridFiles, place: GridPath, { shared, wait }: LockCommandOptions): Promise<LockedFile> {
+async function acquireLock(
+  grid: GridFiles,
+  place: GridPath,
+  { shared, wait }: LockCommandOptions,
+): Promise<LockedFile> {
   if (Number.isNaN(wait)) throw new RoostError('USAGE', '--wait must be a whole number of seconds')
   const untilMs = performance.now() + (wait ?? Infinity) * 1_000
   for (;;) {
@@ -96,7 +102,7 @@ async function makeEmpty(grid: GridFiles, place: GridPath): Promise<void> {
   })
 }
 
-interface Keeping {
+interface RenewalOptions {
   readonly address: string
   readonly renewMs: number
   readonly signal: AbortSignal
@@ -106,7 +112,11 @@ interface Keeping {
  * Renews the lock until the signal aborts. Rejects if the lock was lost, in which case another client may already hold
  * it.
  */
-async function keep(grid: GridFiles, place: GridPath, { address, renewMs, signal }: Keeping): Promise<void> {
+async function renewLock(
+  grid: GridFiles,
+  place: GridPath,
+  { address, renewMs, signal }: RenewalOptions,
+): Promise<void> {
   while (await sleep(renewMs, true, { signal }).catch(() => false))
     await grid.send(place.volume, 'PUT', address).catch((thrown: unknown) => {
       if (asRoostError(thrown).code !== 'ENOLCK') return

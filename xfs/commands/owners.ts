@@ -1,12 +1,12 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { several } from '../protocol/index.ts'
+import { runConcurrently } from '../protocol/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
 import { modeChange } from './mode-change.ts'
 import { ProgressLine } from './progress-line.ts'
-import { treeOf } from './tree.ts'
+import { walkTree } from './tree.ts'
 
 export interface RightsOptions {
   /** Also changes everything below a directory, except symbolic links. */
@@ -23,7 +23,7 @@ export function changeMode(
   options: RightsOptions = {},
 ): Promise<void> {
   const change = modeChange(mode)
-  return give(context, paths, (entry) => ({ mode: change(entry) }), options)
+  return changePermissions(context, paths, (entry) => ({ mode: change(entry) }), options)
 }
 
 /** Implements `roost fs chown`. */
@@ -34,7 +34,7 @@ export function changeOwner(
   options: RightsOptions = {},
 ): Promise<void> {
   const rights = { owner: memberOf(owner) }
-  return give(context, paths, () => rights, options)
+  return changePermissions(context, paths, () => rights, options)
 }
 
 /** Implements `roost fs chgrp`. An empty name removes the group. */
@@ -44,7 +44,7 @@ export function changeGroup(
   paths: readonly string[],
   options: RightsOptions = {},
 ): Promise<void> {
-  return give(context, paths, () => ({ group: name }), options)
+  return changePermissions(context, paths, () => ({ group: name }), options)
 }
 
 /** Implements `roost fs group`: lists groups, lists a group's members, or adds (`ID`) and removes (`-ID`) members. */
@@ -61,12 +61,12 @@ export async function group(
     await grid.send(volume, 'PATCH', route, { given, gone })
     return
   }
-  const found = await grid.ask<{ groups: string[] } | { members: string[] }>(route)
+  const found = await grid.get<{ groups: string[] } | { members: string[] }>(route)
   context.output.document(found)
   for (const line of 'groups' in found ? found.groups : found.members) context.output.line(line)
 }
 
-async function give(
+async function changePermissions(
   context: CommandContext,
   paths: readonly string[],
   rightsOf: (entry: FileEntry) => Rights,
@@ -77,11 +77,11 @@ async function give(
   let changedCount = 0
   const changes = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for (const named of await expand(grid, paths))
-      for await (const { place, entry } of treeOf(grid, named, await grid.look(named))) {
+      for await (const { place, entry } of walkTree(grid, named, await grid.lookup(named))) {
         const change = async (): Promise<void> => {
           await grid.change(place.volume, { type: 'set', path: place.path, ...rightsOf(entry) })
           changedCount++
-          line.say(() => `${changedCount} changed so far`)
+          line.update(() => `${changedCount} changed so far`)
         }
         // Change a directory before listing it, because the change may be what allows the listing.
         if (entry.type === 'directory') await change()
@@ -89,7 +89,7 @@ async function give(
         if (!recursive) break
       }
   }
-  await several(changes())
+  await runConcurrently(changes())
 }
 
 function memberOf(word: string): string {

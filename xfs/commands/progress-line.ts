@@ -32,7 +32,7 @@ export class ProgressLine {
     return performance.now() - this.#startMs
   }
 
-  say(text: () => string): void {
+  update(text: () => string): void {
     const nowMs = performance.now()
     if (nowMs < this.#nextMs) return
     if (this.#isTerminal) {

@@ -4,7 +4,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath } from './grid-path.ts'
-import { bytesIn, openStandardInput, reading, STDIN } from './local-file.ts'
+import { openLocalFile, openStandardInput, readLocal, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 
 /** Implements `roost fs put --append`. Appends each source atomically, even if there are concurrent writers. */
@@ -12,7 +12,7 @@ export async function append(context: CommandContext, sources: readonly string[]
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
   for (const source of sources) {
-    const bytes = source === STDIN ? openStandardInput() : (await opened(source)).bytes
+    const bytes = source === STDIN ? openStandardInput() : (await openSource(source)).bytes
     await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST' })
     tally.file()
   }
@@ -28,14 +28,14 @@ export async function overwrite(
   const [source] = sources
   if (sources.length !== 1 || source === undefined || source === STDIN || !Number.isSafeInteger(offset))
     throw new RoostError('USAGE', '--at needs a byte offset and exactly one local file')
-  const stats = await reading(source, () => stat(source))
+  const stats = await readLocal(source, () => stat(source))
   if (!stats.isFile() && !stats.isDirectory())
     throw new RoostError('USAGE', `--at needs a regular file, but ${source} is a socket, pipe or device`, {
       hint: 'save the data to a file first',
     })
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
-  const { bytes, sizeBytes } = await opened(source)
+  const { bytes, sizeBytes } = await openSource(source)
   tally.expect(sizeBytes)
   if (sizeBytes > 0) {
     const headers = { 'content-range': `bytes ${offset}-${offset + sizeBytes - 1}/*` }
@@ -45,9 +45,9 @@ export async function overwrite(
   tally.end()
 }
 
-async function opened(path: string): Promise<{ readonly bytes: Readable; readonly sizeBytes: number }> {
-  const found = await reading(path, () => stat(path))
+async function openSource(path: string): Promise<{ readonly bytes: Readable; readonly sizeBytes: number }> {
+  const found = await readLocal(path, () => stat(path))
   if (found.isDirectory())
     throw new RoostError('EISDIR', `${path} is a directory`, { hint: '--append and --at only accept files' })
-  return { bytes: await bytesIn(path), sizeBytes: found.size }
+  return { bytes: await openLocalFile(path), sizeBytes: found.size }
 }

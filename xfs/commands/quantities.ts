@@ -12,9 +12,9 @@ export function bytesOf(text: string, what: string): number {
 /**
  * Parses a retention period. The unit is required, so that a user who means days does not lose a file after seconds.
  */
-export function lastingMsOf(text: string, what: string): number {
-  const lastingMs = /[a-z]/i.test(text) ? parseDurationMs(text) : undefined
-  if (lastingMs && lastingMs <= RETENTION_MS_MAX) return lastingMs
+export function parseRetentionMs(text: string, what: string): number {
+  const retentionMs = /[a-z]/i.test(text) ? parseDurationMs(text) : undefined
+  if (retentionMs && retentionMs <= RETENTION_MS_MAX) return retentionMs
   throw new RoostError('USAGE', `${what}: ${text} is not a duration of at most ${durationText(RETENTION_MS_MAX)}`, {
     hint: 'use a number with a unit, such as 90min, 12h or 30d',
   })

@@ -45,7 +45,7 @@ export async function tail(
   requireCounts(options)
   const grid = new GridFiles(context)
   const place = await expandOne(grid, path)
-  const { sizeBytes, version } = await grid.look(place)
+  const { sizeBytes, version } = await grid.lookup(place)
   await writeEnd(context, { grid, place, sizeBytes }, options)
   if (follow) await followFile(context, { grid, place, sizeBytes, version })
 }
@@ -129,10 +129,10 @@ async function write(
   from = 0,
 ): Promise<void> {
   let offset = from
-  for await (const piece of Readable.from(bytes ?? [])) {
-    if (output.json) output.record({ offset, base64: Buffer.from(piece as Uint8Array).toString('base64') })
-    offset += (piece as Uint8Array).length
-    if (output.json || process.stdout.write(piece as Uint8Array)) continue
+  for await (const chunk of Readable.from(bytes ?? [])) {
+    if (output.json) output.record({ offset, base64: Buffer.from(chunk as Uint8Array).toString('base64') })
+    offset += (chunk as Uint8Array).length
+    if (output.json || process.stdout.write(chunk as Uint8Array)) continue
     await new Promise((resolve) => process.stdout.once('drain', resolve))
   }
 }

@@ -4,7 +4,7 @@ import { expand } from './expand.ts'
 import { durationText, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf } from './grid-path.ts'
-import { bytesOf, lastingMsOf } from './quantities.ts'
+import { bytesOf, parseRetentionMs } from './quantities.ts'
 
 /** Implements `roost fs pin`. */
 export function pin(
@@ -12,7 +12,7 @@ export function pin(
   paths: readonly string[],
   options: { readonly for: string },
 ): Promise<void> {
-  const forMs = lastingMsOf(options.for, '--for')
+  const forMs = parseRetentionMs(options.for, '--for')
   return changeEach(context, paths, (path) => ({ type: 'pin', path, forMs }))
 }
 
@@ -31,7 +31,7 @@ export function expire(
   paths: readonly string[],
   options: { readonly in: string },
 ): Promise<void> {
-  const lifetime = options.in !== 'never' && { forMs: lastingMsOf(options.in, '--in') }
+  const lifetime = options.in !== 'never' && { forMs: parseRetentionMs(options.in, '--in') }
   return changeEach(context, paths, (path) => ({ type: 'set-lifetime', path, ...lifetime }))
 }
 
@@ -43,7 +43,7 @@ export async function reserve(
   options: { readonly for: string },
 ): Promise<void> {
   const { volume, path } = gridPath(directory)
-  const [bytes, forMs] = [bytesOf(size, 'reserve'), lastingMsOf(options.for, '--for')]
+  const [bytes, forMs] = [bytesOf(size, 'reserve'), parseRetentionMs(options.for, '--for')]
   await new GridFiles(context).change(volume, { type: 'reserve', path, bytes, forMs })
   context.output.document({ volume, bytes, forMs })
   context.output.line(`${volume}: reserved ${sizeText(bytes)} for ${durationText(forMs)}`)
@@ -70,12 +70,12 @@ async function changeEach(
   for (const place of await expand(grid, paths)) {
     const entry = (await grid.change(place.volume, changeOf(place.path)))!
     files.push({ path: textOf(place), ...entry })
-    context.output.line(`${textOf(place)}: ${fateOf(entry)}`)
+    context.output.line(`${textOf(place)}: ${retentionText(entry)}`)
   }
   context.output.document({ files })
 }
 
-function fateOf({ pins = [], lifetimeMs }: FileEntry): string {
+function retentionText({ pins = [], lifetimeMs }: FileEntry): string {
   const pinnedMs = Math.max(0, ...pins.map(({ leftMs }) => leftMs))
   const pinned = pins.length === 0 ? 'not pinned' : `pinned for ${durationText(pinnedMs)}`
   return `${pinned}; ${lifetimeMs === undefined ? 'does not expire' : `expires in ${durationText(Math.max(lifetimeMs, pinnedMs))}`}`

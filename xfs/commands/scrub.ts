@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { Scrubbed, VolumeReport } from '../service/index.ts'
-import { several } from '../protocol/index.ts'
+import { runConcurrently } from '../protocol/index.ts'
 import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { listNodes, type KnownNode } from './node-names.ts'
@@ -14,7 +14,7 @@ interface FoundStores {
   readonly rejected: { readonly silent: number }
 }
 
-interface Read {
+interface ScrubResult {
   readonly store: string
   readonly node: string
   objectsCount: number
@@ -27,11 +27,11 @@ export async function scrub(context: CommandContext, name: string): Promise<void
   const grid = new GridFiles(context)
   const { output } = context
   const [{ id }, { nodes, rejected }] = await Promise.all([
-    grid.ask<VolumeReport>(`/volumes/${name}`),
+    grid.get<VolumeReport>(`/volumes/${name}`),
     findStores(context),
   ])
-  const stores: Read[] = []
-  const read = async (sum: Read): Promise<void> => {
+  const stores: ScrubResult[] = []
+  const read = async (sum: ScrubResult): Promise<void> => {
     stores.push(sum)
     try {
       for (let after: string | undefined = ''; after !== undefined;) {
@@ -46,7 +46,7 @@ export async function scrub(context: CommandContext, name: string): Promise<void
       sum.error = asRoostError(thrown).message
     }
   }
-  await several(
+  await runConcurrently(
     (async function* () {
       for (const node of nodes) yield () => read({ store: node.id, node: node.name, objectsCount: 0, damagedCount: 0 })
     })(),

@@ -1,6 +1,6 @@
 import type { Output } from '../../overlay/contract/index.ts'
 import type { TransferReport } from '../service/index.ts'
-import { sizeText, wholeText } from './format.ts'
+import { sizeText, completedText } from './format.ts'
 import { barText, ProgressLine } from './progress-line.ts'
 
 /** Counts the files and bytes that a command copies, and shows progress on stderr. */
@@ -32,13 +32,13 @@ export class Tally {
 
   bytes(count: number): void {
     this.#bytes += count
-    this.#say()
+    this.#showProgress()
   }
 
   /** Counts one completed file. */
   file(): void {
     this.#filesCount++
-    this.#say()
+    this.#showProgress()
   }
 
   /** Adds the totals of a finished transfer, whose progress has already been shown. */
@@ -65,11 +65,11 @@ export class Tally {
     })
   }
 
-  #say(): void {
-    this.#line.say(() =>
+  #showProgress(): void {
+    this.#line.update(() =>
       this.#filesCount === 0 && this.#expectedBytes > 0
         ? barText(this.#bytes, this.#expectedBytes, this.#line.tookMs)
-        : `${sizeText(this.#bytes)} so far, ${wholeText(this.#filesCount)}`,
+        : `${sizeText(this.#bytes)} so far, ${completedText(this.#filesCount)}`,
     )
   }
 }

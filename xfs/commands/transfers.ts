@@ -2,14 +2,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorFromRecord, RoostError } from '../../overlay/index.ts'
 import type { CommandContext, Output } from '../../overlay/contract/index.ts'
 import type { NewTransfer, TransferPlace, TransferReport } from '../service/index.ts'
-import { sizeText, timeText, wholeText } from './format.ts'
+import { sizeText, timeText, completedText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { parseGridPath, textOf } from './grid-path.ts'
 import { barText, ProgressLine } from './progress-line.ts'
 
 /** The first interval for polling a transfer. It is short because small transfers finish quickly. */
-const LOOK_MS = 20
-const LOOK_MS_MAX = 500
+const POLL_MS = 20
+const POLL_MS_MAX = 500
 /** How long to wait for a transfer to be cancelled after Ctrl-C. */
 const CANCEL_MS = 10_000
 
@@ -53,11 +53,11 @@ export async function waitForTransfer(
   const line = new ProgressLine(output)
   let transfer = started
   try {
-    for (let waitMs = LOOK_MS; isUnderWay(transfer); waitMs = Math.min(2 * waitMs, LOOK_MS_MAX)) {
+    for (let waitMs = POLL_MS; isActive(transfer); waitMs = Math.min(2 * waitMs, POLL_MS_MAX)) {
       await sleep(waitMs, undefined, { signal })
       const { again } = transfer
-      transfer = await grid.ask(`/transfers/${transfer.id}`)
-      line.say(() => howFar(transfer, line.tookMs))
+      transfer = await grid.get(`/transfers/${transfer.id}`)
+      line.update(() => progressText(transfer, line.tookMs))
       if (transfer.again !== again) output.progress(`retrying the transfer: ${transfer.again}`)
     }
   } catch (thrown) {
@@ -66,7 +66,7 @@ export async function waitForTransfer(
   } finally {
     line.end()
   }
-  if (transfer.passed) output.progress(`skipped ${passedText(transfer.passed)}`)
+  if (transfer.passed) output.progress(`skipped ${skippedText(transfer.passed)}`)
   if (transfer.state === 'done') return transfer
   throw transfer.error
     ? errorFromRecord(transfer.error)
@@ -74,7 +74,7 @@ export async function waitForTransfer(
 }
 
 /** Prints the ids of transfers that continue in the background. */
-export function sayStarted(output: Output, started: readonly TransferReport[]): void {
+export function printStarted(output: Output, started: readonly TransferReport[]): void {
   output.document({ transfers: started })
   for (const { id } of started) output.line(id)
   if (started.length > 0) output.progress('check progress with `roost fs transfers`')
@@ -89,7 +89,7 @@ export async function transfers(
   const { output, fetch } = context
   if (id === undefined) {
     if (cancel) throw new RoostError('USAGE', '--cancel needs a transfer id')
-    const found = await new GridFiles(context).ask<{ transfers: TransferReport[] }>('/transfers')
+    const found = await new GridFiles(context).get<{ transfers: TransferReport[] }>('/transfers')
     output.document(found)
     output.table(found.transfers.map(rowOf), ['id', 'state', 'copied', 'from', 'to', 'since'])
     return
@@ -103,14 +103,14 @@ function urlOf(id: string): string {
   return `http://roost/xfs/transfers/${encodeURIComponent(id)}`
 }
 
-function isUnderWay({ state }: TransferReport): boolean {
+function isActive({ state }: TransferReport): boolean {
   return state === 'waiting' || state === 'running'
 }
 
-function howFar({ state, bytes, sizeBytes, filesCount }: TransferReport, tookMs: number): string {
+function progressText({ state, bytes, sizeBytes, filesCount }: TransferReport, tookMs: number): string {
   if (state === 'waiting') return 'waiting for other transfers to finish'
   if (sizeBytes !== undefined) return barText(bytes, sizeBytes, tookMs)
-  return `${sizeText(bytes)} so far, ${wholeText(filesCount)}`
+  return `${sizeText(bytes)} so far, ${completedText(filesCount)}`
 }
 
 function rowOf({ id, state, bytes, sizeBytes, from, to, createdMs }: TransferReport) {
@@ -127,8 +127,8 @@ function detailsOf(transfer: TransferReport): Record<string, string> {
     state,
     from,
     to,
-    copied: `${copied}, ${wholeText(filesCount)}`,
-    ...(passed && { skipped: passedText(passed) }),
+    copied: `${copied}, ${completedText(filesCount)}`,
+    ...(passed && { skipped: skippedText(passed) }),
     created: since,
     ...(startedMs !== undefined && { started: timeText(startedMs) }),
     ...(endedMs !== undefined && { ended: timeText(endedMs) }),
@@ -137,7 +137,7 @@ function detailsOf(transfer: TransferReport): Record<string, string> {
   }
 }
 
-function passedText({ count, firstPath }: NonNullable<TransferReport['passed']>): string {
+function skippedText({ count, firstPath }: NonNullable<TransferReport['passed']>): string {
   return count === 1
     ? `${firstPath}: it is a socket, pipe or device`
     : `${firstPath} and ${count - 1} more: sockets, pipes or devices`

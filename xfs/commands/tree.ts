@@ -3,7 +3,7 @@ import type { FileEntry } from '../service/index.ts'
 import type { GridFiles } from './grid-files.ts'
 import { within, type GridPath } from './grid-path.ts'
 
-export interface Met {
+export interface WalkedEntry {
   readonly place: GridPath
   readonly entry: FileEntry
   /** The path components from the start of the walk. They are validated, so they are safe to append to a local path. */
@@ -11,14 +11,14 @@ export interface Met {
 }
 
 /** Yields an entry and everything below it, without following links. A directory is yielded before it is listed. */
-export async function* treeOf(
+export async function* walkTree(
   grid: GridFiles,
   place: GridPath,
   entry: FileEntry,
   names: readonly string[] = [],
-): AsyncGenerator<Met, void, void> {
+): AsyncGenerator<WalkedEntry, void, void> {
   yield { place, entry, names }
   if (entry.type !== 'directory') return
   for await (const { name, ...child } of grid.list(place))
-    yield* treeOf(grid, within(place, name), child, [...names, safeName(name)])
+    yield* walkTree(grid, within(place, name), child, [...names, safeName(name)])
 }

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
-import { lastingMsOf } from './quantities.ts'
+import { parseRetentionMs } from './quantities.ts'
 
 /** Implements `roost fs url`: prints one temporary URL per file. */
 export async function url(
@@ -9,7 +9,7 @@ export async function url(
   paths: readonly string[],
   options: { readonly for: string },
 ): Promise<void> {
-  const forMs = lastingMsOf(options.for, '--for')
+  const forMs = parseRetentionMs(options.for, '--for')
   const grid = new GridFiles(context)
   const urls: string[] = []
   for (const { volume, path } of await expand(grid, paths))

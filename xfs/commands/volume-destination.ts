@@ -6,13 +6,13 @@ import type { GridFiles } from './grid-files.ts'
 export function volumeDestination(grid: GridFiles, volume: string): Destination {
   const apply = async (change: FileChange): Promise<void> => void (await grid.change(volume, change))
   return {
-    look: (path, options) => grid.find({ volume, path }, options),
+    lookup: (path, options) => grid.find({ volume, path }, options),
     list: (path) => grid.list({ volume, path }),
     makeDirectory: (path, mode) => apply({ type: 'make-directory', path, mode }),
-    readLink: async (path) => (await grid.look({ volume, path }, { isLink: true })).target,
+    readLink: async (path) => (await grid.lookup({ volume, path }, { isLink: true })).target,
     makeLink: (path, target) => apply({ type: 'make-link', path, target }),
     rename: (from, to) => apply({ type: 'rename', from, to }),
     remove: (path, type) => apply({ type: 'remove', path, isDirectory: type === 'directory' }),
-    isSealed: async () => (await grid.ask<VolumeReport>(`/volumes/${volume}`)).consistency === 'sealed',
+    isSealed: async () => (await grid.get<VolumeReport>(`/volumes/${volume}`)).consistency === 'sealed',
   }
 }

@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { drawKey, keyOfText, textOfKey, volumeCipher } from '../encryption/index.ts'
+import { generateVolumeKey, keyOfText, textOfKey, volumeCipher } from '../encryption/index.ts'
 import type { VolumeReport } from '../service/index.ts'
 import { GridFiles } from './grid-files.ts'
 
@@ -26,7 +26,7 @@ export async function key(
 }
 
 async function takeKey(context: CommandContext, volume: string, given: Uint8Array): Promise<void> {
-  const { keyId } = await new GridFiles(context).ask<VolumeReport>(`/volumes/${volume}`)
+  const { keyId } = await new GridFiles(context).get<VolumeReport>(`/volumes/${volume}`)
   if (keyId === undefined) throw new RoostError('USAGE', `volume ${volume} is not encrypted`)
   if (keyId !== idOf(given)) throw new RoostError('KEY_REQUIRED', `the key does not match volume ${volume}`)
   await requireNoKey(context, volume)
@@ -50,7 +50,7 @@ export async function withNewKey<Result>(
   volume: string,
   make: (keyId: string) => Promise<Result>,
 ): Promise<Result> {
-  const drawn = drawKey()
+  const drawn = generateVolumeKey()
   await keys.add(volume, drawn)
   try {
     return await make(idOf(drawn))

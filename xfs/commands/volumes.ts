@@ -17,7 +17,7 @@ export interface PolicyOptions {
   readonly spare?: number
 }
 
-const ADDRESSES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'pfn', 'sftp'])
+const URL_SCHEMES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'pfn', 'sftp'])
 
 export interface NewVolumeOptions extends PolicyOptions {
   readonly encrypted?: true
@@ -25,7 +25,7 @@ export interface NewVolumeOptions extends PolicyOptions {
 
 /** Implements `roost fs mk`. */
 export async function makeVolume(context: CommandContext, name: string, options: NewVolumeOptions): Promise<void> {
-  if (ADDRESSES.has(name))
+  if (URL_SCHEMES.has(name))
     throw new RoostError('USAGE', `a volume cannot be named ${name}, because ${name}: is a URL scheme`, {
       hint: 'choose another name; `roost fs cp` could not distinguish its paths from URLs',
     })
@@ -35,7 +35,7 @@ export async function makeVolume(context: CommandContext, name: string, options:
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
   const { copiesCount } = volume
   context.output.document(volume)
-  context.output.line(`created volume ${name}: ${promiseOf(volume)}`)
+  context.output.line(`created volume ${name}: ${policyText(volume)}`)
   if (options.encrypted)
     context.output.progress(
       `back up the output of \`roost fs key ${name}\`; without the key, the data cannot be recovered`,
@@ -51,9 +51,9 @@ export async function policy(context: CommandContext, name: string, options: Pol
   const isChanged = Object.keys(wanted).length > 0
   const volume = await (isChanged
     ? grid.send<VolumeReport>(name, 'PATCH', `/volumes/${name}`, wanted)
-    : grid.ask<VolumeReport>(`/volumes/${name}`))
+    : grid.get<VolumeReport>(`/volumes/${name}`))
   context.output.document(volume)
-  context.output.line(`${name}: ${promiseOf(volume)}`)
+  context.output.line(`${name}: ${policyText(volume)}`)
   if (isChanged) context.output.progress('check replication progress with `roost fs health`')
 }
 
@@ -64,11 +64,11 @@ export async function removeVolume(
   { yes }: { readonly yes?: true },
 ): Promise<void> {
   const grid = new GridFiles(context)
-  const { id, usedBytes, inodesCount } = await grid.ask<VolumeReport>(`/volumes/${name}`)
+  const { id, usedBytes, inodesCount } = await grid.get<VolumeReport>(`/volumes/${name}`)
   const content = `${sizeText(usedBytes)} in ${inodesCount - 1} files and directories`
   if (
     !yes &&
-    (await answerTo(`Volume ${name} contains ${content}. Type its name to delete it permanently: `, context.signal)) !==
+    (await prompt(`Volume ${name} contains ${content}. Type its name to delete it permanently: `, context.signal)) !==
       name
   )
     throw new RoostError('CANCELLED', `the name did not match; volume ${name} was not removed`)
@@ -85,7 +85,7 @@ export async function revoke(context: CommandContext, name: string): Promise<voi
   context.output.line(`${name}: revoked cached access; all nodes will enforce the current policy within a minute`)
 }
 
-async function answerTo(question: string, signal: AbortSignal): Promise<string> {
+async function prompt(question: string, signal: AbortSignal): Promise<string> {
   if (!process.stdin.isTTY)
     throw new RoostError('USAGE', 'cannot ask for confirmation because standard input is not a terminal', {
       hint: 'use --yes to remove the volume',
@@ -118,7 +118,7 @@ function requireWithin(option: string, count: number | undefined, [least, most]:
   throw new RoostError('USAGE', `${option} must be a whole number from ${least} to ${most}`)
 }
 
-function promiseOf({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {
+function policyText({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {
   const parts = [
     `${countText(copiesCount, 'copy', 'copies')}, write quorum ${quorumCount}`,
     tuning.spareCount && `up to ${countText(tuning.spareCount, 'spare copy', 'spare copies')} for queued jobs`,

@@ -1,9 +1,9 @@
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
-import { SEAL_BYTES, type Cipher } from '../protocol/index.ts'
+import { ENCRYPTION_OVERHEAD_BYTES, type Cipher } from '../protocol/index.ts'
 
 const KEY_ID_BYTES = 16
 const LABEL_BYTES = 32
-const TAG_BYTES = SEAL_BYTES - LABEL_BYTES
+const TAG_BYTES = ENCRYPTION_OVERHEAD_BYTES - LABEL_BYTES
 /** A fixed nonce is safe because each AES key encrypts only one chunk. */
 const NONCE = Buffer.alloc(12)
 
@@ -17,17 +17,17 @@ const NONCE = Buffer.alloc(12)
  */
 export const volumeCipher: Cipher = {
   idOf: (key) => mac(key, 'roost/xfs/key-id/1').subarray(0, KEY_ID_BYTES),
-  seal(key, bytes) {
+  encrypt(key, bytes) {
     const label = mac(mac(key, 'roost/xfs/label/1'), bytes)
     const cipher = createCipheriv('aes-256-gcm', keyOf(key, label), NONCE)
     return Buffer.concat([label, cipher.update(bytes), cipher.final(), cipher.getAuthTag()])
   },
-  open(key, sealed) {
-    if (sealed.length < SEAL_BYTES) return undefined
-    const end = sealed.length - TAG_BYTES
-    const decipher = createDecipheriv('aes-256-gcm', keyOf(key, sealed.subarray(0, LABEL_BYTES)), NONCE)
-    decipher.setAuthTag(sealed.subarray(end))
-    const bytes = decipher.update(sealed.subarray(LABEL_BYTES, end))
+  decrypt(key, encrypted) {
+    if (encrypted.length < ENCRYPTION_OVERHEAD_BYTES) return undefined
+    const end = encrypted.length - TAG_BYTES
+    const decipher = createDecipheriv('aes-256-gcm', keyOf(key, encrypted.subarray(0, LABEL_BYTES)), NONCE)
+    decipher.setAuthTag(encrypted.subarray(end))
+    const bytes = decipher.update(encrypted.subarray(LABEL_BYTES, end))
     try {
       decipher.final()
       return bytes
@@ -42,6 +42,6 @@ function keyOf(key: Uint8Array, label: Uint8Array): Uint8Array {
   return mac(mac(key, 'roost/xfs/piece/1'), label)
 }
 
-function mac(key: Uint8Array, said: Uint8Array | string): Buffer {
-  return createHmac('sha256', key).update(said).digest()
+function mac(key: Uint8Array, data: Uint8Array | string): Buffer {
+  return createHmac('sha256', key).update(data).digest()
 }

@@ -3,7 +3,7 @@ import { RoostError } from '../../overlay/index.ts'
 
 export const VOLUME_KEY_BYTES = 32
 
-export function drawKey(): Uint8Array {
+export function generateVolumeKey(): Uint8Array {
   return randomBytes(VOLUME_KEY_BYTES)
 }
 

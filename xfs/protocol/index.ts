@@ -18,7 +18,7 @@ export {
   isVolumeId,
   OBJECT_BYTES_MAX,
   parseAcknowledgement,
-  SEAL_BYTES,
+  ENCRYPTION_OVERHEAD_BYTES,
   SMALL_OBJECT_BYTES_MAX,
   STORED_BYTES_MAX,
   volumeNameOf,
@@ -27,6 +27,6 @@ export {
   type VolumeId,
 } from './objects.ts'
 export { placesFor, type StoreOffer } from './placement.ts'
-export { Batches, several } from './concurrency/index.ts'
+export { Batches, runConcurrently } from './concurrency/index.ts'
 export { copiedDirectoryMode, TreeWriter, type Destination, type DestinationEntry } from './tree-writer.ts'
 export { escapeName, UndecodableNames } from './undecodable-names.ts'

@@ -16,9 +16,9 @@ export interface ObjectName {
  */
 export const OBJECT_BYTES_MAX = 1_048_576
 /** The bytes that encryption adds to an object. */
-export const SEAL_BYTES = 48
+export const ENCRYPTION_OVERHEAD_BYTES = 48
 /** The maximum size of an object on disk and on the wire. */
-export const STORED_BYTES_MAX = OBJECT_BYTES_MAX + SEAL_BYTES
+export const STORED_BYTES_MAX = OBJECT_BYTES_MAX + ENCRYPTION_OVERHEAD_BYTES
 /**
  * Up to this size, an object's overhead outweighs its data. Such objects are uploaded in batches, with higher
  * concurrency.

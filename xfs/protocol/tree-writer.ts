@@ -10,7 +10,7 @@ export interface DestinationEntry {
 /** The file system operations that `TreeWriter` needs. */
 export interface Destination {
   /** Returns undefined if the path does not exist. With `isLink`, does not follow a final symbolic link. */
-  look(path: string, options?: { readonly isLink: boolean }): Promise<DestinationEntry | undefined>
+  lookup(path: string, options?: { readonly isLink: boolean }): Promise<DestinationEntry | undefined>
   list(path: string): AsyncIterable<DestinationEntry & { readonly name: string }>
   makeDirectory(path: string, mode: number): Promise<void>
   /** Returns the target of a symbolic link, or undefined if the target is not valid UTF-8. */
@@ -52,7 +52,7 @@ export class TreeWriter {
   /** Keeps an existing directory, or creates one with the source's mode plus full access for the owner. */
   async writeDirectory(path: string, sourceMode: number): Promise<void> {
     const isNamed = path === this.#options.namedPath
-    const existing = await (isNamed ? this.#destination.look(path) : this.#findExisting(path))
+    const existing = await (isNamed ? this.#destination.lookup(path) : this.#findExisting(path))
     if (existing?.type === 'directory') return
     if (existing && !isNamed) await this.#destination.remove(path, existing.type)
     await this.#destination.makeDirectory(path, copiedDirectoryMode(sourceMode))
@@ -76,7 +76,7 @@ export class TreeWriter {
   /** Returns the entry that a write to `path` has to replace, if any. */
   async #findExisting(path: string): Promise<DestinationEntry | undefined> {
     if (path === this.#options.namedPath || this.#created.has(parentOf(path))) return undefined
-    return this.#destination.look(path, { isLink: true })
+    return this.#destination.lookup(path, { isLink: true })
   }
 
   /** Writing in place keeps a file's owner, ACL and attributes, and lets a sealed volume reject the change. */

@@ -4,7 +4,7 @@ import type { nameRoutes } from './name-routes.ts'
 import type { fileRoutes } from './routes.ts'
 import type { snapshotRoutes } from './snapshot-routes.ts'
 import type { transferRoutes } from './transfers/index.ts'
-import type { upkeepRoutes } from './maintenance-routes.ts'
+import type { maintenanceRoutes } from './maintenance-routes.ts'
 
 /** The type of all file routes, for the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
 export type FileApp = ReturnType<
@@ -14,5 +14,5 @@ export type FileApp = ReturnType<
   | typeof nameRoutes
   | typeof snapshotRoutes
   | typeof transferRoutes
-  | typeof upkeepRoutes
+  | typeof maintenanceRoutes
 >

@@ -31,16 +31,16 @@ export async function deliver(
   const found = await handle?.stat({ bigint: true })
   if (!handle || !found?.isFile() || found.size > 0n || `${found.dev}:${found.ino}` !== identity) return false
   let position = 0
-  for await (const piece of read(0, entry.sizeBytes, signal)) {
+  for await (const chunk of read(0, entry.sizeBytes, signal)) {
     signal.throwIfAborted()
     try {
-      await writeAt(handle, piece, position)
+      await writeAt(handle, chunk, position)
     } catch (cause) {
       const { code, words } = diskFault(cause)
       throw new RoostError(code ?? 'DIRECTORY_UNWRITABLE', `cannot write ${file}: ${words}`, { cause })
     }
-    position += piece.length
-    free(piece)
+    position += chunk.length
+    free(chunk)
   }
   return true
 }

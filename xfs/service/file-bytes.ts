@@ -19,25 +19,25 @@ const tagOf = (version: number): string => `"${version}"`
 /** Responds with a file, or with the requested range of it. */
 export function sendFile({ entry, read }: OpenFile, path: string, context: RouteContext): Response {
   const etag = tagOf(entry.version)
-  const told = {
+  const headers = {
     etag,
     'accept-ranges': 'bytes',
     'last-modified': new Date(entry.modifiedMs).toUTCString(),
     'content-type': 'application/octet-stream',
   }
   if (![undefined, '*', etag].includes(context.req.header('if-match'))) throw posixError('ESTALE', path)
-  if (context.req.header('if-none-match') === etag) return new Response(null, { status: 304, headers: told })
+  if (context.req.header('if-none-match') === etag) return new Response(null, { status: 304, headers: headers })
   const ifRange = context.req.header('if-range')
   const isSame = ifRange === undefined || ifRange === etag
   const range = rangeOf(isSame ? context.req.header('range') : undefined, entry.sizeBytes)
   if (range === 'unsatisfiable')
     return new Response(null, { status: 416, headers: { 'content-range': `bytes */${entry.sizeBytes}` } })
   const { from, until } = range ?? { from: 0, until: entry.sizeBytes }
-  const pieces = disposable(read(from, until, context.req.raw.signal))
-  return new Response(ReadableStream.from(pieces) as ReadableStream<Uint8Array>, {
+  const chunks = disposable(read(from, until, context.req.raw.signal))
+  return new Response(ReadableStream.from(chunks) as ReadableStream<Uint8Array>, {
     status: range ? 206 : 200,
     headers: {
-      ...told,
+      ...headers,
       'content-length': String(until - from),
       ...(range && { 'content-range': `bytes ${from}-${until - 1}/${entry.sizeBytes}` }),
     },
@@ -99,7 +99,7 @@ async function optionsOf(
 
 async function versionNow(files: Files, { volume, path, member }: FilePlace): Promise<number> {
   try {
-    return (await files.look(volume, path, { member, isLink: false })).version
+    return (await files.lookup(volume, path, { member, isLink: false })).version
   } catch (thrown) {
     throw asRoostError(thrown).code === 'ENOENT' ? posixError('ESTALE', path, 'the file does not exist') : thrown
   }

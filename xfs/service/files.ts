@@ -3,7 +3,7 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
   OBJECT_BYTES_MAX,
-  UsedVolume,
+  VolumeSession,
   type Entry,
   type FileReader,
   type FileWriter,
@@ -20,7 +20,7 @@ import type {
   FileEntries,
   FileEntry,
   FileNames,
-  FilePieces,
+  FileChunks,
   FoundFiles,
   NameChange,
   NewVolume,
@@ -58,7 +58,7 @@ export class Files {
       throw new RoostError('USAGE', `write quorum ${quorum} exceeds the number of copies (${copies})`)
     const key = keyId === undefined ? {} : { keyId: Buffer.from(keyId, 'hex') }
     const policy = { copiesCount: copies, quorumCount: quorum, ...rest, ...key }
-    return reported(name, await this.#dependencies.volumes.make(name, member, policy))
+    return toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
   }
 
   async volumes(): Promise<VolumeList> {
@@ -67,11 +67,11 @@ export class Files {
   }
 
   async volume(name: string): Promise<VolumeReport> {
-    return reported(name, await this.#of(name).info())
+    return toVolumeReport(name, await this.#of(name).info())
   }
 
   async health(name: string): Promise<VolumeHealth> {
-    const { health } = await this.#of(name).ask('health', { type: 'health' })
+    const { health } = await this.#of(name).query('health', { type: 'health' })
     return health ? { ...health, byCopies: [...health.byCopies] } : {}
   }
 
@@ -79,18 +79,29 @@ export class Files {
     return { stores: [...(await this.#dependencies.stores.offers())] }
   }
 
-  async look(name: string, path: string, { member, isLink }: { member: Member; isLink: boolean }): Promise<FileEntry> {
-    return told((await this.#use(name, member).ask('entry', { type: 'look', place: { path }, isLink })).entry)
+  async lookup(
+    name: string,
+    path: string,
+    { member, isLink }: { member: Member; isLink: boolean },
+  ): Promise<FileEntry> {
+    return toFileEntry((await this.#use(name, member).query('entry', { type: 'look', place: { path }, isLink })).entry)
   }
 
   async list(name: string, path: string, { member, after }: { member: Member; after: string }): Promise<FileEntries> {
-    const { entries, isWhole } = await this.#use(name, member).ask('entries', { type: 'list', place: { path }, after })
-    return { entries: entries.map(({ name: entryName, entry }) => ({ name: entryName, ...told(entry) })), isWhole }
+    const { entries, isWhole } = await this.#use(name, member).query('entries', {
+      type: 'list',
+      place: { path },
+      after,
+    })
+    return {
+      entries: entries.map(({ name: entryName, entry }) => ({ name: entryName, ...toFileEntry(entry) })),
+      isWhole,
+    }
   }
 
   async names(name: string, path: string, { member, after }: { member: Member; after: string }): Promise<FileNames> {
     try {
-      const { names, isWhole } = await this.#use(name, member).ask('names', { type: 'names', place: { path }, after })
+      const { names, isWhole } = await this.#use(name, member).query('names', { type: 'names', place: { path }, after })
       return { names: [...names], isWhole }
     } catch (thrown) {
       // Older catalogs do not support this query.
@@ -109,23 +120,23 @@ export class Files {
       type: _type,
       found,
       ...rest
-    } = await this.#use(name, member).ask('found', {
+    } = await this.#use(name, member).query('found', {
       type: 'find',
       place: { path },
       where,
       after,
     })
-    return { found: found.map(({ path: below, entry }) => ({ path: below, ...told(entry) })), ...rest }
+    return { found: found.map(({ path: below, entry }) => ({ path: below, ...toFileEntry(entry) })), ...rest }
   }
 
   /** Returns the stores of each chunk of a file. */
-  async where(name: string, path: string, member: Member): Promise<FilePieces> {
+  async where(name: string, path: string, member: Member): Promise<FileChunks> {
     const volume = this.#use(name, member)
-    const { entry, map, ...first } = await volume.ask('file', { type: 'open', place: { path } })
-    const pieces: FilePieces['pieces'] = []
+    const { entry, map, ...first } = await volume.query('file', { type: 'open', place: { path } })
+    const pieces: FileChunks['pieces'] = []
     for (let block = 0; block * BLOCK_BYTES < entry.sizeBytes; block++) {
       const { stores, extents } =
-        block === 0 || map === undefined ? first : await volume.ask('block', { type: 'block', ...map, block })
+        block === 0 || map === undefined ? first : await volume.query('block', { type: 'block', ...map, block })
       for (const [at, { hash, bytes, stores: places }] of extents.entries()) {
         const from = block * BLOCK_BYTES + at * OBJECT_BYTES_MAX
         pieces.push({
@@ -142,12 +153,12 @@ export class Files {
   /** Applies a metadata change. Returns the updated entry, or undefined after a removal. */
   async change(name: string, change: FileChange, member: Member): Promise<FileEntry | undefined> {
     const volume = this.#use(name, member)
-    if (change.type === 'remove') return void (await volume.tell('done', commandOf(change)))
-    return told((await volume.tell('entry', commandOf(change))).entry)
+    if (change.type === 'remove') return void (await volume.execute('done', commandOf(change)))
+    return toFileEntry((await volume.execute('entry', commandOf(change))).entry)
   }
 
   async batch(name: string, changes: readonly NameChange[], member: Member): Promise<void> {
-    await this.#use(name, member).tell('done', { type: 'batch', changes: changes.map(commandOf) } as Command)
+    await this.#use(name, member).execute('done', { type: 'batch', changes: changes.map(commandOf) } as Command)
   }
 
   open(name: string, path: string, member: Member): Promise<OpenFile> {
@@ -155,7 +166,7 @@ export class Files {
   }
 
   /** Fetches one chunk from a specific store. */
-  piece(
+  chunk(
     name: string,
     { store, hash }: { readonly store: string; readonly hash: string },
     { member, signal }: { readonly member: Member; readonly signal: AbortSignal },
@@ -169,11 +180,11 @@ export class Files {
     body: AsyncIterable<Uint8Array>,
     { member, ...options }: WriteOptions & { readonly member: Member },
   ): Promise<FileEntry> {
-    return told(await this.#dependencies.writer.write(this.#use(name, member), path, body, options))
+    return toFileEntry(await this.#dependencies.writer.write(this.#use(name, member), path, body, options))
   }
 
-  #use(name: string, member: Member): UsedVolume {
-    return new UsedVolume(this.#of(name), member, this.#dependencies.host)
+  #use(name: string, member: Member): VolumeSession {
+    return new VolumeSession(this.#of(name), member, this.#dependencies.host)
   }
 
   #of(name: string): Volume {
@@ -181,7 +192,7 @@ export class Files {
   }
 }
 
-type Command = Parameters<UsedVolume['tell']>[1]
+type Command = Parameters<VolumeSession['execute']>[1]
 
 /**
  * Converts an API change to a catalog command. The cast is safe because JSON omits fields rather than setting them to
@@ -204,12 +215,12 @@ function commandOf(change: FileChange): Command {
 }
 
 /** Converts a catalog entry to its API form. */
-export function told({ attributes = {}, ...entry }: Entry): FileEntry {
+export function toFileEntry({ attributes = {}, ...entry }: Entry): FileEntry {
   const texts = Object.entries(attributes).map(([name, bytes]) => [name, Buffer.from(bytes).toString()] as const)
   return texts.length === 0 ? entry : { ...entry, attributes: Object.fromEntries(texts) }
 }
 
 /** Converts a catalog's volume information to its API form. */
-export function reported(name: string, { type: _type, epoch: _epoch, keyId, ...info }: VolumeInfo): VolumeReport {
+export function toVolumeReport(name: string, { type: _type, epoch: _epoch, keyId, ...info }: VolumeInfo): VolumeReport {
   return { name, ...info, ...(keyId && { keyId: Buffer.from(keyId).toString('hex') }) }
 }

@@ -8,7 +8,7 @@ import type {
 } from '../../overlay/contract/index.ts'
 import { asRoostError, type PeerId } from '../../overlay/index.ts'
 import {
-  UsedVolume,
+  VolumeSession,
   type Copies,
   type Entry,
   type FileHandles,
@@ -18,7 +18,7 @@ import {
 } from '../protocol/index.ts'
 import { publish } from './publication.ts'
 
-export interface BorrowingDependencies {
+export interface GrantedVolumeDependencies {
   readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly reader: FileReader
@@ -28,12 +28,12 @@ export interface BorrowingDependencies {
 }
 
 /** Creates the file service that other plugins use. */
-export function gridFiles(dependencies: BorrowingDependencies): GridFiles {
+export function gridFiles(dependencies: GrantedVolumeDependencies): GridFiles {
   const { host, volumes } = dependencies
   return {
     borrow(id, { key, ...loan }) {
       const member = { id, loan, ...(key && { key }) }
-      return new Borrowed(new UsedVolume(volumes.of(loan.volume), member, host), dependencies)
+      return new GrantedVolume(new VolumeSession(volumes.of(loan.volume), member, host), dependencies)
     },
   }
 }
@@ -43,17 +43,17 @@ interface Below {
   readonly isDirectory: boolean
 }
 
-class Borrowed implements BorrowedVolume {
-  readonly #volume: UsedVolume
-  readonly #dependencies: BorrowingDependencies
+class GrantedVolume implements BorrowedVolume {
+  readonly #volume: VolumeSession
+  readonly #dependencies: GrantedVolumeDependencies
 
-  constructor(volume: UsedVolume, dependencies: BorrowingDependencies) {
+  constructor(volume: VolumeSession, dependencies: GrantedVolumeDependencies) {
     this.#volume = volume
     this.#dependencies = dependencies
   }
 
   async *below(path: string): AsyncGenerator<Below, void, void> {
-    if ((await this.#look(path)).type === 'directory') yield* this.#inside(path, '')
+    if ((await this.#lookup(path)).type === 'directory') yield* this.#inside(path, '')
     else yield { name: '', isDirectory: false }
   }
 
@@ -68,7 +68,7 @@ class Borrowed implements BorrowedVolume {
 
   async *#entries(path: string): AsyncGenerator<[string, Entry], void, void> {
     for (let after = ''; ;) {
-      const { entries, isWhole } = await this.#volume.ask('entries', { type: 'list', place: { path }, after })
+      const { entries, isWhole } = await this.#volume.query('entries', { type: 'list', place: { path }, after })
       for (const { name, entry } of entries) yield [name, entry]
       if (isWhole) return
       after = entries.at(-1)!.name
@@ -77,7 +77,7 @@ class Borrowed implements BorrowedVolume {
 
   async #leadsToFile(path: string): Promise<boolean> {
     try {
-      return (await this.#look(path)).type === 'file'
+      return (await this.#lookup(path)).type === 'file'
     } catch (thrown) {
       if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(asRoostError(thrown).code)) return false
       throw thrown
@@ -99,10 +99,10 @@ class Borrowed implements BorrowedVolume {
   }
 
   async storesOf(path: string): Promise<ReadonlyMap<PeerId, number>> {
-    const file = (await this.#look(path)).type === 'directory' ? await this.#largestIn(path) : path
+    const file = (await this.#lookup(path)).type === 'directory' ? await this.#largestIn(path) : path
     const held = new Map<PeerId, number>()
     if (file === undefined) return held
-    const { stores, extents } = await this.#volume.ask('file', { type: 'open', place: { path: file } })
+    const { stores, extents } = await this.#volume.query('file', { type: 'open', place: { path: file } })
     for (const { bytes, stores: places } of extents)
       for (const store of places.map((at) => stores[at]!)) held.set(store, (held.get(store) ?? 0) + bytes)
     return held
@@ -123,13 +123,13 @@ class Borrowed implements BorrowedVolume {
 
   /** Returns the path of the largest file on the first page of a directory listing. */
   async #largestIn(path: string): Promise<string | undefined> {
-    const { entries } = await this.#volume.ask('entries', { type: 'list', place: { path }, after: '' })
+    const { entries } = await this.#volume.query('entries', { type: 'list', place: { path }, after: '' })
     const files = entries.filter(({ entry }) => entry.type === 'file')
     const [largest] = files.toSorted((one, other) => other.entry.sizeBytes - one.entry.sizeBytes)
     return largest && `${path}/${largest.name}`
   }
 
-  async #look(path: string): Promise<Entry> {
-    return (await this.#volume.ask('entry', { type: 'look', place: { path }, isLink: false })).entry
+  async #lookup(path: string): Promise<Entry> {
+    return (await this.#volume.query('entry', { type: 'look', place: { path }, isLink: false })).entry
   }
 }

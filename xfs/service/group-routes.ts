@@ -1,7 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
-import { GROUP_MEMBERS_COUNT_MAX, UsedVolume, type Volumes } from '../protocol/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from './openapi.ts'
+import { GROUP_MEMBERS_COUNT_MAX, VolumeSession, type Volumes } from '../protocol/index.ts'
+import { json, refuseInvalid, SIGNED, jsonBody } from './openapi.ts'
 import type { Members } from './members.ts'
 import { volumeParamsSchema } from './schemas.ts'
 
@@ -28,33 +28,33 @@ const routes = {
     path: '/volumes/{volume}/groups/{name}',
     summary: 'Add (`given`) and remove (`gone`) group members; a group exists while it has members',
     description: SIGNED,
-    request: { params, body: taken(z.object({ given: ids.default([]), gone: ids.default([]) })) },
+    request: { params, body: jsonBody(z.object({ given: ids.default([]), gone: ids.default([]) })) },
     responses: json(z.object({}), 'The change is in effect'),
   }),
 }
 
-export interface GroupAnswering {
+export interface GroupRouteDependencies {
   readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly members: Members
 }
 
 /** Creates the group routes, relative to `/xfs`. */
-export function groupRoutes({ host, volumes, members }: GroupAnswering) {
+export function groupRoutes({ host, volumes, members }: GroupRouteDependencies) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.list, async (context) => {
-      const { names } = await volumes.of(context.req.valid('param').volume).ask('groups', { type: 'groups' })
+      const { names } = await volumes.of(context.req.valid('param').volume).query('groups', { type: 'groups' })
       return context.json({ groups: [...names] }, 200)
     })
     .openapi(routes.show, async (context) => {
       const { volume, name } = context.req.valid('param')
-      const group = await volumes.of(volume).ask('group', { type: 'group', name })
+      const group = await volumes.of(volume).query('group', { type: 'group', name })
       return context.json({ members: [...group.members] }, 200)
     })
     .openapi(routes.change, async (context) => {
       const { volume, name } = context.req.valid('param')
-      const used = new UsedVolume(volumes.of(volume), members.memberOf(volume, context), host)
-      await used.tell('done', { type: 'set-group', name, ...context.req.valid('json') })
+      const used = new VolumeSession(volumes.of(volume), members.memberOf(volume, context), host)
+      await used.execute('done', { type: 'set-group', name, ...context.req.valid('json') })
       return context.json({}, 200)
     })
 }

@@ -5,7 +5,7 @@ export type {
   FileEntries,
   FileEntry,
   FileNames,
-  FilePieces,
+  FileChunks,
   FoundFiles,
   NameChange,
   StoreList,

@@ -1,6 +1,6 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from './openapi.ts'
+import { json, refuseInvalid, SIGNED, jsonBody } from './openapi.ts'
 import {
   heldLocksSchema,
   lockedFileSchema,
@@ -18,7 +18,7 @@ const routes = {
     path: '/volumes/{volume}/locks',
     summary: 'Lock a file or a byte range; fails with `EAGAIN` (status 423) if the wait times out',
     description: SIGNED,
-    request: { params: volumeParamsSchema, body: taken(lockRequestSchema) },
+    request: { params: volumeParamsSchema, body: jsonBody(lockRequestSchema) },
     responses: json(lockedFileSchema, 'The lock, which lasts as long as it is renewed'),
   }),
   list: createRoute({

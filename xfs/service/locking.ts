@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../../overlay/contract/index.ts'
-import { lockFile, RENEW_MS, UsedVolume, type Member, type Volumes } from '../protocol/index.ts'
+import { lockFile, RENEW_MS, VolumeSession, type Member, type Volumes } from '../protocol/index.ts'
 import type { HeldLock, LockedFile, LockParams, LockRequest, WantedRange } from './lock-schemas.ts'
 
 export interface LockingDependencies {
@@ -32,20 +32,20 @@ export class Locking {
   }
 
   async renew({ volume, ...holder }: LockParams, member: Member): Promise<void> {
-    await this.#use(volume, member).tell('done', { type: 'renew-locks', ...holder })
+    await this.#use(volume, member).execute('done', { type: 'renew-locks', ...holder })
   }
 
   async unlock({ volume, ...holder }: LockParams, { from = 0, until }: WantedRange, member: Member): Promise<void> {
     const range = { from, ...(until !== undefined && { until }) }
-    await this.#use(volume, member).tell('done', { type: 'unlock', ...holder, ...range })
+    await this.#use(volume, member).execute('done', { type: 'unlock', ...holder, ...range })
   }
 
   async list(name: string, path: string, member: Member): Promise<readonly HeldLock[]> {
-    return (await this.#use(name, member).ask('locks', { type: 'locks', place: { path } })).locks
+    return (await this.#use(name, member).query('locks', { type: 'locks', place: { path } })).locks
   }
 
-  #use(name: string, member: Member): UsedVolume {
+  #use(name: string, member: Member): VolumeSession {
     const { volumes, host } = this.#dependencies
-    return new UsedVolume(volumes.of(name), member, host)
+    return new VolumeSession(volumes.of(name), member, host)
   }
 }

@@ -1,10 +1,10 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from './openapi.ts'
+import { json, refuseInvalid, SIGNED, jsonBody } from './openapi.ts'
 import type { Members } from './members.ts'
 import { volumeParamsSchema, volumeSchema } from './schemas.ts'
 import type { Scrubbing } from './scrubbing.ts'
-import type { Upkeep } from './maintenance.ts'
+import type { VolumeMaintenance } from './maintenance.ts'
 import {
   policySchema,
   removeVolumeQuerySchema,
@@ -12,7 +12,7 @@ import {
   replicaSchema,
   scrubbedSchema,
   scrubQuerySchema,
-  tendedSchema,
+  repairStartedSchema,
 } from './maintenance-schemas.ts'
 
 const routes = {
@@ -21,7 +21,7 @@ const routes = {
     path: '/volumes/{volume}',
     summary: "Change a volume's policy; copies are adjusted in the background",
     description: SIGNED,
-    request: { params: volumeParamsSchema, body: taken(policySchema) },
+    request: { params: volumeParamsSchema, body: jsonBody(policySchema) },
     responses: json(volumeSchema, 'The updated volume'),
   }),
   remove: createRoute({
@@ -37,7 +37,7 @@ const routes = {
     path: '/volumes/{volume}/tend',
     summary: 'Start a repair round now: count copies and create missing ones',
     request: { params: volumeParamsSchema },
-    responses: json(tendedSchema, 'The round has been scheduled'),
+    responses: json(repairStartedSchema, 'The round has been scheduled'),
   }),
   rebalance: createRoute({
     method: 'post',
@@ -45,7 +45,7 @@ const routes = {
     summary: "Redistribute a volume's copies across the current nodes",
     description: SIGNED,
     request: { params: volumeParamsSchema },
-    responses: json(tendedSchema, 'Rebalancing has been scheduled'),
+    responses: json(repairStartedSchema, 'Rebalancing has been scheduled'),
   }),
   revoke: createRoute({
     method: 'post',
@@ -60,7 +60,7 @@ const routes = {
     path: '/volumes/{volume}/replicas',
     summary: 'Add or remove a copy of a file on a node',
     description: SIGNED,
-    request: { params: volumeParamsSchema, body: taken(replicaSchema) },
+    request: { params: volumeParamsSchema, body: jsonBody(replicaSchema) },
     responses: json(replicaResultSchema, 'The number of chunks copied or released'),
   }),
   scrub: createRoute({
@@ -79,41 +79,43 @@ const routes = {
   }),
 }
 
-export interface UpkeepAnswering {
-  readonly upkeep: Upkeep
+export interface MaintenanceRouteDependencies {
+  readonly maintenance: VolumeMaintenance
   readonly scrubbing: Scrubbing
   readonly members: Members
 }
 
 /** Creates the volume maintenance routes, relative to `/xfs`. */
-export function upkeepRoutes({ upkeep, scrubbing, members }: UpkeepAnswering) {
+export function maintenanceRoutes({ maintenance, scrubbing, members }: MaintenanceRouteDependencies) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.policy, async (context) => {
       const { volume } = context.req.valid('param')
       return context.json(
-        await upkeep.setPolicy(volume, context.req.valid('json'), members.memberOf(volume, context)),
+        await maintenance.setPolicy(volume, context.req.valid('json'), members.memberOf(volume, context)),
         200,
       )
     })
     .openapi(routes.remove, async (context) => {
       const { volume } = context.req.valid('param')
-      await upkeep.remove(volume, context.req.valid('query').id, members.memberOf(volume, context))
+      await maintenance.remove(volume, context.req.valid('query').id, members.memberOf(volume, context))
       return context.json({}, 200)
     })
-    .openapi(routes.tend, async (context) => context.json(await upkeep.tend(context.req.valid('param').volume), 200))
+    .openapi(routes.tend, async (context) =>
+      context.json(await maintenance.requestRepair(context.req.valid('param').volume), 200),
+    )
     .openapi(routes.rebalance, async (context) => {
       const { volume } = context.req.valid('param')
-      return context.json(await upkeep.rebalance(volume, members.memberOf(volume, context)), 200)
+      return context.json(await maintenance.rebalance(volume, members.memberOf(volume, context)), 200)
     })
     .openapi(routes.revoke, async (context) => {
       const { volume } = context.req.valid('param')
-      await upkeep.revoke(volume, members.memberOf(volume, context))
+      await maintenance.revoke(volume, members.memberOf(volume, context))
       return context.json({}, 200)
     })
     .openapi(routes.replica, async (context) => {
       const { volume } = context.req.valid('param')
       return context.json(
-        await upkeep.replica(volume, context.req.valid('json'), members.memberOf(volume, context)),
+        await maintenance.replica(volume, context.req.valid('json'), members.memberOf(volume, context)),
         200,
       )
     })

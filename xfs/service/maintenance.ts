@@ -1,45 +1,45 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { UsedVolume, type Copies, type Member, type Volumes } from '../protocol/index.ts'
-import { reported } from './files.ts'
+import { VolumeSession, type Copies, type Member, type Volumes } from '../protocol/index.ts'
+import { toVolumeReport } from './files.ts'
 import type { VolumeReport } from './schemas.ts'
 import type { Policy, Replica } from './maintenance-schemas.ts'
 
-export interface UpkeepDependencies {
+export interface MaintenanceDependencies {
   readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly copies: Copies
 }
 
 /** Implements the administrative operations on volumes and their replicas. */
-export class Upkeep {
-  readonly #dependencies: UpkeepDependencies
+export class VolumeMaintenance {
+  readonly #dependencies: MaintenanceDependencies
 
-  constructor(dependencies: UpkeepDependencies) {
+  constructor(dependencies: MaintenanceDependencies) {
     this.#dependencies = dependencies
   }
 
   async setPolicy(name: string, policy: Policy, member: Member): Promise<VolumeReport> {
     const known = Object.fromEntries(Object.entries(policy).filter(([, value]) => value !== undefined))
-    await this.#use(name, member).tell('done', { type: 'set-policy', ...known })
-    await this.tend(name)
-    return reported(name, await this.#dependencies.volumes.of(name).info())
+    await this.#use(name, member).execute('done', { type: 'set-policy', ...known })
+    await this.requestRepair(name)
+    return toVolumeReport(name, await this.#dependencies.volumes.of(name).info())
   }
 
   async remove(name: string, id: string, member: Member): Promise<void> {
-    await this.#use(name, member).tell('done', { type: 'remove-volume', id })
+    await this.#use(name, member).execute('done', { type: 'remove-volume', id })
   }
 
   async rebalance(name: string, member: Member): Promise<{ atMs: number }> {
-    await this.#use(name, member).tell('done', { type: 'rebalance' })
-    return this.tend(name)
+    await this.#use(name, member).execute('done', { type: 'rebalance' })
+    return this.requestRepair(name)
   }
 
   async revoke(name: string, member: Member): Promise<void> {
-    await this.#use(name, member).tell('done', { type: 'revoke' })
+    await this.#use(name, member).execute('done', { type: 'revoke' })
   }
 
-  async tend(name: string): Promise<{ atMs: number }> {
-    const { atMs } = await this.#dependencies.volumes.of(name).ask('tended', { type: 'tend' })
+  async requestRepair(name: string): Promise<{ atMs: number }> {
+    const { atMs } = await this.#dependencies.volumes.of(name).query('tended', { type: 'tend' })
     return { atMs }
   }
 
@@ -47,7 +47,7 @@ export class Upkeep {
     return { piecesCount: await this.#dependencies.copies[action](this.#use(name, member), path, store) }
   }
 
-  #use(name: string, member: Member): UsedVolume {
-    return new UsedVolume(this.#dependencies.volumes.of(name), member, this.#dependencies.host)
+  #use(name: string, member: Member): VolumeSession {
+    return new VolumeSession(this.#dependencies.volumes.of(name), member, this.#dependencies.host)
   }
 }

@@ -1,10 +1,10 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { bytes, failure, json, refuseInvalid, SIGNED, taken } from './openapi.ts'
+import { bytes, failure, json, refuseInvalid, SIGNED, jsonBody } from './openapi.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
 import { lookQuerySchema, volumeParamsSchema } from './schemas.ts'
-import { TRANSPORT_MS_MAX, type TransportNames } from './temporary-urls.ts'
+import { URL_LIFETIME_MS_MAX, type TemporaryUrls } from './temporary-urls.ts'
 
 const routes = {
   physical: createRoute({
@@ -22,38 +22,38 @@ const routes = {
     description: SIGNED,
     request: {
       params: volumeParamsSchema,
-      body: taken(
+      body: jsonBody(
         lookQuerySchema
           .pick({ path: true })
-          .extend({ forMs: z.int().min(1).max(TRANSPORT_MS_MAX, 'must be at most one day') }),
+          .extend({ forMs: z.int().min(1).max(URL_LIFETIME_MS_MAX, 'must be at most one day') }),
       ),
     },
     responses: json(z.object({ url: z.string() }), 'A URL that supports `GET` and `Range`'),
   }),
 }
 
-export interface NameAnswering {
+export interface NameRouteDependencies {
   readonly files: Files
-  readonly transportNames: TransportNames
+  readonly temporaryUrls: TemporaryUrls
   readonly members: Members
 }
 
 /** Creates the routes for physical names and temporary URLs, relative to `/xfs`. */
-export function nameRoutes({ files, transportNames, members }: NameAnswering) {
+export function nameRoutes({ files, temporaryUrls, members }: NameRouteDependencies) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.physical, async (context) => {
       const { volume, ...copy } = context.req.valid('param')
-      const piece = await files.piece(volume, copy, {
+      const chunk = await files.chunk(volume, copy, {
         member: members.memberOf(volume, context),
         signal: context.req.raw.signal,
       })
-      return context.body(piece as Uint8Array<ArrayBuffer>, 200, { 'content-type': 'application/octet-stream' })
+      return context.body(chunk as Uint8Array<ArrayBuffer>, 200, { 'content-type': 'application/octet-stream' })
     })
     .openapi(routes.transport, async (context) => {
       const { volume } = context.req.valid('param')
       const { path, forMs } = context.req.valid('json')
       return context.json(
-        { url: await transportNames.give({ volume, path, member: members.memberOf(volume, context) }, forMs) },
+        { url: await temporaryUrls.issue({ volume, path, member: members.memberOf(volume, context) }, forMs) },
         200,
       )
     })

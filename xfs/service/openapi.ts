@@ -18,7 +18,7 @@ export const json = <Schema extends z.ZodType>(schema: Schema, description: stri
 
 export const bytes = { 'application/octet-stream': { schema: z.string().openapi({ format: 'binary' }) } }
 
-export const taken = <Schema extends z.ZodType>(schema: Schema) => ({
+export const jsonBody = <Schema extends z.ZodType>(schema: Schema) => ({
   required: true,
   content: { 'application/json': { schema } },
 })

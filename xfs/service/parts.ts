@@ -1,8 +1,8 @@
 import type { Host } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { UsedVolume, type FileHandles, type Member, type PartOptions, type Volumes } from '../protocol/index.ts'
+import { VolumeSession, type FileHandles, type Member, type PartOptions, type Volumes } from '../protocol/index.ts'
 import type { ByteRange } from './byte-range.ts'
-import { told } from './files.ts'
+import { toFileEntry } from './files.ts'
 import type { FileEntry } from './schemas.ts'
 
 export interface PartsDependencies {
@@ -35,16 +35,16 @@ export class Parts {
   ): Promise<FileEntry> {
     const { handles } = this.#dependencies
     const { path } = place
-    return told(await handles.write(this.#use(place), { path, from: range.from }, exactly(body, range), options))
+    return toFileEntry(await handles.write(this.#use(place), { path, from: range.from }, exactly(body, range), options))
   }
 
   async append(place: FilePlace, body: AsyncIterable<Uint8Array>, options: PartOptions): Promise<FileEntry> {
-    return told(await this.#dependencies.handles.append(this.#use(place), place.path, body, options))
+    return toFileEntry(await this.#dependencies.handles.append(this.#use(place), place.path, body, options))
   }
 
-  #use({ volume, member }: FilePlace): UsedVolume {
+  #use({ volume, member }: FilePlace): VolumeSession {
     const { volumes, host } = this.#dependencies
-    return new UsedVolume(volumes.of(volume), member, host)
+    return new VolumeSession(volumes.of(volume), member, host)
   }
 }
 

@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import type { Publishing } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { posixError, type Entry, type FileWriter, type UsedVolume } from '../protocol/index.ts'
+import { posixError, type Entry, type FileWriter, type VolumeSession } from '../protocol/index.ts'
 
 /** The extended attribute that records the attempt number and publisher of a published directory. */
 const PUBLISHED_ATTRIBUTE = 'roost.published'
@@ -16,7 +16,7 @@ const TRIES_COUNT_MAX = 5
  * replace a directory that is not empty, so a later attempt first moves the old one away. It then checks again what it
  * moved, and moves it back if it was not entitled to replace it.
  */
-export async function publish(volume: UsedVolume, writer: FileWriter, publishing: Publishing): Promise<void> {
+export async function publish(volume: VolumeSession, writer: FileWriter, publishing: Publishing): Promise<void> {
   const { directory, by, turn } = publishing
   const parent = posix.dirname(directory)
   const before = await published(volume, directory)
@@ -24,14 +24,14 @@ export async function publish(volume: UsedVolume, writer: FileWriter, publishing
   requireReplaceable(before, publishing)
   await makeDirectories(volume, parent)
   const prefix = `.${by}.`
-  const aside = posix.join(parent, `${prefix}${turn}`)
+  const temporaryPath = posix.join(parent, `${prefix}${turn}`)
   try {
     // Remove anything left over from a crash.
-    await removeAll(volume, aside)
-    await write(volume, writer, { ...publishing, directory: aside })
-    await takePlace(volume, aside, publishing)
+    await removeAll(volume, temporaryPath)
+    await write(volume, writer, { ...publishing, directory: temporaryPath })
+    await swapIn(volume, temporaryPath, publishing)
   } catch (thrown) {
-    await removeAll(volume, aside).catch(() => {})
+    await removeAll(volume, temporaryPath).catch(() => {})
     throw thrown
   }
   await removeEarlier(volume, parent, { prefix, turn }).catch(() => {})
@@ -45,13 +45,13 @@ interface Published {
 }
 
 /** Returns the publication state of a path, or undefined if the path does not exist. */
-async function published(volume: UsedVolume, path: string): Promise<Published | undefined> {
-  const entry = await look(volume, path)
+async function published(volume: VolumeSession, path: string): Promise<Published | undefined> {
+  const entry = await lookup(volume, path)
   if (!entry) return undefined
   if (entry.type !== 'directory') return { turn: 0, isEmpty: false }
   const mark = new TextDecoder().decode(entry.attributes?.[PUBLISHED_ATTRIBUTE])
   const [, turn, by] = /^(\d{1,15}) (.+)$/.exec(mark) ?? []
-  const { entries } = await volume.ask('entries', { type: 'list', place: { path }, after: '' })
+  const { entries } = await volume.query('entries', { type: 'list', place: { path }, after: '' })
   return { turn: Number(turn ?? 0), isEmpty: entries.length === 0, ...(by !== undefined && { by }) }
 }
 
@@ -61,7 +61,7 @@ function requireReplaceable(there: Published | undefined, { directory, by, turn 
   if (there.turn > turn) throw posixError('ESTALE', directory, 'a later attempt has already published this directory')
 }
 
-async function write(volume: UsedVolume, writer: FileWriter, publishing: Publishing): Promise<void> {
+async function write(volume: VolumeSession, writer: FileWriter, publishing: Publishing): Promise<void> {
   const { directory, by, turn, files, signal } = publishing
   const made = new Set<string>()
   await makeDirectory(volume, directory)
@@ -74,16 +74,20 @@ async function write(volume: UsedVolume, writer: FileWriter, publishing: Publish
     await writer.write(volume, path, bytes, { mode, signal })
   }
   const mark = new TextEncoder().encode(`${turn} ${by}`)
-  await volume.tell('entry', { type: 'set', place: { path: directory }, attributes: { [PUBLISHED_ATTRIBUTE]: mark } })
+  await volume.execute('entry', {
+    type: 'set',
+    place: { path: directory },
+    attributes: { [PUBLISHED_ATTRIBUTE]: mark },
+  })
 }
 
-async function takePlace(volume: UsedVolume, aside: string, publishing: Publishing): Promise<void> {
+async function swapIn(volume: VolumeSession, temporaryPath: string, publishing: Publishing): Promise<void> {
   const { directory, signal } = publishing
-  const former = `${aside}.former`
+  const former = `${temporaryPath}.former`
   for (let triesCount = 1; ; triesCount++) {
     signal.throwIfAborted()
     try {
-      return await rename(volume, aside, directory)
+      return await rename(volume, temporaryPath, directory)
     } catch (thrown) {
       if (!['ENOTEMPTY', 'ENOTDIR', 'EEXIST'].includes(asRoostError(thrown).code) || triesCount === TRIES_COUNT_MAX)
         throw thrown
@@ -102,48 +106,50 @@ async function takePlace(volume: UsedVolume, aside: string, publishing: Publishi
 
 /** Removes the replaced directory and the leftovers of earlier, unfinished attempts. */
 async function removeEarlier(
-  volume: UsedVolume,
+  volume: VolumeSession,
   parent: string,
   { prefix, turn }: { readonly prefix: string; readonly turn: number },
 ): Promise<void> {
-  const { entries } = await volume.ask('entries', { type: 'list', place: { path: parent }, after: prefix })
+  const { entries } = await volume.query('entries', { type: 'list', place: { path: parent }, after: prefix })
   for (const { name } of entries)
     if (name.startsWith(prefix) && Number.parseInt(name.slice(prefix.length), 10) <= turn)
       await removeAll(volume, posix.join(parent, name))
 }
 
-async function removeAll(volume: UsedVolume, path: string): Promise<void> {
-  const type = (await look(volume, path))?.type
+async function removeAll(volume: VolumeSession, path: string): Promise<void> {
+  const type = (await lookup(volume, path))?.type
   if (type === undefined) return
   for (let isWhole = type !== 'directory'; !isWhole;) {
-    const page = await volume.ask('entries', { type: 'list', place: { path }, after: '' })
+    const page = await volume.query('entries', { type: 'list', place: { path }, after: '' })
     for (const { name } of page.entries) await removeAll(volume, posix.join(path, name))
     isWhole = page.isWhole
   }
-  await volume.tell('done', { type: 'remove', place: { path }, isDirectory: type === 'directory' }).catch(unlessAbsent)
+  await volume
+    .execute('done', { type: 'remove', place: { path }, isDirectory: type === 'directory' })
+    .catch(unlessAbsent)
 }
 
-async function look(volume: UsedVolume, path: string): Promise<Entry | undefined> {
+async function lookup(volume: VolumeSession, path: string): Promise<Entry | undefined> {
   try {
-    return (await volume.ask('entry', { type: 'look', place: { path }, isLink: true })).entry
+    return (await volume.query('entry', { type: 'look', place: { path }, isLink: true })).entry
   } catch (thrown) {
     return unlessAbsent(thrown)
   }
 }
 
-async function rename(volume: UsedVolume, from: string, to: string): Promise<void> {
-  await volume.tell('entry', { type: 'rename', from: { path: from }, to: { path: to } })
+async function rename(volume: VolumeSession, from: string, to: string): Promise<void> {
+  await volume.execute('entry', { type: 'rename', from: { path: from }, to: { path: to } })
 }
 
-async function makeDirectories(volume: UsedVolume, path: string): Promise<void> {
-  if (path === '/' || (await look(volume, path))) return
+async function makeDirectories(volume: VolumeSession, path: string): Promise<void> {
+  if (path === '/' || (await lookup(volume, path))) return
   await makeDirectories(volume, posix.dirname(path))
   await makeDirectory(volume, path)
 }
 
 /** Creates a directory, and tolerates another publisher creating it concurrently. */
-async function makeDirectory(volume: UsedVolume, path: string): Promise<void> {
-  await volume.tell('entry', { type: 'make-directory', place: { path }, mode: 0o755 }).catch((thrown: unknown) => {
+async function makeDirectory(volume: VolumeSession, path: string): Promise<void> {
+  await volume.execute('entry', { type: 'make-directory', place: { path }, mode: 0o755 }).catch((thrown: unknown) => {
     if (asRoostError(thrown).code !== 'EEXIST') throw thrown
   })
 }

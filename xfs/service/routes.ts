@@ -3,7 +3,7 @@ import type { Context, Hono } from 'hono'
 import type { RouteBindings, Routes } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { deliver } from './delivery.ts'
-import { bytes, failure, json, refuseInvalid, SIGNED, taken } from './openapi.ts'
+import { bytes, failure, json, refuseInvalid, SIGNED, jsonBody } from './openapi.ts'
 import { appendPart, putFile, putPart, sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
@@ -40,7 +40,7 @@ const routes = {
     path: '/volumes',
     summary: 'Create a volume',
     description: SIGNED,
-    request: { body: taken(newVolumeSchema) },
+    request: { body: jsonBody(newVolumeSchema) },
     responses: json(volumeSchema, 'The new volume'),
   }),
   volume: createRoute({
@@ -63,7 +63,7 @@ const routes = {
     summary: 'List the stores that have free space',
     responses: json(storesSchema, 'The stores and their free space'),
   }),
-  look: createRoute({
+  lookup: createRoute({
     method: 'get',
     path: '/volumes/{volume}/entry',
     summary: 'Get the metadata of a path',
@@ -108,7 +108,7 @@ const routes = {
     path: '/volumes/{volume}/deliveries',
     summary: 'Download a file directly into an empty local file, which is faster than streaming (Unix socket only)',
     description: SIGNED,
-    request: { params: volumeParamsSchema, body: taken(deliverySchema) },
+    request: { params: volumeParamsSchema, body: jsonBody(deliverySchema) },
     responses: json(z.object({ isDelivered: z.boolean() }), 'If `isDelivered` is false, nothing was written'),
   }),
   batch: createRoute({
@@ -116,7 +116,7 @@ const routes = {
     path: '/volumes/{volume}/batches',
     summary: 'Apply directory changes in order in one commit; a failure keeps the earlier changes',
     description: SIGNED,
-    request: { params: volumeParamsSchema, body: taken(batchSchema) },
+    request: { params: volumeParamsSchema, body: jsonBody(batchSchema) },
     responses: json(z.object({}), 'All changes are committed on a majority of the catalog replicas'),
   }),
   change: createRoute({
@@ -124,7 +124,7 @@ const routes = {
     path: '/volumes/{volume}/changes',
     summary: 'Atomically change a name, directory, link, mode, pin, expiry or reservation',
     description: SIGNED,
-    request: { params: volumeParamsSchema, body: taken(changeSchema) },
+    request: { params: volumeParamsSchema, body: jsonBody(changeSchema) },
     responses: json(
       z.object({ entry: entrySchema.optional() }),
       'The change is committed on a majority of the catalog replicas',
@@ -138,14 +138,14 @@ const fileParams = z.object({
   path: z.string().openapi({ description: 'The path within the volume. Slashes need no encoding.' }),
 })
 
-export interface Answering {
+export interface FileRouteDependencies {
   readonly files: Files
   readonly parts: Parts
   readonly members: Members
 }
 
 /** Creates the volume and file routes, relative to `/xfs`. The daemon converts thrown errors to responses. */
-export function fileRoutes({ files, parts, members }: Answering) {
+export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
   const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
   app.get('/files/:volume/*', async (context) => {
     const { volume, path, member } = placeOf(context)
@@ -204,11 +204,11 @@ export function fileRoutes({ files, parts, members }: Answering) {
     .openapi(routes.volume, async (context) => context.json(await files.volume(context.req.valid('param').volume), 200))
     .openapi(routes.health, async (context) => context.json(await files.health(context.req.valid('param').volume), 200))
     .openapi(routes.stores, async (context) => context.json(await files.stores(), 200))
-    .openapi(routes.look, async (context) => {
+    .openapi(routes.lookup, async (context) => {
       const { volume } = context.req.valid('param')
       const { path, isLink } = context.req.valid('query')
       const member = members.memberOf(volume, context)
-      return context.json(await files.look(volume, path, { member, isLink: isLink === 'true' }), 200)
+      return context.json(await files.lookup(volume, path, { member, isLink: isLink === 'true' }), 200)
     })
     .openapi(routes.list, async (context) => {
       const { volume } = context.req.valid('param')

@@ -46,9 +46,9 @@ export class Scrubbing {
     if (store === self) return this.own(volume, after)
     const query = new URLSearchParams({ id: volume, ...(after !== undefined && { after }) })
     const response = await peerFetch(store)(`http://peer/xfs/scrub?${query}`, { method: 'POST' })
-    const told: unknown = await response.json()
-    if (!response.ok) throw errorFromRecord((told as { readonly error?: unknown } | null)?.error)
-    return scrubbedSchema.parse(told)
+    const reply: unknown = await response.json()
+    if (!response.ok) throw errorFromRecord((reply as { readonly error?: unknown } | null)?.error)
+    return scrubbedSchema.parse(reply)
   }
 }
 

@@ -1,8 +1,8 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Context } from 'hono'
 import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
-import { UsedVolume, type ReplyOf, type Volumes } from '../protocol/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from './openapi.ts'
+import { VolumeSession, type ReplyOf, type Volumes } from '../protocol/index.ts'
+import { json, refuseInvalid, SIGNED, jsonBody } from './openapi.ts'
 import type { Members } from './members.ts'
 import { volumeParamsSchema } from './schemas.ts'
 
@@ -32,7 +32,7 @@ const routes = {
     path: '/volumes/{volume}/snapshots',
     summary: 'Create a snapshot of a volume',
     description: SIGNED,
-    request: { params: volumeParamsSchema, body: taken(z.object({ name })) },
+    request: { params: volumeParamsSchema, body: jsonBody(z.object({ name })) },
     responses: json(z.object({}), 'The snapshot was created'),
   }),
   remove: createRoute({
@@ -45,22 +45,22 @@ const routes = {
   }),
 }
 
-export interface SnapshotAnswering {
+export interface SnapshotRouteDependencies {
   readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly members: Members
 }
 
 /** Creates the snapshot routes, relative to `/xfs`. */
-export function snapshotRoutes({ host, volumes, members }: SnapshotAnswering) {
-  const used = (volume: string, context: Context<RouteBindings>): UsedVolume =>
-    new UsedVolume(volumes.of(volume), members.memberOf(volume, context), host)
+export function snapshotRoutes({ host, volumes, members }: SnapshotRouteDependencies) {
+  const used = (volume: string, context: Context<RouteBindings>): VolumeSession =>
+    new VolumeSession(volumes.of(volume), members.memberOf(volume, context), host)
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.list, async (context) => {
       const volume = volumes.of(context.req.valid('param').volume)
       const snapshots: SnapshotList['snapshots'] = []
       for (let from: string | undefined = ''; from !== undefined;) {
-        const page: ReplyOf<'snapshots'> = await volume.ask('snapshots', { type: 'snapshots', from })
+        const page: ReplyOf<'snapshots'> = await volume.query('snapshots', { type: 'snapshots', from })
         snapshots.push(...page.snapshots)
         from = page.next
       }
@@ -68,12 +68,12 @@ export function snapshotRoutes({ host, volumes, members }: SnapshotAnswering) {
     })
     .openapi(routes.make, async (context) => {
       const volume = used(context.req.valid('param').volume, context)
-      await volume.tell('done', { type: 'make-snapshot', name: context.req.valid('json').name })
+      await volume.execute('done', { type: 'make-snapshot', name: context.req.valid('json').name })
       return context.json({}, 200)
     })
     .openapi(routes.remove, async (context) => {
       const { volume, name: removed } = context.req.valid('param')
-      await used(volume, context).tell('done', { type: 'remove-snapshot', name: removed })
+      await used(volume, context).execute('done', { type: 'remove-snapshot', name: removed })
       return context.json({}, 200)
     })
 }

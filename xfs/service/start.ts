@@ -5,7 +5,7 @@ import { parseBytes, RoostError } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
   Capabilities,
-  Caretaker,
+  RepairLoop,
   Collector,
   Copies,
   FileHandles,
@@ -20,11 +20,11 @@ import {
 } from '../protocol/index.ts'
 import { volumeCipher } from '../encryption/index.ts'
 import { objectHash, openStore } from '../store/index.ts'
-import { startTransfer } from '../transport/index.ts'
+import { startTransport } from '../transport/index.ts'
 import { gridFiles } from './granted-volume.ts'
 import { Files } from './files.ts'
 import { groupRoutes } from './group-routes.ts'
-import { offerOf } from './store-attributes.ts'
+import { storeAttributesOf } from './store-attributes.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
 import { Members } from './members.ts'
@@ -34,84 +34,88 @@ import { asRoutes, fileRoutes } from './routes.ts'
 import { Scrubbing } from './scrubbing.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
-import { TransportNames } from './temporary-urls.ts'
-import { Upkeep } from './maintenance.ts'
-import { upkeepRoutes } from './maintenance-routes.ts'
+import { TemporaryUrls } from './temporary-urls.ts'
+import { VolumeMaintenance } from './maintenance.ts'
+import { maintenanceRoutes } from './maintenance-routes.ts'
 
 /** The default store capacity, as a fraction of the total size of its disk. */
 const SHARE = 0.5
 
 /** Starts the file plugin by connecting the protocols in `xfs/protocol` to the local disk and the daemon's network. */
-export async function startFiles(given: Host): Promise<RunningPlugin> {
+export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const stopping = new AbortController()
-  const host = dataHost(given, stopping.signal)
-  given.policy.declare(FILES_POLICY_SCHEMA)
-  const directory = join(given.dataDir, 'store')
+  const host = dataHost(pluginHost, stopping.signal)
+  pluginHost.policy.declare(FILES_POLICY_SCHEMA)
+  const directory = join(pluginHost.dataDir, 'store')
   const volumes = new Volumes(host)
   const losses = new Losses(volumes)
-  const capacityBytes = await capacityOf(given)
+  const capacityBytes = await capacityOf(pluginHost)
   const store = await openStore({
     directory,
     capacityBytes,
     onDamaged: ({ volume, hash }) => {
       host.log.warn({ volume, hash }, 'an object on this disk is missing or corrupt; requesting repair')
-      losses.tell({ volume, hash }).catch(() => {})
+      losses.report({ volume, hash }).catch(() => {})
     },
   })
   const { check } = new Capabilities(host, volumes)
-  const transfer = startTransfer({ host: given, store, check }, { port: portOf(given) })
+  const transport = startTransport({ host: pluginHost, store, check }, { port: portOf(pluginHost) })
   const stores = new Stores(host)
-  const parts = { host, objects: transfer.objects, stores }
-  const ways = { host, volumes, reader: new FileReader(parts), writer: new FileWriter(parts) }
-  const files = new Files({ ...ways, stores })
-  const transportNames = new TransportNames({ host: given, files })
-  const handles = new FileHandles({ ...ways, stores })
+  const parts = { host, objects: transport.objects, stores }
+  const fileAccess = { host, volumes, reader: new FileReader(parts), writer: new FileWriter(parts) }
+  const files = new Files({ ...fileAccess, stores })
+  const temporaryUrls = new TemporaryUrls({ host: pluginHost, files })
+  const handles = new FileHandles({ ...fileAccess, stores })
   const repair = new Repair(parts)
   const copies = new Copies(parts)
-  const caretaker = new Caretaker({ host, volumes, repair, copies, stores })
+  const repairLoop = new RepairLoop({ host, volumes, repair, copies, stores })
   await volumes.keep({
     health: (volume) => repair.health(volume),
     damaged: (volume, copy) => repair.damaged(volume, copy),
-    tend: () => caretaker.hurry(),
+    requestRepair: () => repairLoop.checkSoon(),
   })
   // The collector rejects when the node stops.
   new Collector({ host, store, volumes, losses }).run().catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => ({
-    ...offerOf(given, store, capacityBytes),
+    ...storeAttributesOf(pluginHost, store, capacityBytes),
     ...advertiseLeaderless(host, volumes.localReplicas()),
   }))
-  given.metrics.gauge('store_used_bytes', "Bytes used by this node's object store", () => store.usage.usedBytes)
-  given.metrics.gauge('store_objects_count', "Number of objects in this node's store", () => store.usage.objectsCount)
-  given.metrics.gauge(
+  pluginHost.metrics.gauge('store_used_bytes', "Bytes used by this node's object store", () => store.usage.usedBytes)
+  pluginHost.metrics.gauge(
+    'store_objects_count',
+    "Number of objects in this node's store",
+    () => store.usage.objectsCount,
+  )
+  pluginHost.metrics.gauge(
     'second_requests_count',
     'Hedged reads sent to a second store because the first was slow',
-    () => ways.reader.hedging.secondsCount,
+    () => fileAccess.reader.hedging.hedgedCount,
   )
-  const upkeep = new Upkeep({ host, volumes, copies })
-  const scrubbing = new Scrubbing({ host: given, store })
-  const transfers = await Transfers.open({ host: given, files }, join(given.dataDir, 'transfers'))
-  const members = new Members(given.trust, given.runtime)
+  const maintenance = new VolumeMaintenance({ host, volumes, copies })
+  const scrubbing = new Scrubbing({ host: pluginHost, store })
+  const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
+  const members = new Members(pluginHost.trust, pluginHost.runtime)
   return {
-    services: { files: gridFiles({ ...ways, handles, copies }) },
+    services: { files: gridFiles({ ...fileAccess, handles, copies }) },
     routes: asRoutes(
       [
         fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),
         lockRoutes({ locking: new Locking({ host, volumes }), members }),
-        upkeepRoutes({ upkeep, scrubbing, members }),
+        maintenanceRoutes({ maintenance, scrubbing, members }),
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
-        nameRoutes({ files, transportNames, members }),
+        nameRoutes({ files, temporaryUrls, members }),
         groupRoutes({ host, volumes, members }),
       ],
-      transfer.routes,
+      transport.routes,
     ),
     async stop() {
       await transfers.stop()
-      await transportNames.close()
-      caretaker.stop()
+      await temporaryUrls.close()
+      repairLoop.stop()
       stopping.abort()
       stopOffering()
-      await transfer.close()
+      await transport.close()
       await store.close()
     },
   }

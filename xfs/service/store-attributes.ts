@@ -1,11 +1,11 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { LEAVING_ATTRIBUTE, ROOM_ATTRIBUTE, type ObjectStore } from '../protocol/index.ts'
+import { DRAINING_ATTRIBUTE, FREE_SPACE_ATTRIBUTE, type ObjectStore } from '../protocol/index.ts'
 
 /**
  * Reports whether this node's store should be emptied: its capacity is 0, or the node is drained indefinitely and its
  * jobs are moved away.
  */
-function isLeaving({ maintenance, runtime }: Host, capacityBytes: number): boolean {
+function isDraining({ maintenance, runtime }: Host, capacityBytes: number): boolean {
   const isDrained = maintenance
     .windows()
     .some(({ fromMs, untilMs, movesOut }) => movesOut && untilMs === undefined && fromMs <= runtime.wallMs)
@@ -13,12 +13,12 @@ function isLeaving({ maintenance, runtime }: Host, capacityBytes: number): boole
 }
 
 /** Returns the node attributes that advertise this node's store. */
-export function offerOf(
+export function storeAttributesOf(
   host: Host,
   store: ObjectStore,
   capacityBytes: number,
 ): Readonly<Record<string, number | boolean>> {
   const { freeBytes, objectsCount } = store.usage
-  if (!isLeaving(host, capacityBytes)) return { [ROOM_ATTRIBUTE]: freeBytes }
-  return { [ROOM_ATTRIBUTE]: 0, [LEAVING_ATTRIBUTE]: objectsCount > 0 }
+  if (!isDraining(host, capacityBytes)) return { [FREE_SPACE_ATTRIBUTE]: freeBytes }
+  return { [FREE_SPACE_ATTRIBUTE]: 0, [DRAINING_ATTRIBUTE]: objectsCount > 0 }
 }

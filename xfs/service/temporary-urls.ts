@@ -13,14 +13,14 @@ import type { Files } from './files.ts'
 import type { FilePlace } from './parts.ts'
 
 /** The maximum lifetime of a URL, which equals that of a member's authorisation for a node. */
-export const TRANSPORT_MS_MAX = 24 * 3_600_000
+export const URL_LIFETIME_MS_MAX = 24 * 3_600_000
 const NAMES_COUNT_MAX = 10_000
 const TOKEN_BYTES = 24
 /** Each reader uses a few MiB. Further connections are closed immediately, and idle ones after `IDLE_MS`. */
 const CONNECTIONS_COUNT_MAX = 32
 const IDLE_MS = 60_000
 
-export interface TransportDependencies {
+export interface TemporaryUrlsDependencies {
   readonly host: Pick<Host, 'runtime' | 'config'>
   readonly files: Pick<Files, 'open'>
 }
@@ -30,13 +30,13 @@ export interface TransportDependencies {
  * version of one file over plain HTTP without being a member. The URLs are unguessable and do not survive a daemon
  * restart. The server only starts listening when the first one is issued.
  */
-export class TransportNames {
-  readonly #dependencies: TransportDependencies
+export class TemporaryUrls {
+  readonly #dependencies: TemporaryUrlsDependencies
   readonly #address: URL
-  readonly #given = new Map<string, FilePlace & { readonly version: number; readonly untilMs: number }>()
+  readonly #issued = new Map<string, FilePlace & { readonly version: number; readonly untilMs: number }>()
   #listening: Promise<Server> | undefined
 
-  constructor(dependencies: TransportDependencies) {
+  constructor(dependencies: TemporaryUrlsDependencies) {
     this.#dependencies = dependencies
     const { http = '127.0.0.1:0' } = dependencies.host.config
     const address = typeof http === 'string' && /:\d+$/.test(http) && URL.parse(`http://${http}`)
@@ -46,16 +46,16 @@ export class TransportNames {
   }
 
   /** Issues a URL. Throws if the member cannot read the file, or `BUSY` if too many URLs are active. */
-  async give(place: FilePlace, forMs: number): Promise<string> {
+  async issue(place: FilePlace, forMs: number): Promise<string> {
     const { files, host } = this.#dependencies
     const { entry } = await files.open(place.volume, place.path, place.member)
     await (this.#listening ??= this.#listen())
     const { nowMs } = host.runtime
-    for (const [token, { untilMs }] of this.#given) if (untilMs <= nowMs) this.#given.delete(token)
-    if (this.#given.size >= NAMES_COUNT_MAX)
+    for (const [token, { untilMs }] of this.#issued) if (untilMs <= nowMs) this.#issued.delete(token)
+    if (this.#issued.size >= NAMES_COUNT_MAX)
       throw new RoostError('BUSY', `this node already has ${NAMES_COUNT_MAX} active temporary URLs`)
     const token = randomBytes(TOKEN_BYTES).toString('base64url')
-    this.#given.set(token, { ...place, version: entry.version, untilMs: nowMs + forMs })
+    this.#issued.set(token, { ...place, version: entry.version, untilMs: nowMs + forMs })
     return `${this.#address.origin}/${token}/${encodeURIComponent(posix.basename(place.path))}`
   }
 
@@ -71,11 +71,11 @@ export class TransportNames {
       )
       .onError((thrown, context) => {
         const { code, exitCode } = asRoostError(thrown)
-        const mayPass = exitCode === EXIT.unreachable || exitCode === EXIT.timeout
-        const words = mayPass
+        const isTransient = exitCode === EXIT.unreachable || exitCode === EXIT.timeout
+        const message = isTransient
           ? 'the file is temporarily unavailable; try again'
           : 'this URL is no longer valid; request a new one'
-        return context.text(`${words} (${code})\n`, mayPass ? 503 : 410)
+        return context.text(`${message} (${code})\n`, isTransient ? 503 : 410)
       })
     const listener = getRequestListener((request) => app.fetch(request))
     const server = createServer((request, response) => void listener(request, response)).setTimeout(IDLE_MS)
@@ -96,10 +96,10 @@ export class TransportNames {
 
   async #open(token: string) {
     const { files, host } = this.#dependencies
-    const given = this.#given.get(token)
-    if (!given || given.untilMs <= host.runtime.nowMs) throw posixError('ENOENT', token)
-    const file = await files.open(given.volume, given.path, given.member)
-    if (file.entry.version !== given.version) throw posixError('ESTALE', given.path)
+    const issued = this.#issued.get(token)
+    if (!issued || issued.untilMs <= host.runtime.nowMs) throw posixError('ENOENT', token)
+    const file = await files.open(issued.volume, issued.path, issued.member)
+    if (file.entry.version !== issued.version) throw posixError('ESTALE', issued.path)
     return file
   }
 }

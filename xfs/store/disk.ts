@@ -6,7 +6,7 @@ import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises
  */
 export interface Disk {
   /** Creates a file from the buffers and syncs its contents. The directory entry is not synced. */
-  write(path: string, pieces: readonly Uint8Array[]): Promise<void>
+  write(path: string, parts: readonly Uint8Array[]): Promise<void>
   /** Renames a file. The change is durable once the directory has been synced. */
   rename(from: string, to: string): Promise<void>
   /** Syncs a directory's entries. */
@@ -21,16 +21,16 @@ export interface Disk {
   list(path: string): Promise<readonly string[]>
   sizeOf(path: string): Promise<number>
   /** Returns the total and free space of the file system that contains `path`. */
-  room(path: string): Promise<{ readonly totalBytes: number; readonly freeBytes: number }>
+  statfs(path: string): Promise<{ readonly totalBytes: number; readonly freeBytes: number }>
 }
 
 export const nodeDisk: Disk = {
-  async write(path, pieces) {
+  async write(path, parts) {
     const file = await open(path, 'wx', 0o600)
     try {
-      const { bytesWritten } = await file.writev(pieces)
+      const { bytesWritten } = await file.writev(parts)
       // A full disk causes a short write. Writing the rest produces the actual error.
-      const rest = Buffer.concat(bytesWritten < bytesOf(pieces) ? pieces : []).subarray(bytesWritten)
+      const rest = Buffer.concat(bytesWritten < bytesOf(parts) ? parts : []).subarray(bytesWritten)
       if (rest.length > 0) await file.writeFile(rest)
       await file.datasync()
     } finally {
@@ -53,14 +53,14 @@ export const nodeDisk: Disk = {
   read: (path, from, into) => readPart(path, from, into).catch(orNothing(undefined)),
   list: (path) => readdir(path).catch(orNothing([])),
   sizeOf: async (path) => (await stat(path)).size,
-  async room(path) {
+  async statfs(path) {
     const { blocks, bavail, bsize } = await statfs(path)
     return { totalBytes: blocks * bsize, freeBytes: bavail * bsize }
   },
 }
 
-function bytesOf(pieces: readonly Uint8Array[]): number {
-  return pieces.reduce((sum, { length }) => sum + length, 0)
+function bytesOf(parts: readonly Uint8Array[]): number {
+  return parts.reduce((sum, { length }) => sum + length, 0)
 }
 
 async function readPart(path: string, from: number, into: Uint8Array): Promise<Uint8Array> {

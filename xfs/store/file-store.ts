@@ -24,7 +24,7 @@ const WAITING_BYTES_MAX = 67_108_864
 /** An upper bound on the size of an object's entry in a pack header. */
 const LISTED_BYTES = 256
 /** How long the disk's free space is cached. */
-const ROOM_MS = 1_000
+const FREE_SPACE_MS = 1_000
 
 export interface FileStoreDependencies {
   readonly disk: Disk
@@ -47,7 +47,7 @@ export class FileStore implements ObjectStore {
   readonly #packer: Packer
   readonly #mutex = new KeyedMutex()
   #waitingBytes = 0
-  #lookedMs = -Infinity
+  #refreshedMs = -Infinity
 
   constructor(dependencies: FileStoreDependencies, { onDamaged }: Pick<StoreOptions, 'onDamaged'>) {
     this.#dependencies = dependencies
@@ -59,7 +59,7 @@ export class FileStore implements ObjectStore {
     const { space, index } = this.#dependencies
     // Refresh for the next caller. A store that reports itself as full gets no writes, so nothing else would refresh
     // it.
-    this.#lookAtDisk().catch(() => {})
+    this.#refreshFreeSpace().catch(() => {})
     return { usedBytes: space.usedBytes, freeBytes: space.freeBytes, objectsCount: index.objectsCount }
   }
 
@@ -76,7 +76,7 @@ export class FileStore implements ObjectStore {
       throw new RoostError('BUSY', 'the write queue of this store is full')
     this.#waitingBytes += bytes.length
     try {
-      await this.#inTurn(name, () => this.#keep(name, bytes))
+      await this.#withLock(name, () => this.#store(name, bytes))
     } catch (thrown) {
       throw storeError(thrown, `cannot store object ${name.hash}`)
     } finally {
@@ -84,14 +84,14 @@ export class FileStore implements ObjectStore {
     }
   }
 
-  async get(name: ObjectName, { makeRoom, isUnchecked }: GetOptions = {}): Promise<Uint8Array> {
+  async get(name: ObjectName, { allocate, isUnchecked }: GetOptions = {}): Promise<Uint8Array> {
     const { index, packs } = this.#dependencies
     try {
       const entry = await index.get(checkObjectName(name))
-      const bytes = entry && (await packs.read(entry, makeRoom))
+      const bytes = entry && (await packs.read(entry, allocate))
       if (bytes && isUnchecked) return bytes
       // After a mismatch, check again under the object's mutex, to rule out a concurrent write, move or delete.
-      return soundOf(name, bytes) ?? (await this.#inTurn(name, () => this.#examine(name)))
+      return ifIntact(name, bytes) ?? (await this.#withLock(name, () => this.#readVerified(name)))
     } catch (thrown) {
       throw storeError(thrown, `cannot read object ${name.hash}`)
     }
@@ -113,7 +113,7 @@ export class FileStore implements ObjectStore {
     const { index, packs } = this.#dependencies
     checkObjectName(name)
     try {
-      return await this.#inTurn(name, async () => {
+      return await this.#withLock(name, async () => {
         const entry = await index.get(name)
         if (entry !== undefined && entry.putMs >= beforeMs) return false
         if (entry !== undefined) await packs.change([[name, undefined]])
@@ -141,8 +141,8 @@ export class FileStore implements ObjectStore {
   /** Verifies an object's hash, and reports it to `onDamaged` if it is corrupt or unreadable. */
   async verify(name: ObjectName): Promise<void> {
     try {
-      await this.#inTurn(name, async () => {
-        await this.#examine(name)
+      await this.#withLock(name, async () => {
+        await this.#readVerified(name)
         await this.#renew(name, {})
       })
     } catch (thrown) {
@@ -159,7 +159,7 @@ export class FileStore implements ObjectStore {
         if (liveBytes + liveCount * LISTED_BYTES < fileBytes / 2) sparse.push(pack)
       for (const pack of sparse) {
         const places = (await packs.list(pack)) ?? []
-        await Promise.all(places.map(({ name }) => this.#inTurn(name, () => this.#move(name, pack))))
+        await Promise.all(places.map(({ name }) => this.#withLock(name, () => this.#move(name, pack))))
       }
     } catch (thrown) {
       throw storeError(thrown, 'cannot compact packs')
@@ -172,21 +172,21 @@ export class FileStore implements ObjectStore {
     await this.#dependencies.index.close()
   }
 
-  #inTurn<Result>(name: ObjectName, action: () => Promise<Result>): Promise<Result> {
+  #withLock<Result>(name: ObjectName, action: () => Promise<Result>): Promise<Result> {
     return this.#mutex.run(`${name.volume}/${name.hash}`, action)
   }
 
-  async #keep(name: ObjectName, bytes: Uint8Array): Promise<void> {
+  async #store(name: ObjectName, bytes: Uint8Array): Promise<void> {
     const { space } = this.#dependencies
-    if (await this.#isKept(name)) return
-    await this.#lookAtDisk()
+    if (await this.#refreshIfStored(name)) return
+    await this.#refreshFreeSpace()
     // Include the header entry. The object counts twice while its pack is written, so usage is never underestimated.
     const neededBytes = bytes.length + LISTED_BYTES
     space.take(neededBytes)
     try {
       await this.#packer.add({ name, bytes })
     } finally {
-      space.giveBack(neededBytes)
+      space.release(neededBytes)
     }
   }
 
@@ -194,10 +194,10 @@ export class FileStore implements ObjectStore {
    * Reports whether an intact copy is already stored, and if so refreshes its put time. Verifies it, since the put may
    * be a repair.
    */
-  async #isKept(name: ObjectName): Promise<boolean> {
+  async #refreshIfStored(name: ObjectName): Promise<boolean> {
     if (!(await this.has(name))) return false
     try {
-      await this.#examine(name)
+      await this.#readVerified(name)
     } catch (thrown) {
       if (isGone(thrown)) return false
       throw thrown
@@ -216,13 +216,13 @@ export class FileStore implements ObjectStore {
   /**
    * Returns an object's verified data. If it is corrupt or missing, removes it from the index, reports it and throws.
    */
-  async #examine(name: ObjectName): Promise<Uint8Array> {
+  async #readVerified(name: ObjectName): Promise<Uint8Array> {
     const { index, packs } = this.#dependencies
     const entry = await index.get(name)
     const bytes = entry && (await packs.read(entry))
-    const sound = soundOf(name, bytes)
-    if (sound !== undefined) return sound
-    if (bytes !== undefined) await this.#setAside(name, bytes)
+    const intact = ifIntact(name, bytes)
+    if (intact !== undefined) return intact
+    if (bytes !== undefined) await this.#quarantine(name, bytes)
     if (entry !== undefined) {
       await packs.change([[name, undefined]])
       this.#onDamaged?.(name)
@@ -236,7 +236,7 @@ export class FileStore implements ObjectStore {
    * Quarantines corrupt data instead of deleting it, in case the fault is in this machine's memory rather than its
    * disk.
    */
-  async #setAside({ volume, hash }: ObjectName, bytes: Uint8Array): Promise<void> {
+  async #quarantine({ volume, hash }: ObjectName, bytes: Uint8Array): Promise<void> {
     const { disk, layout, space, nowMs } = this.#dependencies
     const path = join(layout.damaged, `${nowMs()}.${volume}.${hash}`)
     space.add(bytes.length)
@@ -244,7 +244,7 @@ export class FileStore implements ObjectStore {
       await disk.write(path, [bytes])
     } catch (thrown) {
       await disk.remove(path)
-      space.giveBack(bytes.length)
+      space.release(bytes.length)
       throw thrown
     }
   }
@@ -253,22 +253,22 @@ export class FileStore implements ObjectStore {
     const entry = await this.#dependencies.index.get(name)
     if (entry?.pack !== from) return
     try {
-      await this.#packer.add({ name, bytes: await this.#examine(name) })
+      await this.#packer.add({ name, bytes: await this.#readVerified(name) })
     } catch (thrown) {
       if (!isGone(thrown)) throw thrown
     }
   }
 
-  async #lookAtDisk(): Promise<void> {
+  async #refreshFreeSpace(): Promise<void> {
     const { disk, layout, space, nowMs } = this.#dependencies
-    if (Math.abs(nowMs() - this.#lookedMs) < ROOM_MS) return
-    this.#lookedMs = nowMs()
-    space.look(await disk.room(layout.root))
+    if (Math.abs(nowMs() - this.#refreshedMs) < FREE_SPACE_MS) return
+    this.#refreshedMs = nowMs()
+    space.updateDisk(await disk.statfs(layout.root))
   }
 }
 
 /** Returns the data if it matches the object's hash. */
-function soundOf(name: ObjectName, bytes: Uint8Array | undefined): Uint8Array | undefined {
+function ifIntact(name: ObjectName, bytes: Uint8Array | undefined): Uint8Array | undefined {
   return bytes !== undefined && objectHash(bytes) === name.hash ? bytes : undefined
 }
 

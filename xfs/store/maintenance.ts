@@ -8,7 +8,7 @@ const ROUND_MS = 3_600_000
 const BYTES_PER_SECOND_MAX = 16_777_216
 
 /** Scrubs and compacts the store until it is closed. Work that fails is retried in the next round. */
-export async function keepTidy(store: FileStore): Promise<void> {
+export async function maintainStore(store: FileStore): Promise<void> {
   const { signal } = store.closing
   const pause = (ms: number): Promise<void> => sleep(ms, undefined, { signal, ref: false })
   while (!signal.aborted) {

@@ -31,7 +31,7 @@ const DUE_COUNT_MAX = 1_000
 /**
  * Lookups are batched because the thread handoff costs more than a lookup. This also keeps concurrent puts in one pack.
  */
-const LOOKUPS = { atOnceCount: 4, countMax: 256 }
+const LOOKUPS = { concurrency: 4, countMax: 256 }
 
 /** Sorts after all letters and digits. */
 const BEHIND = '~'

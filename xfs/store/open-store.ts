@@ -7,7 +7,7 @@ import { isDamage, ObjectIndex, type ObjectEntry } from './object-index.ts'
 import type { Place } from './pack.ts'
 import { Packs } from './packs.ts'
 import { recover } from './recover.ts'
-import { keepTidy } from './maintenance.ts'
+import { maintainStore } from './maintenance.ts'
 import { Space } from './space.ts'
 import { storeError } from './store-error.ts'
 
@@ -25,7 +25,7 @@ export interface StoreRuntime {
 /** Opens a store, recovering from a crash if necessary. Throws `STORE_FAILED` if another process has it open. */
 export async function openStore(options: StoreOptions): Promise<ObjectStore> {
   const store = await openFileStore(options, { disk: nodeDisk, nowMs: Date.now, random: Math.random })
-  void keepTidy(store)
+  void maintainStore(store)
   return store
 }
 

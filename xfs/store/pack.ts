@@ -32,14 +32,14 @@ const listShape = shape.list(
 
 /** Encodes a pack as a list of buffers, and returns the position of each object. */
 export function packObjects(objects: readonly NewObject[]): {
-  readonly pieces: Uint8Array[]
+  readonly parts: Uint8Array[]
   readonly places: Place[]
 } {
   const list = Buffer.from(JSON.stringify(objects.map(({ name, bytes }) => ({ ...name, bytesCount: bytes.length }))))
   const length = Buffer.alloc(LENGTH_BYTES)
   length.writeUInt32BE(list.length)
   const beginning = Buffer.concat([length, list])
-  return { pieces: [beginning, ...objects.map(({ bytes }) => bytes)], places: readList(beginning) }
+  return { parts: [beginning, ...objects.map(({ bytes }) => bytes)], places: readList(beginning) }
 }
 
 /** Parses a pack's header. Throws if it is malformed. */

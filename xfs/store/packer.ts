@@ -26,10 +26,10 @@ export class Packer {
 }
 
 /** Creates a batcher whose packs are no larger than one full-size object. */
-function batchesFor(packs: Packs, atOnceCount: number): Batches<NewObject, void> {
+function batchesFor(packs: Packs, concurrency: number): Batches<NewObject, void> {
   return new Batches({
     run: (objects) => packs.add(objects).then(() => []),
-    atOnceCount,
+    concurrency,
     countMax: PACKED_COUNT_MAX,
     weight: { of: ({ bytes }) => bytes.length, max: STORED_BYTES_MAX },
   })

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import type { MakeRoom } from '../protocol/index.ts'
+import type { Allocate } from '../protocol/index.ts'
 import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
 import type { Change, ObjectEntry, ObjectIndex } from './object-index.ts'
@@ -35,13 +35,13 @@ export class Packs {
    */
   async add(objects: readonly NewObject[]): Promise<void> {
     const { disk, layout, space, entryOf } = this.#dependencies
-    const { pieces, places } = packObjects(objects)
-    const fileBytes = pieces.reduce((sum, { length }) => sum + length, 0)
+    const { parts, places } = packObjects(objects)
+    const fileBytes = parts.reduce((sum, { length }) => sum + length, 0)
     const pack = await this.#nextId()
     const incoming = join(layout.incoming, pack.replace('/', '-'))
     space.add(fileBytes)
     try {
-      await disk.write(incoming, pieces)
+      await disk.write(incoming, parts)
       await disk.rename(incoming, layout.pack(pack))
       await disk.sync(layout.directoryOf(pack))
       const changes = places.map((place): Change => [place.name, entryOf(pack, place)])
@@ -49,7 +49,7 @@ export class Packs {
     } catch (thrown) {
       const removed = await Promise.allSettled([disk.remove(incoming), disk.remove(layout.pack(pack))])
       // A file that could not be removed still takes up space.
-      if (removed.every(({ status }) => status === 'fulfilled')) space.giveBack(fileBytes)
+      if (removed.every(({ status }) => status === 'fulfilled')) space.release(fileBytes)
       throw thrown
     }
   }
@@ -60,7 +60,7 @@ export class Packs {
     const empty = await index.change(changes, options)
     for (const [pack, { fileBytes }] of empty)
       await disk.remove(layout.pack(pack)).then(
-        () => space.giveBack(fileBytes),
+        () => space.release(fileBytes),
         () => undefined,
       )
   }
@@ -68,10 +68,10 @@ export class Packs {
   /** Reads an object without verifying it. Returns undefined if its pack is missing. */
   async read(
     { pack, from, bytesCount }: Pick<ObjectEntry, 'pack' | 'from' | 'bytesCount'>,
-    makeRoom: MakeRoom = Buffer.allocUnsafeSlow,
+    allocate: Allocate = Buffer.allocUnsafeSlow,
   ): Promise<Uint8Array | undefined> {
     const { disk, layout } = this.#dependencies
-    return disk.read(layout.pack(pack), from, makeRoom(bytesCount))
+    return disk.read(layout.pack(pack), from, allocate(bytesCount))
   }
 
   /** Lists the objects written to a pack. Returns undefined if the header is malformed. */

@@ -30,7 +30,7 @@ export interface RecoverDependencies {
 export async function recover(dependencies: RecoverDependencies): Promise<void> {
   const { disk, layout, index, space } = dependencies
   for (const name of await disk.list(layout.incoming)) await disk.remove(join(layout.incoming, name))
-  await keepDamaged(dependencies)
+  await expireQuarantined(dependencies)
   const unknown: PackId[] = []
   const gone = new Set<PackId>()
   for (const directory of new Set([...(await disk.list(layout.packs)), ...(await index.directories())])) {
@@ -46,7 +46,7 @@ export async function recover(dependencies: RecoverDependencies): Promise<void> 
 }
 
 /** Deletes expired quarantined files, and counts the rest as used space. */
-async function keepDamaged({ disk, layout, space, nowMs }: RecoverDependencies): Promise<void> {
+async function expireQuarantined({ disk, layout, space, nowMs }: RecoverDependencies): Promise<void> {
   for (const name of await disk.list(layout.damaged)) {
     const path = join(layout.damaged, name)
     if (nowMs() - Number.parseInt(name, 10) > DAMAGED_MS) await disk.remove(path)
@@ -72,7 +72,8 @@ async function adopt(pack: PackId, dependencies: RecoverDependencies): Promise<v
   }
   const changes: Change[] = []
   for (const place of places)
-    if (!(await isHad(place, dependencies))) changes.push([place.name, { ...entryOf(pack, place), verifiedMs: 0 }])
+    if (!(await hasIntactCopy(place, dependencies)))
+      changes.push([place.name, { ...entryOf(pack, place), verifiedMs: 0 }])
   await packs.change(changes, { added: { pack, fileBytes } })
 }
 
@@ -80,7 +81,7 @@ async function adopt(pack: PackId, dependencies: RecoverDependencies): Promise<v
  * Reports whether another pack has an intact copy. An object can be in two packs if it was stored again after
  * corruption.
  */
-async function isHad({ name }: Place, { index, packs }: RecoverDependencies): Promise<boolean> {
+async function hasIntactCopy({ name }: Place, { index, packs }: RecoverDependencies): Promise<boolean> {
   const entry = await index.get(name)
   const bytes = entry && (await packs.read(entry))
   return bytes !== undefined && objectHash(bytes) === name.hash

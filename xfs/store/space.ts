@@ -29,7 +29,7 @@ export class Space {
   }
 
   /** Updates the disk's free space, which other programs also use. */
-  look({ totalBytes, freeBytes }: { readonly totalBytes: number; readonly freeBytes: number }): void {
+  updateDisk({ totalBytes, freeBytes }: { readonly totalBytes: number; readonly freeBytes: number }): void {
     this.#diskBytes = freeBytes - Math.min(RESERVE.bytesMax, totalBytes * RESERVE.share)
   }
 
@@ -51,7 +51,7 @@ export class Space {
     this.#usedBytes += blocksOf(bytesCount)
   }
 
-  giveBack(bytesCount: number): void {
+  release(bytesCount: number): void {
     this.#usedBytes -= blocksOf(bytesCount)
     this.#diskBytes += blocksOf(bytesCount)
   }

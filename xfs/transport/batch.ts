@@ -1,7 +1,7 @@
 import { RoostError } from '../../overlay/index.ts'
-import { SMALL_OBJECT_BYTES_MAX, type MakeRoom, type ObjectRequest } from '../protocol/index.ts'
+import { SMALL_OBJECT_BYTES_MAX, type Allocate, type ObjectRequest } from '../protocol/index.ts'
 import { readHead, type Frame } from './frame.ts'
-import type { Inflow } from './socket-reader.ts'
+import type { SocketReader } from './socket-reader.ts'
 import { parseRequest } from './message.ts'
 import { PUTS_COUNT_MAX } from './parameters.ts'
 
@@ -32,11 +32,11 @@ export function isSmallPut({ method }: ObjectRequest, bodyBytes: number): boolea
 /** Reads the rest of a batch whose first head has been read. Rejects with the same errors as `readHead`. */
 export async function readBatch(
   first: Awaited<ReturnType<typeof readHead>>,
-  inflow: Inflow,
-  makeRoom: MakeRoom,
+  reader: SocketReader,
+  allocate: Allocate,
 ): Promise<Asked[]> {
   const batch: Asked[] = []
-  for (let next = first; ; next = await readHead(inflow)) {
+  for (let next = first; ; next = await readHead(reader)) {
     const request = parseRequest(next.head)
     const hasNext = (next.head as { readonly hasNext?: unknown }).hasNext === true
     const isAlone = batch.length === 0 && !hasNext
@@ -45,8 +45,8 @@ export async function readBatch(
         'MESSAGE_TOO_LARGE',
         `a batch may only contain small puts, and at most ${PUTS_COUNT_MAX} of them`,
       )
-    const body = isAlone ? makeRoom(next.bodyBytes) : Buffer.allocUnsafe(next.bodyBytes)
-    await inflow.fill(body)
+    const body = isAlone ? allocate(next.bodyBytes) : Buffer.allocUnsafe(next.bodyBytes)
+    await reader.fill(body)
     batch.push({ request, body })
     if (!hasNext) return batch
   }

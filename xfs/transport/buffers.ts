@@ -1,5 +1,5 @@
 import { Semaphore } from '../../overlay/index.ts'
-import { STORED_BYTES_MAX, type MakeRoom } from '../protocol/index.ts'
+import { STORED_BYTES_MAX, type Allocate } from '../protocol/index.ts'
 
 /** The maximum number of objects buffered between the disk and the network. Further requests wait. */
 const BUFFERS_COUNT_MAX = 32
@@ -14,7 +14,7 @@ export class Buffers {
   readonly #free: Uint8Array[] = []
 
   /** Runs `use` with an allocator for one object, and then returns the buffer to the pool. */
-  async lend<Result>(use: (makeRoom: MakeRoom) => Promise<Result>): Promise<Result> {
+  async withBuffer<Result>(use: (allocate: Allocate) => Promise<Result>): Promise<Result> {
     return this.#semaphore.run(async () => {
       let buffer: Uint8Array | undefined
       try {

@@ -4,7 +4,7 @@ import { type ObjectRequest } from '../protocol/index.ts'
 import { isSmallPut } from './batch.ts'
 import { Connection } from './connection.ts'
 import type { Frame } from './frame.ts'
-import { GRANT_MS } from './connection-keys.ts'
+import { KEY_LIFETIME_MS } from './connection-keys.ts'
 import { hostsOf } from './hosts.ts'
 import { writeRequest, type Invitation } from './message.ts'
 import { SmallPuts } from './small-puts.ts'
@@ -13,15 +13,15 @@ import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS } from './parameters.ts'
 /**
  * How long a connection is reused. Its key has at least half of its lifetime left, and the peer closes it on expiry.
  */
-const CONNECTION_MS_MAX = GRANT_MS / 2 - REQUEST_MS
+const CONNECTION_MS_MAX = KEY_LIFETIME_MS / 2 - REQUEST_MS
 /** How long to use libp2p for a peer whose listener is unreachable before trying the listener again. */
-const SHUT_MS = 300_000
+const FALLBACK_MS = 300_000
 
 interface Channel {
   readonly semaphore: Semaphore
   readonly smallPuts: SmallPuts
   readonly idle: { readonly connection: Connection; readonly openedMs: number }[]
-  shutUntilMs: number
+  fallbackUntilMs: number
 }
 
 export interface ChannelsDependencies {
@@ -90,7 +90,7 @@ export class Channels {
       semaphore: new Semaphore(CONNECTIONS_PER_PEER_MAX),
       smallPuts: new SmallPuts((requests, signal) => this.#askAll(peer, requests, signal)),
       idle: [],
-      shutUntilMs: 0,
+      fallbackUntilMs: 0,
     }
     this.#channels.set(peer, channel)
     return channel
@@ -107,7 +107,7 @@ export class Channels {
 
   async #open(peer: PeerId, channel: Channel, signal: AbortSignal): Promise<Channel['idle'][number] | undefined> {
     const { host, askInvitation } = this.#dependencies
-    if (channel.shutUntilMs > host.runtime.nowMs) return undefined
+    if (channel.fallbackUntilMs > host.runtime.nowMs) return undefined
     // If this fails, the libp2p fallback will fail too and report the reason.
     const invitation = await askInvitation(peer, signal).catch(() => undefined)
     if (invitation === undefined) return undefined
@@ -116,7 +116,7 @@ export class Channels {
       const connection = await Connection.open(address, invitation).catch(() => undefined)
       if (connection !== undefined) return { connection, openedMs }
     }
-    channel.shutUntilMs = host.runtime.nowMs + SHUT_MS
+    channel.fallbackUntilMs = host.runtime.nowMs + FALLBACK_MS
     return undefined
   }
 }

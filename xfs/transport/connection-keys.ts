@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 
 /** The lifetime of a key and its connections. A peer must then ask for a new key, which a former member cannot do. */
-export const GRANT_MS = 600_000
+export const KEY_LIFETIME_MS = 600_000
 /** The maximum number of valid keys. Each peer has at most two. */
-const GRANTS_COUNT_MAX = 4_096
+const KEYS_COUNT_MAX = 4_096
 
 /** A pre-shared key issued to a peer. */
-export interface Grant {
+export interface ConnectionKey {
   readonly peer: PeerId
   /** The key's identity, which is sent unencrypted. It reveals nothing about the peer. */
   readonly identity: string
@@ -16,10 +16,10 @@ export interface Grant {
 }
 
 /** The keys that this node has issued over authenticated, encrypted connections. Times are monotonic. */
-export class Grants {
+export class ConnectionKeys {
   readonly #nowMs: () => number
   /** The keys by identity, oldest first. */
-  readonly #grants = new Map<string, Grant>()
+  readonly #keys = new Map<string, ConnectionKey>()
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs
@@ -28,26 +28,26 @@ export class Grants {
   /**
    * Returns the peer's key, or a new one if half of its lifetime has passed. Throws `BUSY` if there are too many keys.
    */
-  give(peer: PeerId): Grant {
+  issue(peer: PeerId): ConnectionKey {
     const nowMs = this.#nowMs()
-    for (const grant of this.#grants.values()) {
-      if (grant.untilMs <= nowMs) this.#grants.delete(grant.identity)
-      else if (grant.peer === peer && grant.untilMs > nowMs + GRANT_MS / 2) return grant
+    for (const issued of this.#keys.values()) {
+      if (issued.untilMs <= nowMs) this.#keys.delete(issued.identity)
+      else if (issued.peer === peer && issued.untilMs > nowMs + KEY_LIFETIME_MS / 2) return issued
     }
-    if (this.#grants.size >= GRANTS_COUNT_MAX)
+    if (this.#keys.size >= KEYS_COUNT_MAX)
       throw new RoostError('BUSY', 'too many nodes are connected for object transfers')
-    const grant: Grant = {
+    const issued: ConnectionKey = {
       peer,
       identity: randomBytes(16).toString('hex'),
       key: randomBytes(32),
-      untilMs: nowMs + GRANT_MS,
+      untilMs: nowMs + KEY_LIFETIME_MS,
     }
-    this.#grants.set(grant.identity, grant)
-    return grant
+    this.#keys.set(issued.identity, issued)
+    return issued
   }
 
-  find(identity: string): Grant | undefined {
-    const grant = this.#grants.get(identity)
-    return grant !== undefined && grant.untilMs > this.#nowMs() ? grant : undefined
+  find(identity: string): ConnectionKey | undefined {
+    const issued = this.#keys.get(identity)
+    return issued !== undefined && issued.untilMs > this.#nowMs() ? issued : undefined
   }
 }

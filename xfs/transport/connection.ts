@@ -3,7 +3,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { SMALL_OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import { asBatch } from './batch.ts'
 import { readHead, writeFrames, type Frame } from './frame.ts'
-import { Inflow } from './socket-reader.ts'
+import { SocketReader } from './socket-reader.ts'
 import type { Invitation } from './message.ts'
 import { TLS } from './parameters.ts'
 
@@ -15,19 +15,19 @@ const READ_BYTES = 65_536
 /** A connection to a peer's listener. */
 export class Connection {
   readonly #socket: TLSSocket
-  readonly #inflow: Inflow
+  readonly #reader: SocketReader
 
-  private constructor(socket: TLSSocket, inflow: Inflow) {
+  private constructor(socket: TLSSocket, reader: SocketReader) {
     this.#socket = socket
-    this.#inflow = inflow
+    this.#reader = reader
   }
 
   static async open(host: string, { port, identity, key }: Invitation): Promise<Connection> {
-    const inflow = new Inflow(() => socket.resume())
+    const reader = new SocketReader(() => socket.resume())
     // Read into one reused buffer. By default, TLS allocates a new one for every 16 KiB.
     const onread = {
       buffer: Buffer.alloc(READ_BYTES),
-      callback: (bytesCount: number, buffer: Uint8Array) => inflow.take(buffer.subarray(0, bytesCount)),
+      callback: (bytesCount: number, buffer: Uint8Array) => reader.take(buffer.subarray(0, bytesCount)),
     }
     const options: ConnectionOptions & { onread: typeof onread } = {
       ...TLS,
@@ -45,9 +45,9 @@ export class Connection {
     const late = setTimeout(() => socket.destroy(new Error(`${host} did not answer`)), CONNECT_MS)
     socket.once('secureConnect', resolve)
     socket.on('error', reject)
-    socket.on('close', () => inflow.end('the peer closed the connection'))
+    socket.on('close', () => reader.end('the peer closed the connection'))
     await promise.finally(() => clearTimeout(late))
-    return new Connection(socket, inflow)
+    return new Connection(socket, reader)
   }
 
   get isOpen(): boolean {
@@ -65,11 +65,11 @@ export class Connection {
       const written = writeFrames(this.#socket, asBatch(requests)).catch(() => undefined)
       const answers: Frame[] = []
       while (answers.length < requests.length) {
-        const { head, bodyBytes } = await readHead(this.#inflow)
+        const { head, bodyBytes } = await readHead(this.#reader)
         if (requests.length > 1 && bodyBytes > SMALL_OBJECT_BYTES_MAX)
           throw new RoostError('MESSAGE_TOO_LARGE', `reply of ${bodyBytes} bytes is too large for a batch`)
         const body = Buffer.allocUnsafeSlow(bodyBytes)
-        await this.#inflow.fill(body)
+        await this.#reader.fill(body)
         answers.push({ head, body })
       }
       await written

@@ -1,1 +1,1 @@
-export { startTransfer, type Transfer, type TransferDependencies } from './transport.ts'
+export { startTransport, type Transport, type TransportDependencies } from './transport.ts'

@@ -5,10 +5,10 @@ import { asRoostError, free, RoostError, type PeerId } from '../../overlay/index
 import { readBatch } from './batch.ts'
 import { Buffers } from './buffers.ts'
 import { readHead, writeFrames } from './frame.ts'
-import { Grants, type Grant } from './connection-keys.ts'
+import { ConnectionKeys, type ConnectionKey } from './connection-keys.ts'
 import { isLoopback } from './hosts.ts'
-import { Inflow } from './socket-reader.ts'
-import type { OwnObjects } from '../protocol/index.ts'
+import { SocketReader } from './socket-reader.ts'
+import type { LocalObjects } from '../protocol/index.ts'
 import type { Invitation } from './message.ts'
 import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS, TLS } from './parameters.ts'
 
@@ -22,15 +22,15 @@ const IDLE_MS = 2 * REQUEST_MS
 
 export interface ListenerDependencies {
   readonly host: Pick<Host, 'self' | 'runtime' | 'nodes'>
-  readonly own: OwnObjects
+  readonly own: LocalObjects
 }
 
 /** Serves objects to other nodes over TLS, authenticated by pre-shared keys that were issued over libp2p. */
 export class Listener {
   readonly #dependencies: ListenerDependencies
   readonly #port: number
-  readonly #grants: Grants
-  readonly #grantOf = new WeakMap<TLSSocket, Grant>()
+  readonly #keys: ConnectionKeys
+  readonly #keyOf = new WeakMap<TLSSocket, ConnectionKey>()
   readonly #sockets = new Map<TLSSocket, PeerId>()
   readonly #buffers = new Buffers()
   #listening: Promise<Server> | undefined
@@ -40,7 +40,7 @@ export class Listener {
     const { runtime } = dependencies.host
     this.#dependencies = dependencies
     this.#port = port
-    this.#grants = new Grants(() => runtime.nowMs)
+    this.#keys = new ConnectionKeys(() => runtime.nowMs)
   }
 
   /** Issues a connection key to a peer. The first call starts the server. */
@@ -50,7 +50,7 @@ export class Listener {
       this.#listening = undefined
       throw new RoostError('PORT_TAKEN', `cannot listen for object transfers on port ${this.#port}`, { cause })
     })
-    const { identity, key } = this.#grants.give(peer)
+    const { identity, key } = this.#keys.issue(peer)
     return { port: (server.address() as AddressInfo).port, identity, key }
   }
 
@@ -63,9 +63,9 @@ export class Listener {
   async #listen(): Promise<Server> {
     const { nodes, self } = this.#dependencies.host
     const pskCallback = (socket: TLSSocket, identity: string): Uint8Array | null => {
-      const grant = this.#grants.find(identity)
-      if (grant !== undefined) this.#grantOf.set(socket, grant)
-      return grant?.key ?? null
+      const issued = this.#keys.find(identity)
+      if (issued !== undefined) this.#keyOf.set(socket, issued)
+      return issued?.key ?? null
     }
     const server = createServer({ ...TLS, noDelay: true, handshakeTimeout: HANDSHAKE_MS, pskCallback }, (socket) => {
       void this.#serve(socket)
@@ -84,37 +84,37 @@ export class Listener {
 
   /** Serves batches in sequence until the peer disconnects, sends an invalid frame, or its key expires. */
   async #serve(socket: TLSSocket): Promise<void> {
-    const grant = this.#grantOf.get(socket)
-    const inflow = new Inflow(() => socket.resume())
+    const issued = this.#keyOf.get(socket)
+    const reader = new SocketReader(() => socket.resume())
     socket.on('data', (bytes: Buffer) => {
-      if (!inflow.take(bytes)) socket.pause()
+      if (!reader.take(bytes)) socket.pause()
       free(bytes)
     })
     socket.on('error', () => undefined)
     socket.on('close', () => {
       this.#sockets.delete(socket)
-      inflow.end('the peer closed the connection')
+      reader.end('the peer closed the connection')
     })
     socket.setTimeout(IDLE_MS, () => socket.destroy())
-    if (grant === undefined || this.#countOf(grant.peer) >= CONNECTIONS_OF_PEER_MAX) return void socket.destroy()
-    this.#sockets.set(socket, grant.peer)
+    if (issued === undefined || this.#countOf(issued.peer) >= CONNECTIONS_OF_PEER_MAX) return void socket.destroy()
+    this.#sockets.set(socket, issued.peer)
     try {
-      while (this.#grants.find(grant.identity) !== undefined) await this.#serveBatch(grant.peer, socket, inflow)
+      while (this.#keys.find(issued.identity) !== undefined) await this.#serveBatch(issued.peer, socket, reader)
     } catch (thrown) {
       if (!socket.destroyed) await writeFrames(socket, [refusal(thrown)]).catch(() => undefined)
     }
     socket.destroySoon()
   }
 
-  async #serveBatch(peer: PeerId, socket: TLSSocket, inflow: Inflow): Promise<void> {
+  async #serveBatch(peer: PeerId, socket: TLSSocket, reader: SocketReader): Promise<void> {
     const { own } = this.#dependencies
-    const first = await readHead(inflow)
-    await this.#buffers.lend(async (makeRoom) => {
+    const first = await readHead(reader)
+    await this.#buffers.withBuffer(async (allocate) => {
       // Without a deadline, a slow peer could keep a buffer from others indefinitely.
       const late = setTimeout(() => socket.destroy(), REQUEST_MS)
       try {
-        const answers = (await readBatch(first, inflow, makeRoom)).map(({ request, body }) =>
-          own.answer(peer, request, { body, makeRoom }).then((bytes) => ({ head: null, body: bytes }), refusal),
+        const answers = (await readBatch(first, reader, allocate)).map(({ request, body }) =>
+          own.answer(peer, request, { body, allocate }).then((bytes) => ({ head: null, body: bytes }), refusal),
         )
         await writeFrames(socket, await Promise.all(answers))
       } finally {

@@ -56,15 +56,15 @@ export function parseInvitation(value: unknown): Invitation {
 
 /** Buffers an HTTP body. Stops with `MESSAGE_TOO_LARGE` as soon as it exceeds the size of an object. */
 export async function readBody(body: AsyncIterable<Uint8Array> | null): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = []
+  const parts: Uint8Array[] = []
   let bytesCount = 0
-  for await (const piece of body ?? []) {
-    bytesCount += piece.length
+  for await (const part of body ?? []) {
+    bytesCount += part.length
     if (bytesCount > STORED_BYTES_MAX)
       throw new RoostError('MESSAGE_TOO_LARGE', `the body exceeds ${STORED_BYTES_MAX} bytes`)
-    pieces.push(piece)
+    parts.push(part)
   }
-  return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces, bytesCount)
+  return parts.length === 1 ? parts[0]! : Buffer.concat(parts, bytesCount)
 }
 
 /** Buffers and parses a JSON body sent by the node `from`. */

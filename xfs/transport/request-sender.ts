@@ -4,14 +4,14 @@ import type { Channels } from './channels.ts'
 import type { PeerRoutes } from './peer-routes.ts'
 import { REQUEST_MS } from './parameters.ts'
 
-export interface WaysDependencies {
+export interface RequestSenderDependencies {
   readonly host: Pick<DataHost, 'nodes'>
   readonly channels: Channels
   readonly routes: PeerRoutes
 }
 
 /** Returns a function that sends object requests over a direct connection if possible, and otherwise over libp2p. */
-export function askOver({ host, channels, routes }: WaysDependencies): AskObjects {
+export function createRequestSender({ host, channels, routes }: RequestSenderDependencies): AskObjects {
   return async (store, request, body, { timeoutMs = REQUEST_MS, signal: outer }) => {
     // `AbortSignal.timeout` would keep the signal and its listeners alive for the full timeout.
     const ending = new AbortController()

@@ -1,7 +1,7 @@
 import { Hono } from 'hono'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
-import type { OwnObjects } from '../protocol/index.ts'
+import type { LocalObjects } from '../protocol/index.ts'
 import type { Listener } from './listener.ts'
 import { parseRequest, readBody, writeInvitation } from './message.ts'
 
@@ -10,7 +10,7 @@ export const CAPABILITY_HEADER = 'roost-capability'
 
 export interface RoutesDependencies {
   readonly self: PeerId
-  readonly own: OwnObjects
+  readonly own: LocalObjects
   readonly listener: Listener
 }
 

@@ -19,7 +19,7 @@ export class SmallPuts {
   readonly #askAll: AskAll
   readonly #batches = new Batches({
     run: (puts: readonly Put[]) => this.#send(puts),
-    atOnceCount: 1,
+    concurrency: 1,
     countMax: PUTS_COUNT_MAX,
   })
 
@@ -32,15 +32,15 @@ export class SmallPuts {
    */
   async ask({ head, body }: Frame, signal: AbortSignal): Promise<Frame | undefined> {
     signal.throwIfAborted()
-    const { promise: givenUp, reject } = Promise.withResolvers<never>()
-    const giveUp = (): void => reject(signal.reason)
-    signal.addEventListener('abort', giveUp)
+    const { promise: aborted, reject } = Promise.withResolvers<never>()
+    const abort = (): void => reject(signal.reason)
+    signal.addEventListener('abort', abort)
     try {
       // Copy the body, because a caller that aborts may reuse its buffer.
       const request = { head, body: Buffer.from(body) }
-      return await Promise.race([this.#batches.add({ request, signal, givenUp }), givenUp])
+      return await Promise.race([this.#batches.add({ request, signal, givenUp: aborted }), aborted])
     } finally {
-      signal.removeEventListener('abort', giveUp)
+      signal.removeEventListener('abort', abort)
     }
   }
 
@@ -48,7 +48,7 @@ export class SmallPuts {
     const wanted = puts.filter(({ signal }) => !signal.aborted)
     if (wanted.length === 0) return []
     const ending = new AbortController()
-    void Promise.allSettled(wanted.map(({ givenUp }) => givenUp)).then(() => ending.abort())
+    void Promise.allSettled(wanted.map(({ givenUp: aborted }) => aborted)).then(() => ending.abort())
     const requests = wanted.map(({ request }) => request)
     const answers = await this.#askAll(requests, ending.signal)
     return puts.map((put) => answers?.[wanted.indexOf(put)])

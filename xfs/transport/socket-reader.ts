@@ -4,7 +4,7 @@ import { RoostError } from '../../overlay/index.ts'
  * Reads known numbers of bytes from a connection. Copies data directly into the caller's buffer as it arrives, and
  * applies backpressure while no read is pending.
  */
-export class Inflow {
+export class SocketReader {
   readonly #resume: () => void
   #target: Uint8Array | undefined
   #filledBytes = 0

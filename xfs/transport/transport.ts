@@ -1,20 +1,20 @@
 import type { Hono } from 'hono'
 import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
-import { GridObjects, OwnObjects, type CheckCapability, type Objects, type ObjectStore } from '../protocol/index.ts'
+import { GridObjects, LocalObjects, type CheckCapability, type Objects, type ObjectStore } from '../protocol/index.ts'
 import { objectHash } from '../store/index.ts'
 import { Channels } from './channels.ts'
 import { Listener } from './listener.ts'
 import { PeerRoutes } from './peer-routes.ts'
 import { objectRoutes } from './routes.ts'
-import { askOver } from './request-sender.ts'
+import { createRequestSender } from './request-sender.ts'
 
-export interface TransferDependencies {
+export interface TransportDependencies {
   readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'nodes'>
   readonly store: ObjectStore
   readonly check: CheckCapability
 }
 
-export interface Transfer {
+export interface Transport {
   readonly objects: Objects
   /** Must be mounted at the plugin's root, `/xfs`. */
   readonly routes: Hono<RouteBindings>
@@ -22,9 +22,9 @@ export interface Transfer {
 }
 
 /** Starts exchanging objects with other nodes. `port` is the listener's port; 0 selects any free one. */
-export function startTransfer(dependencies: TransferDependencies, { port = 0 } = {}): Transfer {
+export function startTransport(dependencies: TransportDependencies, { port = 0 } = {}): Transport {
   const { host } = dependencies
-  const own = new OwnObjects(dependencies)
+  const own = new LocalObjects(dependencies)
   const listener = new Listener({ host, own }, { port })
   const routes = new PeerRoutes(host)
   const channels = new Channels({ host, askInvitation: (peer, signal) => routes.invitation(peer, signal) })
@@ -32,7 +32,7 @@ export function startTransfer(dependencies: TransferDependencies, { port = 0 } =
     objects: new GridObjects({
       host: { self: host.self, runtime: host.runtime, hash: objectHash },
       own,
-      ask: askOver({ host, channels, routes }),
+      ask: createRequestSender({ host, channels, routes }),
     }),
     routes: objectRoutes({ self: host.self, own, listener }),
     async close() {

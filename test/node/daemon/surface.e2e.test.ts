@@ -13,7 +13,7 @@ import { lockRoutes } from '../../../xfs/service/lock-routes.ts'
 import { groupRoutes } from '../../../xfs/service/group-routes.ts'
 import { nameRoutes } from '../../../xfs/service/name-routes.ts'
 import { snapshotRoutes } from '../../../xfs/service/snapshot-routes.ts'
-import { upkeepRoutes } from '../../../xfs/service/maintenance-routes.ts'
+import { maintenanceRoutes } from '../../../xfs/service/maintenance-routes.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { askRaw, loopbackOf, openRaw, sendRaw, socketOf, type Place } from '../../support/raw-http.ts'
 import { encoded, signedBy, submissionForm } from '../../support/statements.ts'
@@ -294,7 +294,7 @@ describe('what it says of itself', () => {
       ...routesOf(applicationRoutes({} as never) as never, ''),
       ...routesOf(jobRoutes({} as never) as never, '/aem'),
       ...routesOf(fileRoutes({} as never) as never, '/xfs').map((route) => route.replace('/*', '/{path}')),
-      ...routesOf(upkeepRoutes({} as never) as never, '/xfs'),
+      ...routesOf(maintenanceRoutes({} as never) as never, '/xfs'),
       ...routesOf(snapshotRoutes({} as never) as never, '/xfs'),
       ...routesOf(transferRoutes({} as never) as never, '/xfs'),
       ...routesOf(lockRoutes({} as never) as never, '/xfs'),

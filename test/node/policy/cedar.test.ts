@@ -3,15 +3,21 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { CedarPolicy } from '../../../node/policy/cedar.ts'
 import { FILES_POLICY_SCHEMA } from '../../../xfs/protocol/index.ts'
-import { policyRequest, type FileAction, type Governed } from '../../../xfs/protocol/catalog/vo-policy.ts'
+import { policyRequest, type FileAction, type PolicyResource } from '../../../xfs/protocol/catalog/vo-policy.ts'
 
 const SCHEMA = `entity Member;${FILES_POLICY_SCHEMA}`
-const HOME: Governed = { id: 'home-000000000000', owner: 'ada', copiesCount: 3, quorumCount: 2, quotaBytes: 2 ** 30 }
+const HOME: PolicyResource = {
+  id: 'home-000000000000',
+  owner: 'ada',
+  copiesCount: 3,
+  quorumCount: 2,
+  quotaBytes: 2 ** 30,
+}
 
 test('the example forbids what it says, in its words, and nothing else', () => {
   const policy = new CedarPolicy(readFileSync(join(import.meta.dirname, '../../../examples/policy.cedar'), 'utf8'))
   policy.validate(SCHEMA)
-  const objection = (member: string, action: FileAction, volume: Partial<Governed> = {}): string | undefined =>
+  const objection = (member: string, action: FileAction, volume: Partial<PolicyResource> = {}): string | undefined =>
     policy.objection(policyRequest(member, action, { ...HOME, ...volume }))
   expect(objection('bob', 'fs.write')).toBeUndefined()
   expect(objection('bob', 'fs.write', { quotaBytes: 2 ** 40 })).toContain('100 GiB at most')

@@ -16,9 +16,9 @@ import {
   FileHandles,
   FileReader,
   FileWriter,
-  LEAVING_ATTRIBUTE,
+  DRAINING_ATTRIBUTE,
   Repair,
-  UsedVolume,
+  VolumeSession,
 } from '../../../xfs/protocol/index.ts'
 import { FileMaps } from '../../../xfs/protocol/catalog/file-maps.ts'
 import { Pins } from '../../../xfs/protocol/catalog/pins.ts'
@@ -72,7 +72,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'what is encrypted is in no store as it is',
     () => {
       const asItIs = (bytes: Uint8Array): Uint8Array => bytes
-      plant(UsedVolume.prototype, 'sealer', async () => ({ isPlain: true, seal: asItIs, open: asItIs }))
+      plant(VolumeSession.prototype, 'cipher', async () => ({ isPlain: true, encrypt: asItIs, decrypt: asItIs }))
     },
   ],
   [
@@ -156,7 +156,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a file is moved in two steps',
     READ,
     () =>
-      plant(UsedVolume.prototype, 'tell', async (_volume, [type, command], whole) => {
+      plant(VolumeSession.prototype, 'execute', async (_volume, [type, command], whole) => {
         if (command.type !== 'rename') return whole(type, command)
         const copied = await whole(type, { ...command, type: 'copy' })
         await whole('done', { type: 'remove', place: command.from, isDirectory: false })
@@ -245,7 +245,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'copies are made anew',
     () =>
       plant(Neighbours.prototype, 'find', (_nodes, [query, options], whole) =>
-        whole(query.where === LEAVING_ATTRIBUTE ? { where: 'false' } : query, options),
+        whole(query.where === DRAINING_ATTRIBUTE ? { where: 'false' } : query, options),
       ),
   ],
   [

@@ -21,7 +21,7 @@ async function begin(seed: number): Promise<Story> {
   const [maker] = grid.daemons
   await simulation.converse(async () => {
     await maker!.volumes.make(VOLUME, maker!.member, { copiesCount: 3, quorumCount: 2 })
-    await maker!.volume.tell('entry', { type: 'make-directory', place: { path: '/d' }, mode: 0o777 })
+    await maker!.volume.execute('entry', { type: 'make-directory', place: { path: '/d' }, mode: 0o777 })
   }, BOUND_MS)
   let [count, content] = [0, '']
   const use: Story['use'] = async (type, at = maker!) => {
@@ -81,14 +81,14 @@ test('two who each take away one of four keepers leave three', async () => {
 test('what is written while all clocks go wrong is not taken for what nobody wants', async () => {
   const { simulation, grid, use } = await begin(5)
   const [writer] = grid.daemons
-  const tell = writer!.volume.tell.bind(writer!.volume)
+  const execute = writer!.volume.execute.bind(writer!.volume)
   // Its objects are on their stores, and no file has them yet.
-  writer!.volume.tell = async (type, command) => {
+  writer!.volume.execute = async (type, command) => {
     for (const id of grid.ids) simulation.jumpWall(id, 3 * 86_400_000)
     // Long enough for the volume to be looked after again.
     await writer!.sleep(120_000)
     await Promise.all(grid.daemons.map(({ collector }) => collector.collect()))
-    return tell(type, command)
+    return execute(type, command)
   }
   expect(await use('write')).toBe('done')
   expect(await use('read')).toBe('text2.{4}')

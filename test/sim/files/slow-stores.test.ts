@@ -26,6 +26,6 @@ test('it is found out when all wait, and when most requests are sent twice', asy
   })
   await expect(run()).rejects.toThrow('a slow store is not waited for')
   vi.restoreAllMocks()
-  vi.spyOn(Hedging.prototype, 'secondsCount', 'get').mockReturnValue(400)
+  vi.spyOn(Hedging.prototype, 'hedgedCount', 'get').mockReturnValue(400)
   await expect(run()).rejects.toThrow('few are asked twice')
 })

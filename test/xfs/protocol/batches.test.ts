@@ -10,7 +10,7 @@ function doubling() {
       if (numbers.includes(0)) throw new Error('nothing')
       return numbers.map((number) => 2 * number)
     },
-    atOnceCount: 1,
+    concurrency: 1,
     countMax: 3,
     weight: { of: (number) => number, max: 10 },
   })

@@ -6,10 +6,10 @@ import { CLOCKS_APART_MS } from '../../../xfs/protocol/capability.ts'
 import { checkCapability, signCapability, type Capability } from '../../../xfs/protocol/index.ts'
 
 const rng = seededRng(1)
-const [keeper, node, other] = [drawPeerId(rng), drawPeerId(rng), drawPeerId(rng)]
-const crypto = new SimulatedCrypto(keeper, 1)
+const [signer, node, other] = [drawPeerId(rng), drawPeerId(rng), drawPeerId(rng)]
+const crypto = new SimulatedCrypto(signer, 1)
 const granted = { volume: 'home', right: 'read', holder: node, untilMs: 1_000 } as const
-const capability = signCapability(granted, { self: keeper, crypto })
+const capability = signCapability(granted, { self: signer, crypto })
 const wanted = { caller: node, name: { volume: 'home', hash: 'a'.repeat(64) }, right: 'read' } as const
 
 test('a capability is valid only for the signed volume, right, node and period', () => {

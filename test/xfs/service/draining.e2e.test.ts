@@ -2,31 +2,31 @@ import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Host, MaintenanceWindow } from '../../../overlay/contract/index.ts'
 import { health } from '../../../xfs/commands/health.ts'
-import { room, where } from '../../../xfs/commands/list.ts'
+import { showSpace, where } from '../../../xfs/commands/list.ts'
 import { makeVolume } from '../../../xfs/commands/volumes.ts'
 import type { ObjectStore } from '../../../xfs/protocol/index.ts'
-import type { FilePieces } from '../../../xfs/service/index.ts'
-import { offerOf } from '../../../xfs/service/store-attributes.ts'
+import type { FileChunks } from '../../../xfs/service/index.ts'
+import { storeAttributesOf } from '../../../xfs/service/store-attributes.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 
 const NOW_MS = 1_000
-const FOR_GOOD: MaintenanceWindow = { fromMs: NOW_MS, reason: '', movesOut: true }
+const INDEFINITE: MaintenanceWindow = { fromMs: NOW_MS, reason: '', movesOut: true }
 const STAYS = { FreeStore: 7 }
 const LEAVES = { FreeStore: 0, StoreLeaves: true }
 
 test.each([
-  ['is drained indefinitely', { window: FOR_GOOD }, LEAVES],
+  ['is drained indefinitely', { window: INDEFINITE }, LEAVES],
   ['has a capacity of 0', { capacityBytes: 0 }, LEAVES],
-  ['is drained indefinitely and empty', { window: FOR_GOOD, objectsCount: 0 }, { FreeStore: 0, StoreLeaves: false }],
-  ['is drained temporarily', { window: { ...FOR_GOOD, untilMs: 2 * NOW_MS } }, STAYS],
-  ['will be drained', { window: { ...FOR_GOOD, fromMs: NOW_MS + 1 } }, STAYS],
-  ['is drained and keeps its jobs', { window: { ...FOR_GOOD, movesOut: false } }, STAYS],
+  ['is drained indefinitely and empty', { window: INDEFINITE, objectsCount: 0 }, { FreeStore: 0, StoreLeaves: false }],
+  ['is drained temporarily', { window: { ...INDEFINITE, untilMs: 2 * NOW_MS } }, STAYS],
+  ['will be drained', { window: { ...INDEFINITE, fromMs: NOW_MS + 1 } }, STAYS],
+  ['is drained and keeps its jobs', { window: { ...INDEFINITE, movesOut: false } }, STAYS],
 ])('advertises the right store attributes for a node that %s', (_what, given, offer) => {
   const { window, capacityBytes, objectsCount } = { window: undefined, capacityBytes: 10, objectsCount: 1, ...given }
   const host = { maintenance: { windows: () => (window ? [window] : []) }, runtime: { wallMs: NOW_MS } }
   const store = { usage: { freeBytes: 7, objectsCount } }
-  expect(offerOf(host as unknown as Host, store as ObjectStore, capacityBytes)).toEqual(offer)
+  expect(storeAttributesOf(host as unknown as Host, store as ObjectStore, capacityBytes)).toEqual(offer)
 })
 
 /** Drains nodes indefinitely, and waits until the health report shows no replicas on them. */
@@ -49,10 +49,10 @@ test('a drained daemon that had sole replicas can be removed once the health rep
   onTestFinished(() => grid.end())
   const ids = (await grid.daemons()).map(({ id }) => id)
   const storesOf = async (): Promise<string[]> => {
-    const { pieces }: FilePieces = await grid.command(1, (context) => where(context, 'home:/file'))
+    const { pieces }: FileChunks = await grid.command(1, (context) => where(context, 'home:/file'))
     return pieces.flatMap(({ stores }) => stores)
   }
-  await until('all stores are known', async () => (await grid.command(1, room)).stores.length === 3)
+  await until('all stores are known', async () => (await grid.command(1, showSpace)).stores.length === 3)
   await grid.command(1, (context) => makeVolume(context, 'home', { copies: 1, quorum: 1 }))
   const bytes = randomBytes(4 * 1_048_576)
   await grid.fetchOf(1)('/xfs/files/home/file', { method: 'PUT', body: bytes })
@@ -71,7 +71,7 @@ test('a drained daemon that had sole replicas can be removed once the health rep
 test('drained daemons hand over the catalog, which then survives their removal and one more failure', async () => {
   const grid = await LiveGrid.start(5, () => {})
   onTestFinished(() => grid.end())
-  await until('all stores are known', async () => (await grid.command(1, room)).stores.length === 5)
+  await until('all stores are known', async () => (await grid.command(1, showSpace)).stores.length === 5)
   await grid.command(1, (context) => makeVolume(context, 'home', {}))
   await grid.fetchOf(1)('/xfs/files/home/file', { method: 'PUT', body: 'kept' })
   await drain(grid, [1, 2])

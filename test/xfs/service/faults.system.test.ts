@@ -3,9 +3,9 @@ import { globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { health } from '../../../xfs/commands/health.ts'
-import { room, where } from '../../../xfs/commands/list.ts'
+import { showSpace, where } from '../../../xfs/commands/list.ts'
 import { makeVolume, policy } from '../../../xfs/commands/volumes.ts'
-import type { FilePieces, VolumeHealth } from '../../../xfs/service/index.ts'
+import type { FileChunks, VolumeHealth } from '../../../xfs/service/index.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
@@ -48,12 +48,12 @@ afterAll(async () => {
 })
 
 const storeOf = (number: number): string => join(grid.dir, `${number}/plugins/xfs/store`)
-const piecesOf = async (path: string): Promise<FilePieces['pieces']> =>
+const chunksOf = async (path: string): Promise<FileChunks['pieces']> =>
   (await grid.command(USER, (context) => where(context, `home:/${path}`))).pieces
 const healthOf = async (options = {}): Promise<VolumeHealth> =>
   (await grid.command(USER, (context) => health(context, 'home', options))).volumes[0]
 const allOffer = (): Promise<void> =>
-  until('all stores are known', async () => (await grid.command(USER, room)).stores.length === ZONES.length)
+  until('all stores are known', async () => (await grid.command(USER, showSpace)).stores.length === ZONES.length)
 const write = (path: string, body: unknown): Promise<Response> =>
   grid.fetchOf(USER)(`/xfs/files/home/${path}`, { method: 'PUT', body, duplex: 'half' } as RequestInit)
 const read = async (path: string, at = USER): Promise<Uint8Array> =>
@@ -77,8 +77,8 @@ test('detects a flipped byte on disk, reads from another store and repairs the o
   const packed = readFileSync(pack!)
   packed[MIB / 2]! ^= 1
   writeFileSync(pack!, packed)
-  const [piece] = await piecesOf('flipped')
-  const fromThere = grid.fetchOf(USER)(`/xfs/volumes/home/objects/${ids[0]}/${piece!.hash}`)
+  const [chunk] = await chunksOf('flipped')
+  const fromThere = grid.fetchOf(USER)(`/xfs/volumes/home/objects/${ids[0]}/${chunk!.hash}`)
   await expect(fromThere).rejects.toMatchObject({ code: 'STORES_UNREACHABLE' })
   expect(globSync(join(storeOf(1), 'damaged/*'))).toHaveLength(1)
   await grid.command(1, (context) => where(context, 'home:/flipped'))
@@ -97,10 +97,10 @@ test('a write moves to other stores if a disk fills up, and the disk is offered 
     interrupted(bytes, () => disk!.fill()),
   )
   disk!.free()
-  const pieces = await piecesOf('filling')
-  expect(pieces[0]!.stores).toContain(ids[0])
+  const chunks = await chunksOf('filling')
+  expect(chunks[0]!.stores).toContain(ids[0])
   // This need not be the last chunk, because a failed write frees its space again.
-  expect(pieces.some(({ stores }) => !stores.includes(ids[0]!))).toBe(true)
+  expect(chunks.some(({ stores }) => !stores.includes(ids[0]!))).toBe(true)
   expect(bytes.equals(await read('filling'))).toBe(true)
   await allHave(3)
   await allOffer()
@@ -111,17 +111,17 @@ test('a write survives a store being killed partway', async () => {
     'large',
     interrupted(large, () => grid.kill(4)),
   )
-  expect((await piecesOf('large')).some(({ stores }) => stores.includes(ids[3]!))).toBe(true)
+  expect((await chunksOf('large')).some(({ stores }) => stores.includes(ids[3]!))).toBe(true)
   expect(large.equals(await read('large'))).toBe(true)
   await grid.restart(4)
   await allHave(3)
 })
 
 test('a restarted store answers the first request', async () => {
-  const [piece] = await piecesOf('flipped')
-  const store = piece!.stores.find((id) => ids.indexOf(id) >= 3)!
+  const [chunk] = await chunksOf('flipped')
+  const store = chunk!.stores.find((id) => ids.indexOf(id) >= 3)!
   const ask = async (): Promise<Uint8Array> =>
-    (await grid.fetchOf(USER)(`/xfs/volumes/home/objects/${store}/${piece!.hash}`)).bytes()
+    (await grid.fetchOf(USER)(`/xfs/volumes/home/objects/${store}/${chunk!.hash}`)).bytes()
   await ask()
   await grid.kill(ids.indexOf(store) + 1)
   await grid.restart(ids.indexOf(store) + 1)
@@ -146,7 +146,7 @@ test('repair continues when a store is killed, and completes when it returns', a
   await allHave(4)
   await grid.restart(3)
   await allHave(5)
-  for (const [at, { hash }] of (await piecesOf('large')).entries()) {
+  for (const [at, { hash }] of (await chunksOf('large')).entries()) {
     const copy = await grid.fetchOf(USER)(`/xfs/volumes/home/objects/${ids[2]}/${hash}`)
     expect(large.subarray(at * MIB, (at + 1) * MIB).equals(await copy.bytes())).toBe(true)
   }
@@ -157,11 +157,11 @@ test('repair continues when a store is killed, and completes when it returns', a
  * chunks are already stored.
  */
 function interrupted(bytes: Buffer, happen: () => unknown): ReadableStream<Uint8Array> {
-  const pieces = async function* (): AsyncGenerator<Uint8Array, void> {
+  const chunks = async function* (): AsyncGenerator<Uint8Array, void> {
     for (let from = 0; from < bytes.length; from += MIB) {
       if (from === bytes.length - 2 * MIB) await happen()
       yield bytes.subarray(from, from + MIB)
     }
   }
-  return ReadableStream.from(pieces()) as ReadableStream<Uint8Array>
+  return ReadableStream.from(chunks()) as ReadableStream<Uint8Array>
 }

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { VOLUME } from '../../../sim/files/index.ts'
 import { Catalog } from '../../../xfs/protocol/catalog/index.ts'
 import { Files } from '../../../xfs/service/files.ts'
-import { Story } from '../protocol/data/volume-fixture.ts'
+import { VolumeFixture } from '../protocol/data/volume-fixture.ts'
 
 /** Makes catalogs reject a query type, as older versions do. */
 function forgetQuestion(type: string): void {
@@ -14,10 +14,10 @@ function forgetQuestion(type: string): void {
 }
 
 test('falls back to a full listing if an older catalog does not support the names query', async () => {
-  const story = await Story.begin()
-  for (const name of ['c', 'a', 'b']) await story.write(`/${name}`, 0)
+  const fixture = await VolumeFixture.begin()
+  for (const name of ['c', 'a', 'b']) await fixture.write(`/${name}`, 0)
   const namesIn = (path: string, after: string): Promise<unknown> =>
-    story.do(({ parts, volumes, reader, writer, member }) =>
+    fixture.do(({ parts, volumes, reader, writer, member }) =>
       new Files({ ...parts, volumes, reader, writer }).names(VOLUME, path, { member, after }),
     )
   forgetQuestion('names')

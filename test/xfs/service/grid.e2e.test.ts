@@ -157,10 +157,10 @@ test('direct delivery needs the Unix socket and an empty file with the expected 
   const { dev, ino } = statSync(file, { bigint: true })
   const authorization = `Bearer ${readFileSync(join(grid.dir, '1/api.token'), 'utf8').trim()}`
   const { api } = await grid.status(1)
-  const ask = async (identity: string, way = grid.fetchOf(1)): Promise<unknown> => {
+  const ask = async (identity: string, options = grid.fetchOf(1)): Promise<unknown> => {
     const body = JSON.stringify({ path: '/moved/large', file, identity })
     const headers = { 'content-type': 'application/json', authorization }
-    return (await way(`${api}/xfs/volumes/home/deliveries`, { method: 'POST', headers, body })).json()
+    return (await options(`${api}/xfs/volumes/home/deliveries`, { method: 'POST', headers, body })).json()
   }
   expect(await ask(`${dev}:${ino + 1n}`)).toEqual({ isDelivered: false })
   expect(await ask(`${dev}:${ino}`, fetch)).toEqual({ isDelivered: false })
@@ -222,10 +222,10 @@ test('an encrypted volume leaves no plaintext on disk, and is readable with its 
   writeFileSync(join(home, 'secret'), secret)
   await at(1, (context) => makeVolume(context, 'vault', { encrypted: true }))
   await at(1, (context) => put(context, [join(home, 'secret')], file, {}))
-  const { key: shown } = await at(1, (context) => key(context, 'vault', {}))
+  const { key: redact } = await at(1, (context) => key(context, 'vault', {}))
   // The catalog is not encrypted, so file names are visible.
   expect(filesWith('secret')).not.toBe('')
-  for (const hidden of [text, shown, text.slice(3, 15)]) expect(filesWith(hidden)).toBe('')
+  for (const hidden of [text, redact, text.slice(3, 15)]) expect(filesWith(hidden)).toBe('')
 
   // Authorise another node without giving it the key.
   const none = { get: async () => undefined, add: async () => {}, remove: async () => {} }

@@ -1,21 +1,21 @@
 import { expect, test } from 'vitest'
 import type { PublishedFile, Publishing } from '../../../overlay/contract/index.ts'
 import { asRoostError } from '../../../overlay/index.ts'
-import type { CatalogCommand, CatalogQuery, FileWriter, UsedVolume } from '../../../xfs/protocol/index.ts'
+import type { CatalogCommand, CatalogQuery, FileWriter, VolumeSession } from '../../../xfs/protocol/index.ts'
 import { publish } from '../../../xfs/service/publication.ts'
-import { KeptCatalog } from '../protocol/catalog/catalog-fixture.ts'
+import { CatalogFixture } from '../protocol/catalog/catalog-fixture.ts'
 
 /** Atomic publication of directories, with a real catalog and publishers that crash at every step. */
 
 /** A publisher that crashes after a given number of catalog requests. */
 class Publisher {
-  readonly kept: KeptCatalog
+  readonly kept: CatalogFixture
   readonly #stepsMax: number
   readonly #seen: () => void
   stepsCount = 0
 
-  constructor(kept: KeptCatalog, stepsMax = Infinity, seen: () => void = () => {}) {
-    this.kept = kept
+  constructor(fixture: CatalogFixture, stepsMax = Infinity, seen: () => void = () => {}) {
+    this.kept = fixture
     this.#stepsMax = stepsMax
     this.#seen = seen
   }
@@ -32,12 +32,12 @@ class Publisher {
   }
 
   readonly #volume = {
-    ask: async (_type: string, query: CatalogQuery) => this.#step(() => this.kept.ask(query)),
-    tell: async (_type: string, command: CatalogCommand) => this.#step(() => this.kept.tell(command)),
-  } as unknown as UsedVolume
+    query: async (_type: string, query: CatalogQuery) => this.#step(() => this.kept.query(query)),
+    execute: async (_type: string, command: CatalogCommand) => this.#step(() => this.kept.execute(command)),
+  } as unknown as VolumeSession
 
   readonly #writer = {
-    write: async (_volume: UsedVolume, path: string) => this.#step(() => this.kept.write(path, 5)),
+    write: async (_volume: VolumeSession, path: string) => this.#step(() => this.kept.write(path, 5)),
   } as unknown as FileWriter
 
   #step<Result>(act: () => Result): Result {
@@ -53,9 +53,9 @@ async function* filesOf(names: readonly string[]): AsyncGenerator<PublishedFile,
   for (const name of names) yield { name, mode: 0o644, bytes: (async function* () {})() }
 }
 
-function namesIn(kept: KeptCatalog, path: string): string[] | undefined {
+function namesIn(fixture: CatalogFixture, path: string): string[] | undefined {
   try {
-    const reply = kept.ask({ type: 'list', place: { path }, after: '' })
+    const reply = fixture.query({ type: 'list', place: { path }, after: '' })
     return reply.type === 'entries' ? reply.entries.map(({ name }) => name) : []
   } catch (thrown) {
     expect(asRoostError(thrown).code).toBe('ENOENT')
@@ -64,45 +64,45 @@ function namesIn(kept: KeptCatalog, path: string): string[] | undefined {
 }
 
 test('a crash at any step never exposes a partial directory, and a retry completes it', async () => {
-  const whole = new Publisher(new KeptCatalog())
+  const whole = new Publisher(new CatalogFixture())
   await whole.publish(1, ['a', 'b/c'])
   for (let stepsMax = 0; stepsMax <= whole.stepsCount; stepsMax++) {
-    const kept = new KeptCatalog()
-    const seen = (): void => expect([undefined, ['a', 'b']]).toContainEqual(namesIn(kept, '/results/a'))
-    await new Publisher(kept, stepsMax, seen).publish(1, ['a', 'b/c']).catch(() => {})
-    await new Publisher(kept, Infinity, seen).publish(1, ['a', 'b/c'])
-    expect(namesIn(kept, '/results/a')).toEqual(['a', 'b'])
-    expect(namesIn(kept, '/results')).toEqual(['a'])
+    const fixture = new CatalogFixture()
+    const seen = (): void => expect([undefined, ['a', 'b']]).toContainEqual(namesIn(fixture, '/results/a'))
+    await new Publisher(fixture, stepsMax, seen).publish(1, ['a', 'b/c']).catch(() => {})
+    await new Publisher(fixture, Infinity, seen).publish(1, ['a', 'b/c'])
+    expect(namesIn(fixture, '/results/a')).toEqual(['a', 'b'])
+    expect(namesIn(fixture, '/results')).toEqual(['a'])
   }
 })
 
 test('a later attempt replaces an earlier one without mixing their files, wherever either crashes', async () => {
-  const counted = new Publisher(new KeptCatalog())
+  const counted = new Publisher(new CatalogFixture())
   await counted.publish(1, ['old'])
   const first = counted.stepsCount
   await counted.publish(2, ['new'])
   for (let stepsMax = 0; stepsMax <= counted.stepsCount - first; stepsMax++) {
-    const kept = new KeptCatalog()
-    const seen = (): void => expect([undefined, ['old'], ['new']]).toContainEqual(namesIn(kept, '/results/a'))
-    await new Publisher(kept, stepsMax % (first + 1), seen).publish(1, ['old']).catch(() => {})
-    await new Publisher(kept, stepsMax, seen).publish(2, ['new']).catch(() => {})
-    await new Publisher(kept, Infinity, seen).publish(3, ['new'])
-    expect(namesIn(kept, '/results/a')).toEqual(['new'])
-    expect(namesIn(kept, '/results')).toEqual(['a'])
+    const fixture = new CatalogFixture()
+    const seen = (): void => expect([undefined, ['old'], ['new']]).toContainEqual(namesIn(fixture, '/results/a'))
+    await new Publisher(fixture, stepsMax % (first + 1), seen).publish(1, ['old']).catch(() => {})
+    await new Publisher(fixture, stepsMax, seen).publish(2, ['new']).catch(() => {})
+    await new Publisher(fixture, Infinity, seen).publish(3, ['new'])
+    expect(namesIn(fixture, '/results/a')).toEqual(['new'])
+    expect(namesIn(fixture, '/results')).toEqual(['a'])
   }
 })
 
 test('a delayed earlier attempt does not replace a later one', async () => {
-  const kept = new KeptCatalog()
-  await new Publisher(kept).publish(2, ['new'])
-  await expect(new Publisher(kept).publish(1, ['old'])).rejects.toMatchObject({ code: 'ESTALE' })
-  expect(namesIn(kept, '/results')).toEqual(['a'])
-  expect(namesIn(kept, '/results/a')).toEqual(['new'])
+  const fixture = new CatalogFixture()
+  await new Publisher(fixture).publish(2, ['new'])
+  await expect(new Publisher(fixture).publish(1, ['old'])).rejects.toMatchObject({ code: 'ESTALE' })
+  expect(namesIn(fixture, '/results')).toEqual(['a'])
+  expect(namesIn(fixture, '/results/a')).toEqual(['new'])
 })
 
 test("does not replace another publisher's directory", async () => {
-  const kept = new KeptCatalog()
-  await new Publisher(kept).publish(1, ['theirs'], 'another.0')
-  await expect(new Publisher(kept).publish(5, ['ours'])).rejects.toMatchObject({ code: 'EEXIST' })
-  expect(namesIn(kept, '/results/a')).toEqual(['theirs'])
+  const fixture = new CatalogFixture()
+  await new Publisher(fixture).publish(1, ['theirs'], 'another.0')
+  await expect(new Publisher(fixture).publish(5, ['ours'])).rejects.toMatchObject({ code: 'EEXIST' })
+  expect(namesIn(fixture, '/results/a')).toEqual(['theirs'])
 })

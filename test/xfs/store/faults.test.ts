@@ -25,7 +25,7 @@ class Trial {
   readonly #rng: Rng
   readonly disk
   /** The objects that were acknowledged and have not been deleted since. */
-  readonly promised = new Set<ObjectName>()
+  readonly acknowledged = new Set<ObjectName>()
   #store: FileStore | undefined
   readonly #oldIndex = join(this.#root, 'old-index')
   #nowMs = 1_000_000
@@ -50,7 +50,7 @@ class Trial {
     const put = (index: number): Promise<void> =>
       attempt(async () => {
         await this.#store!.put(NAMES[index]!, Buffer.from(TEXTS[index]!))
-        this.promised.add(NAMES[index]!)
+        this.acknowledged.add(NAMES[index]!)
       })
     await this.close()
     await attempt(() => this.open())
@@ -59,9 +59,9 @@ class Trial {
     await Promise.all([put(1), put(2), put(3), put(4)])
     await put(0)
     cpSync(join(this.#root, 'index'), this.#oldIndex, { recursive: true, force: true })
-    this.promised.delete(NAMES[1]!)
+    this.acknowledged.delete(NAMES[1]!)
     await attempt(() => this.#store!.delete(NAMES[1]!))
-    this.promised.delete(NAMES[4]!)
+    this.acknowledged.delete(NAMES[4]!)
     this.disk.damage(Buffer.from(TEXTS[4]!))
     await put(4)
     // Without compaction, the damaged copy stays on disk. Cover both cases.
@@ -106,7 +106,7 @@ class Trial {
         })
         if (bytes !== undefined) listed.push(name.hash)
       }
-    for (const name of this.promised) expect(listed, hint).toContain(name.hash)
+    for (const name of this.acknowledged) expect(listed, hint).toContain(name.hash)
     expect(store.usage.objectsCount, hint).toBe(listed.length)
   }
 
@@ -141,7 +141,7 @@ test('the checks catch a store that does not sync directories', async () => {
 
 async function atEachStep(
   { isLast }: Pick<Fault, 'isLast'>,
-  goOn: (trial: Trial, fault: Fault) => Promise<void>,
+  recover: (trial: Trial, fault: Fault) => Promise<void>,
 ): Promise<void> {
   for (let seed = 1; seed <= SEEDS_COUNT; seed++)
     for (let atStep = 1, isOver = false; !isOver; atStep++) {
@@ -155,7 +155,7 @@ async function atEachStep(
       const errors = await trial.run()
       isOver = !trial.disk.endPlan()
       for (const error of errors) expect(asRoostError(error).code, hint).toBe('STORE_FAILED')
-      await goOn(trial, fault)
+      await recover(trial, fault)
       await trial.check(hint)
       // The store must work normally afterwards, and new acknowledgements must be durable.
       expect(await trial.run(), hint).toEqual([])

@@ -81,10 +81,10 @@ export class FaultyDisk implements Disk {
     return files.reduce((sum, { bytes }) => sum + Math.ceil(bytes.length / 4_096) * 4_096, 0)
   }
 
-  async write(path: string, pieces: readonly Uint8Array[]): Promise<void> {
+  async write(path: string, parts: readonly Uint8Array[]): Promise<void> {
     const file: File = { bytes: new Uint8Array(), isSynced: false }
     await this.#step(() => this.#names.set(path, file))
-    await this.#step(() => (file.bytes = Buffer.concat(pieces)))
+    await this.#step(() => (file.bytes = Buffer.concat(parts)))
     await this.#step(() => (file.isSynced = true))
   }
 
@@ -132,7 +132,7 @@ export class FaultyDisk implements Disk {
     return this.#step(() => this.#file(path).bytes.length)
   }
 
-  async room(): Promise<{ totalBytes: number; freeBytes: number }> {
+  async statfs(): Promise<{ totalBytes: number; freeBytes: number }> {
     return this.#step(() => ({ totalBytes: 2 ** 30, freeBytes: 2 ** 30 }))
   }
 
@@ -153,7 +153,7 @@ export class FaultyDisk implements Disk {
   }
 
   #tear(bytes: Uint8Array): Uint8Array {
-    const kept = this.#rng.below(bytes.length + 1)
-    return this.#rng.below(2) === 0 ? bytes.slice(0, kept) : Uint8Array.from(bytes).fill(0, kept)
+    const fixture = this.#rng.below(bytes.length + 1)
+    return this.#rng.below(2) === 0 ? bytes.slice(0, fixture) : Uint8Array.from(bytes).fill(0, fixture)
   }
 }

@@ -54,12 +54,12 @@ describe('over time, a store', () => {
     expect(damaged).toEqual([name])
     await put('some bytes')
     expect(Buffer.from(await store.get(name)).toString()).toBe('some bytes')
-    const aside = (): Promise<string[]> => readdir(join(directory, 'damaged'))
-    expect(await aside()).toHaveLength(1)
+    const quarantined = (): Promise<string[]> => readdir(join(directory, 'damaged'))
+    expect(await quarantined()).toHaveLength(1)
     nowMs += 15 * DAY_MS
     await store.close()
     await open()
-    expect(await aside()).toEqual([])
+    expect(await quarantined()).toEqual([])
   })
 
   it('compacts sparse packs once', async () => {

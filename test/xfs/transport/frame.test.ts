@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readHead, writeFrames } from '../../../xfs/transport/frame.ts'
-import { Inflow } from '../../../xfs/transport/socket-reader.ts'
+import { SocketReader } from '../../../xfs/transport/socket-reader.ts'
 
 test('decodes frames however the stream is split', async () => {
   const frames = fc.array(fc.record({ head: fc.jsonValue(), body: fc.uint8Array({ maxLength: 300 }) }), {
@@ -15,13 +15,13 @@ test('decodes frames however the stream is split', async () => {
       const wire = new PassThrough()
       void writeFrames(wire, sent)
       const bytes = wire.read() as Buffer
-      const inflow = new Inflow(() => undefined)
+      const reader = new SocketReader(() => undefined)
       const received = (async () => {
         const read = []
         while (read.length < sent.length) {
-          const { head, bodyBytes } = await readHead(inflow)
+          const { head, bodyBytes } = await readHead(reader)
           const body = new Uint8Array(bodyBytes)
-          await inflow.fill(body)
+          await reader.fill(body)
           read.push({ head, body })
         }
         return read
@@ -29,9 +29,9 @@ test('decodes frames however the stream is split', async () => {
       for (let at = 0; at < bytes.length;) {
         const length = lengths.next().value!
         // The connection reuses its read buffer.
-        const piece = Buffer.from(bytes.subarray(at, at + length))
-        inflow.take(piece)
-        piece.fill(0)
+        const part = Buffer.from(bytes.subarray(at, at + length))
+        reader.take(part)
+        part.fill(0)
         at += length
       }
       expect(await received).toEqual(sent.map(({ head, body }) => ({ head: JSON.parse(JSON.stringify(head)), body })))
@@ -40,10 +40,10 @@ test('decodes frames however the stream is split', async () => {
 })
 
 test('a closed connection fails pending and future reads', async () => {
-  const inflow = new Inflow(() => undefined)
-  const waiting = inflow.fill(new Uint8Array(10))
-  inflow.take(new Uint8Array(9))
-  inflow.end('gone')
+  const reader = new SocketReader(() => undefined)
+  const waiting = reader.fill(new Uint8Array(10))
+  reader.take(new Uint8Array(9))
+  reader.end('gone')
   await expect(waiting).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
-  await expect(inflow.fill(new Uint8Array(1))).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
+  await expect(reader.fill(new Uint8Array(1))).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
 })

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { seededRng } from '../../../overlay/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { createRuntime, generateKey } from '../../../node/keys/index.ts'
-import { OBJECT_BYTES_MAX, OwnObjects, SMALL_OBJECT_BYTES_MAX, type ObjectName } from '../../../xfs/protocol/index.ts'
+import { OBJECT_BYTES_MAX, LocalObjects, SMALL_OBJECT_BYTES_MAX, type ObjectName } from '../../../xfs/protocol/index.ts'
 import { objectHash, type ObjectStore } from '../../../xfs/store/index.ts'
 import { Connection } from '../../../xfs/transport/connection.ts'
 import { readHead, writeFrames, type Frame } from '../../../xfs/transport/frame.ts'
-import { Inflow } from '../../../xfs/transport/socket-reader.ts'
+import { SocketReader } from '../../../xfs/transport/socket-reader.ts'
 import { Listener } from '../../../xfs/transport/listener.ts'
 import { parseRequest, writeRequest, type Invitation } from '../../../xfs/transport/message.ts'
 import { PUTS_COUNT_MAX, TLS } from '../../../xfs/transport/parameters.ts'
@@ -26,7 +26,7 @@ let listener: Listener
 
 beforeAll(() => {
   const store = { get: async () => object, put: async () => undefined } as unknown as ObjectStore
-  const own = new OwnObjects({ host, store, check: () => undefined })
+  const own = new LocalObjects({ host, store, check: () => undefined })
   listener = new Listener({ host, own }, { port: 0 })
 })
 
@@ -105,11 +105,11 @@ it('reports a connection that closes in the middle of an object', async () => {
 
 it('batches work with an older store that answers each request before reading the next', async () => {
   const connection = await connectionTo(async (socket) => {
-    const inflow = new Inflow(() => socket.resume())
-    socket.on('data', (bytes: Buffer) => inflow.take(bytes) || socket.pause())
+    const reader = new SocketReader(() => socket.resume())
+    socket.on('data', (bytes: Buffer) => reader.take(bytes) || socket.pause())
     for (;;) {
-      const { head, bodyBytes } = await readHead(inflow)
-      await inflow.fill(Buffer.alloc(bodyBytes))
+      const { head, bodyBytes } = await readHead(reader)
+      await reader.fill(Buffer.alloc(bodyBytes))
       await writeFrames(socket, [{ head: null, body: Buffer.from(parseRequest(head).name.hash) }])
     }
   })

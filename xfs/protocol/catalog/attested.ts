@@ -1,5 +1,5 @@
 import { RoostError, type Crypto } from '../../../overlay/index.ts'
-import { isAcknowledged, SEAL_BYTES } from '../objects.ts'
+import { isAcknowledged, ENCRYPTION_OVERHEAD_BYTES } from '../objects.ts'
 import type { Attested } from './messages.ts'
 import type { Volume } from './rows.ts'
 
@@ -17,7 +17,7 @@ export function requireAttested(
     if (places.some((at) => at >= stores.length) || (hash !== '' && new Set(places).size < quorumCount))
       throw new RoostError('USAGE', `each object must be on ${quorumCount} stores before it can be added to a file`)
     if (hash === '' || !isAttested) continue
-    const object = { volume, hash, bytesCount: bytes + (keyId ? SEAL_BYTES : 0) }
+    const object = { volume, hash, bytesCount: bytes + (keyId ? ENCRYPTION_OVERHEAD_BYTES : 0) }
     const signers = places.slice(0, quorumCount).flatMap((place, at) => {
       const [store, signature] = [stores[place]!, signatures[index]?.[at]]
       return signature && isAcknowledged({ ...object, store, signature }, crypto) ? [store] : []

@@ -4,7 +4,7 @@ import type { FileMaps } from './file-maps.ts'
 import { catalogCommand, catalogQuery, type CatalogCommand, type CatalogQuery, type CatalogReply } from './messages.ts'
 import type { Rows, Volume } from './rows.ts'
 import type { Snapshots } from './snapshots.ts'
-import { makingRequest, policyRequestsOf } from './vo-policy.ts'
+import { creationRequest, policyRequestsOf } from './vo-policy.ts'
 import type { Tree } from './tree.ts'
 import {
   CatalogState,
@@ -40,7 +40,7 @@ import {
   setPolicy,
   stageExtents,
   writeFile,
-  type CatalogKeeper,
+  type CatalogHost,
 } from './handlers/index.ts'
 
 /**
@@ -59,7 +59,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly snapshots: Snapshots
   readonly #state: CatalogState
 
-  constructor(host: CatalogKeeper) {
+  constructor(host: CatalogHost) {
     this.#state = new CatalogState(host)
     this.rows = this.#state.rows
     this.tree = this.#state.tree
@@ -69,7 +69,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   admit(command: CatalogCommand): void {
     const requests =
-      command.type === 'found' ? [makingRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
+      command.type === 'found' ? [creationRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
     for (const request of requests) this.#state.host.policy.authorize(request)
   }
 
@@ -192,7 +192,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'health', ...(health && { health }) }
       }
       case 'tend':
-        this.#state.host.tend()
+        this.#state.host.requestRepair()
         return { type: 'tended', atMs: Math.floor(this.#state.host.runtime.wallMs) }
       case 'block':
         return readBlock(this.#state, query)
@@ -213,7 +213,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   /** Whether any rows are waiting for garbage collection or will expire later. */
-  get hasRemains(): boolean {
+  get hasGarbage(): boolean {
     return this.rows.retired.size + this.rows.released.size > 0 || this.#state.retention.isWaiting
   }
 
@@ -223,7 +223,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   /** A secret that proves that the sender of a command hosts a catalog replica. */
-  get keepersKey(): Uint8Array {
+  get replicasKey(): Uint8Array {
     return this.#state.deriveKey('keepers')
   }
 

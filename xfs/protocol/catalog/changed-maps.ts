@@ -2,10 +2,10 @@ import { BLOCK_EXTENTS_COUNT, blockKey, type Extent, type Rows } from './rows.ts
 import type { FileMaps } from './file-maps.ts'
 
 /** A placeholder extent. It means "unchanged" in a draft and "all zeros" in a file. */
-const NOTHING: Extent = { hash: '', bytes: 0, stores: [] }
+const EMPTY_EXTENT: Extent = { hash: '', bytes: 0, stores: [] }
 
 /** Extents, and the index in the file of the chunk that each one holds. */
-export interface Pieces {
+export interface IndexedExtents {
   readonly pieces: readonly number[]
   readonly extents: readonly Extent[]
 }
@@ -17,7 +17,7 @@ export interface MapChange {
   readonly keptBytes: number
   /** The draft that holds the chunks sent earlier, if any. */
   readonly draft: number | undefined
-  readonly last: Pieces
+  readonly last: IndexedExtents
   readonly sizeBytes: number
 }
 
@@ -36,9 +36,9 @@ export class ChangedMaps {
   }
 
   /** Adds chunks to a draft, creating the draft if necessary. */
-  draft(map: number, pieces: Pieces, upload: { readonly by: number; readonly atMs: number }): void {
+  draft(map: number, pieces: IndexedExtents, upload: { readonly by: number; readonly atMs: number }): void {
     this.#maps.keepUpload(map, upload)
-    this.#lay(map, pieces)
+    this.#writeExtents(map, pieces)
   }
 
   /**
@@ -50,27 +50,30 @@ export class ChangedMaps {
     this.#maps.cut(map, keptBytes)
     if (draft !== undefined) {
       for (const [block, extents] of this.#maps.take(draft)) {
-        const said = [...extents.entries()].filter(([, { bytes }]) => bytes > 0)
+        const changed = [...extents.entries()].filter(([, { bytes }]) => bytes > 0)
         const first = block * BLOCK_EXTENTS_COUNT
-        this.#lay(map, { pieces: said.map(([at]) => first + at), extents: said.map(([, extent]) => extent) })
+        this.#writeExtents(map, {
+          pieces: changed.map(([at]) => first + at),
+          extents: changed.map(([, extent]) => extent),
+        })
       }
     }
-    this.#lay(map, last)
+    this.#writeExtents(map, last)
     this.#maps.cut(map, sizeBytes)
     // A map only exists if it has a first block.
-    if (this.#maps.block(map, 0).length === 0) this.#rows.blocks.set(blockKey(map, 0), [NOTHING])
+    if (this.#maps.block(map, 0).length === 0) this.#rows.blocks.set(blockKey(map, 0), [EMPTY_EXTENT])
     this.#maps.sweep(atMs, copiedCount)
   }
 
-  #lay(map: number, { pieces, extents }: Pieces): void {
+  #writeExtents(map: number, { pieces, extents }: IndexedExtents): void {
     const blocks = new Map<number, Extent[]>()
-    for (const [at, piece] of pieces.entries()) {
-      const block = Math.floor(piece / BLOCK_EXTENTS_COUNT)
-      const laid = blocks.get(block) ?? [...this.#maps.block(map, block)]
-      blocks.set(block, laid)
-      while (laid.length <= piece % BLOCK_EXTENTS_COUNT) laid.push(NOTHING)
-      laid[piece % BLOCK_EXTENTS_COUNT] = extents[at]!
+    for (const [at, chunk] of pieces.entries()) {
+      const block = Math.floor(chunk / BLOCK_EXTENTS_COUNT)
+      const updated = blocks.get(block) ?? [...this.#maps.block(map, block)]
+      blocks.set(block, updated)
+      while (updated.length <= chunk % BLOCK_EXTENTS_COUNT) updated.push(EMPTY_EXTENT)
+      updated[chunk % BLOCK_EXTENTS_COUNT] = extents[at]!
     }
-    for (const [block, laid] of blocks) this.#rows.blocks.set(blockKey(map, block), laid)
+    for (const [block, updated] of blocks) this.#rows.blocks.set(blockKey(map, block), updated)
   }
 }

@@ -2,7 +2,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { COPIES_COUNT_MAX } from './policy.ts'
 import { BLOCK_EXTENTS_COUNT, blockKey, type Extent, type Rows, type Upload } from './rows.ts'
-import { holderOf } from './snapshots.ts'
+import { findReferringSnapshot } from './snapshots.ts'
 
 /** The maximum number of uploads in progress. One that stalls for `UPLOAD_MS` of group time loses its objects. */
 export const UPLOADS_COUNT_MAX = 1_024
@@ -37,7 +37,7 @@ export class FileMaps {
   }
 
   /** Reports whether a map can still be read. The map of a deleted file is eventually garbage-collected. */
-  isThere(map: number): boolean {
+  exists(map: number): boolean {
     return this.#rows.blocks.get(blockKey(map, 0)) !== undefined
   }
 
@@ -50,7 +50,7 @@ export class FileMaps {
 
   /** Registers an upload, or records that it is still active. */
   keepUpload(map: number, upload: Omit<Upload, 'blocksCount'>, blocksCount = 0): void {
-    if (!this.#rows.uploads.get(String(map))) this.#requireRoom(upload.atMs)
+    if (!this.#rows.uploads.get(String(map))) this.#requireCapacity(upload.atMs)
     this.#rows.uploads.set(String(map), { ...upload, blocksCount })
   }
 
@@ -154,8 +154,8 @@ export class FileMaps {
    * Retires a map that no file uses any more, or assigns it to a snapshot (`from` or older) that may still refer to it.
    */
   retire(map: number, atMs: number, from = ''): void {
-    const holder = holderOf(this.#rows.snapshots, map, from)
-    if (holder !== undefined) this.#rows.kept.set(`${holder}/${map}`, map)
+    const snapshotId = findReferringSnapshot(this.#rows.snapshots, map, from)
+    if (snapshotId !== undefined) this.#rows.kept.set(`${snapshotId}/${map}`, map)
     else this.#rows.retired.set(`${String(Math.floor(atMs)).padStart(16, '0')}/${map}`, map)
   }
 
@@ -179,16 +179,16 @@ export class FileMaps {
   /** Passes the maps of a deleted snapshot to the next older snapshot that refers to them, or retires them. */
   #release(atMs: number, countMax: number): boolean {
     const { released, kept } = this.#rows
-    const holder = released.entriesFrom('').next().value?.[0]
-    if (holder === undefined) return true
+    const snapshotId = released.entriesFrom('').next().value?.[0]
+    if (snapshotId === undefined) return true
     for (let left = countMax; left > 0; left--) {
-      const next = kept.entriesFrom(`${holder}/`).next().value
-      if (!next?.[0].startsWith(`${holder}/`)) {
-        released.delete(holder)
+      const next = kept.entriesFrom(`${snapshotId}/`).next().value
+      if (!next?.[0].startsWith(`${snapshotId}/`)) {
+        released.delete(snapshotId)
         return released.size === 0
       }
       kept.delete(next[0])
-      this.retire(next[1], atMs, holder)
+      this.retire(next[1], atMs, snapshotId)
     }
     return false
   }
@@ -215,7 +215,7 @@ export class FileMaps {
     return blocks
   }
 
-  #requireRoom(atMs: number): void {
+  #requireCapacity(atMs: number): void {
     for (const [map, upload] of [...this.#rows.uploads.entriesFrom('')]) {
       if (upload.atMs + UPLOAD_MS > atMs) continue
       this.#rows.uploads.delete(map)

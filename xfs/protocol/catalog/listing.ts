@@ -1,7 +1,7 @@
 import { weigh } from '../../../overlay/index.ts'
 import { PAGE_WEIGHT_MAX } from './search.ts'
 import { posixError } from './posix.ts'
-import type { FoundSpot, Tree } from './tree.ts'
+import type { ExistingPath, Tree } from './tree.ts'
 
 /**
  * Returns one page of a directory's entries after the name `after`, in order, each mapped by the callback. Throws
@@ -9,15 +9,15 @@ import type { FoundSpot, Tree } from './tree.ts'
  */
 export function pageOf<Item>(
   tree: Tree,
-  { inode, path }: FoundSpot,
+  { inode, path }: ExistingPath,
   after: string,
-  tell: (name: string, inode: number) => Item,
+  toItem: (name: string, inode: number) => Item,
 ): { readonly items: Item[]; readonly isWhole: boolean } {
   if (tree.inode(inode).type !== 'directory') throw posixError('ENOTDIR', path)
   const items: Item[] = []
   let weight = 0
   for (const [name, number] of tree.entriesAfter(inode, after)) {
-    const item = tell(name, number)
+    const item = toItem(name, number)
     weight += weigh(item)
     if (weight > PAGE_WEIGHT_MAX) return { items, isWhole: false }
     items.push(item)

@@ -55,7 +55,7 @@ export class Locks {
     const ranges = locked(this.#rows.get(own)?.ranges ?? [], wanted)
     if (ranges.length > RANGES_COUNT_MAX)
       throw posixError('ENOLCK', path, `a handle can lock at most ${RANGES_COUNT_MAX} ranges`)
-    if (!this.#rows.get(own)) this.#requireRoom(atMs, path)
+    if (!this.#rows.get(own)) this.#requireCapacity(atMs, path)
     this.#rows.set(own, { untilMs: atMs + LOCK_MS, ranges })
   }
 
@@ -84,7 +84,7 @@ export class Locks {
   /** Yields the locks on a file that are valid at the given time. */
   *held(inode: number, atMs: number): Generator<{ readonly holder: LockHolder; readonly range: LockedRange }, void> {
     for (const [key, { untilMs, ranges }] of this.#of(inode))
-      if (atMs < untilMs) for (const range of ranges) yield { holder: holderOf(key), range }
+      if (atMs < untilMs) for (const range of ranges) yield { holder: parseHolderKey(key), range }
   }
 
   *#of(inode: number): Generator<[string, HeldLocks], void> {
@@ -95,7 +95,7 @@ export class Locks {
     }
   }
 
-  #requireRoom(atMs: number, path: string): void {
+  #requireCapacity(atMs: number, path: string): void {
     if (this.#rows.size < HANDLES_COUNT_MAX) return
     for (const [key, { untilMs }] of [...this.#rows.entriesFrom('')]) if (untilMs <= atMs) this.#rows.delete(key)
     if (this.#rows.size >= HANDLES_COUNT_MAX)
@@ -107,7 +107,7 @@ function keyOf({ inode, node, member, handle }: LockHolder): string {
   return [inode, node, member, handle].join('/')
 }
 
-function holderOf(key: string): LockHolder {
+function parseHolderKey(key: string): LockHolder {
   const [inode, node, member, handle] = key.split('/').map(Number) as [number, number, number, number]
   return { inode, node, member, handle }
 }

@@ -19,7 +19,7 @@ import {
   TARGET_CHARS_MAX,
   type Extent,
 } from './rows.ts'
-import { wordShape } from './node-authorizations.ts'
+import { signedAuthorizationShape } from './node-authorizations.ts'
 
 /**
  * The catalog's commands, queries and replies. `by` is the member on whose behalf a request is made.
@@ -87,13 +87,13 @@ const key = shape.bytes(32)
 const groupMembers = shape.list(shape.peerId, GROUP_MEMBERS_COUNT_MAX)
 
 /** Returns the shapes of the commands that only change the directory tree, with extra fields added to each. */
-const naming = <Said extends Record<string, shape.Shape<any>>>(said: Said) => ({
-  'make-directory': shape.record({ ...said, place, mode }),
-  'make-link': shape.record({ ...said, place, target: text }),
+const treeCommands = <Fields extends Record<string, shape.Shape<any>>>(fields: Fields) => ({
+  'make-directory': shape.record({ ...fields, place, mode }),
+  'make-link': shape.record({ ...fields, place, target: text }),
   /** Creates a hard link. */
-  link: shape.record({ ...said, from: place, to: place }),
-  rename: shape.record({ ...said, from: place, to: place }),
-  remove: shape.record({ ...said, place, isDirectory: shape.boolean }),
+  link: shape.record({ ...fields, from: place, to: place }),
+  rename: shape.record({ ...fields, from: place, to: place }),
+  remove: shape.record({ ...fields, place, isDirectory: shape.boolean }),
 })
 /** The maximum number of changes in a batch, which blocks other commands for 1 to 2 ms. */
 export const BATCH_COUNT_MAX = 100
@@ -102,7 +102,7 @@ export const catalogCommand = shape.union({
   found: shape.record({
     ...by,
     id: text,
-    word: wordShape,
+    word: signedAuthorizationShape,
     secret: shape.bytes(SECRET_BYTES),
     copiesCount: shape.integer(1, COPIES_COUNT_MAX),
     quorumCount: shape.integer(1, COPIES_COUNT_MAX),
@@ -125,12 +125,12 @@ export const catalogCommand = shape.union({
   /** Invalidates all capabilities issued so far. */
   revoke: shape.record(by),
   /** Authorises the sending node to act for `by`, who has signed the request. */
-  vouch: shape.record({ ...by, word: wordShape }),
+  vouch: shape.record({ ...by, word: signedAuthorizationShape }),
   /** Authorises the sending node to act for `by`, based on a volume grant. */
   borrow: shape.record({ ...by, loan: volumeGrantShape }),
-  ...naming(by),
+  ...treeCommands(by),
   /** Applies changes in order in one commit. Stops at the first failure and keeps the earlier changes. */
-  batch: shape.record({ ...by, changes: shape.list(shape.union(naming({})), BATCH_COUNT_MAX) }),
+  batch: shape.record({ ...by, changes: shape.list(shape.union(treeCommands({})), BATCH_COUNT_MAX) }),
   /** Copies a file by sharing its objects. */
   copy: shape.record({ ...by, from: place, to: place }),
   set: shape.record({

@@ -13,7 +13,7 @@ import {
 /** The action that a member signs, with the body `{ volume, node }`, to let a node use a volume on their behalf. */
 export const USE_ACTION = 'fs.use'
 /** How long an authorisation lasts without renewal, in group time. */
-export const VOUCHED_MS = 24 * 3_600_000
+export const AUTHORIZATION_MS = 24 * 3_600_000
 
 const nonce: shape.Shape<Uint8Array> = (value, path) => {
   const bytes = shape.bytes(NONCE_BYTES)(value, path)
@@ -24,31 +24,31 @@ const nonce: shape.Shape<Uint8Array> = (value, path) => {
 /**
  * The parts of a signed `fs.use` request that the catalog needs. Membership is checked by the node that receives it.
  */
-export const wordShape = shape.record({
+export const signedAuthorizationShape = shape.record({
   volume: shape.text(64),
   node: shape.peerId,
   atMs: shape.integer(),
   nonce,
   signature: shape.bytes(64),
 })
-export type Word = ShapeOf<typeof wordShape>
+export type SignedAuthorization = ShapeOf<typeof signedAuthorizationShape>
 
 /** When a node's authorisation expires, and when the member last signed one (`saidMs`). */
-export interface Vouched {
+export interface Authorization {
   readonly untilMs: number
   readonly saidMs: number
 }
-export const vouchedShape = shape.record({ untilMs: shape.real, saidMs: shape.integer() })
+export const authorizationShape = shape.record({ untilMs: shape.real, saidMs: shape.integer() })
 
 /**
  * Tracks which nodes may act for which members. Nodes forward their users' requests, so a malicious node could
  * otherwise impersonate anyone. With this check it can only impersonate members who have used it. Each authorisation is
  * accepted once, which prevents replay.
  */
-export class Vouching {
-  readonly #rows: SortedTable<Vouched>
+export class NodeAuthorizations {
+  readonly #rows: SortedTable<Authorization>
 
-  constructor(rows: SortedTable<Vouched>) {
+  constructor(rows: SortedTable<Authorization>) {
     this.#rows = rows
   }
 
@@ -61,7 +61,7 @@ export class Vouching {
   }
 
   take(
-    { volume, node, atMs: saidMs, nonce: drawn, signature }: Word,
+    { volume, node, atMs: saidMs, nonce: drawn, signature }: SignedAuthorization,
     member: PeerId,
     { name, peer, atMs }: { readonly name: string; readonly peer: PeerId; readonly atMs: number },
     { vo, runtime }: { readonly vo: string; readonly runtime: { readonly crypto: Pick<Crypto, 'verify'> } },
@@ -75,6 +75,6 @@ export class Vouching {
     const key = `${node}/${member}`
     if (saidMs <= (this.#rows.get(key)?.saidMs ?? 0))
       throw new RoostError('STATEMENT_STALE', 'the catalog already has a newer authorisation from this member')
-    this.#rows.set(key, { untilMs: atMs + VOUCHED_MS, saidMs })
+    this.#rows.set(key, { untilMs: atMs + AUTHORIZATION_MS, saidMs })
   }
 }

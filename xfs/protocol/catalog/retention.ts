@@ -3,7 +3,7 @@ import { Pins } from './pins.ts'
 import { posixError } from './posix.ts'
 import { Quota } from './quota.ts'
 import type { Rows } from './rows.ts'
-import { ROOT, type FoundSpot, type Spot, type Tree } from './tree.ts'
+import { ROOT, type ExistingPath, type ResolvedPath, type Tree } from './tree.ts'
 
 export type RetentionCommand = Extract<
   CatalogCommand,
@@ -34,10 +34,10 @@ export class Retention {
   }
 
   /** Checks permissions, applies a command, and returns the entry that it refers to. */
-  apply(command: RetentionCommand, by: number, atMs: number): FoundSpot {
+  apply(command: RetentionCommand, by: number, atMs: number): ExistingPath {
     const tree = this.#tree
-    const spot = tree.findExisting(command.place, by, { isLink: command.type === 'set-lifetime' })
-    const { inode, path } = spot
+    const resolved = tree.findExisting(command.place, by, { isLink: command.type === 'set-lifetime' })
+    const { inode, path } = resolved
     const isOfFiles = command.type !== 'reserve' && command.type !== 'unreserve'
     if (isOfFiles && tree.inode(inode).type === 'directory') throw posixError('EISDIR', path)
     switch (command.type) {
@@ -51,8 +51,8 @@ export class Retention {
           if (command.isAll || member === by) this.pins.unpin(inode, member)
         break
       case 'set-lifetime':
-        tree.requireRemovable(spot, by)
-        this.setEnd(spot, command.forMs === undefined ? undefined : atMs + command.forMs)
+        tree.requireRemovable(resolved, by)
+        this.setEnd(resolved, command.forMs === undefined ? undefined : atMs + command.forMs)
         break
       case 'reserve':
         tree.require('write', inode, by, path)
@@ -63,15 +63,15 @@ export class Retention {
         for (const { member } of this.quota.reservations(atMs))
           if (command.isAll || member === by) this.quota.release(member)
     }
-    return spot
+    return resolved
   }
 
   /** Returns when a name expires, if it does. */
-  endOf({ directory, name }: Spot): number | undefined {
+  endOf({ directory, name }: ResolvedPath): number | undefined {
     return name === undefined ? undefined : this.#rows.lifetimes.get(`${directory}/${name}`)
   }
 
-  setEnd({ directory, name }: Spot, untilMs: number | undefined): void {
+  setEnd({ directory, name }: ResolvedPath, untilMs: number | undefined): void {
     this.#rows.lifetimes.set(`${directory}/${name}`, untilMs)
   }
 
@@ -79,16 +79,21 @@ export class Retention {
    * Expires up to `countMax` pins and names each, and returns false if more may remain. The expiry of a pinned file is
    * postponed until its pins end.
    */
-  sweep(atMs: number, countMax: number, remove: (spot: FoundSpot) => void): boolean {
+  sweep(atMs: number, countMax: number, remove: (resolved: ExistingPath) => void): boolean {
     this.quota.sweep(atMs)
     const pinsCount = this.#rows.pins.takeEnded(atMs, countMax).length
     const keys = this.#rows.lifetimes.takeEnded(atMs, countMax)
     for (const key of keys) {
       const [directory, name] = key.split('/') as [string, string]
-      const spot = { directory: Number(directory), name, inode: this.#tree.entry(Number(directory), name)!, path: name }
-      const pins = this.pins.of(spot.inode, atMs)
-      if (pins.length === 0) remove(spot)
-      else this.setEnd(spot, Math.max(...pins.map(({ untilMs }) => untilMs)))
+      const resolved = {
+        directory: Number(directory),
+        name,
+        inode: this.#tree.entry(Number(directory), name)!,
+        path: name,
+      }
+      const pins = this.pins.of(resolved.inode, atMs)
+      if (pins.length === 0) remove(resolved)
+      else this.setEnd(resolved, Math.max(...pins.map(({ untilMs }) => untilMs)))
     }
     return Math.max(pinsCount, keys.length) < countMax
   }

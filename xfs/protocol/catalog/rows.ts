@@ -4,9 +4,9 @@ import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } fr
 import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
-import { PastTrees } from './snapshot-trees.ts'
+import { SnapshotTrees } from './snapshot-trees.ts'
 import { COPIES_COUNT_MAX, tuning, type Tuning } from './policy.ts'
-import { vouchedShape, type Vouched } from './node-authorizations.ts'
+import { authorizationShape, type Authorization } from './node-authorizations.ts'
 
 /**
  * The rows of a catalog. The numbers of inodes, maps and peers are never reused. Members and stores are stored as
@@ -186,7 +186,7 @@ export class Rows {
   readonly retired = new SortedTable<number>(number)
   readonly peers = new SortedTable<PeerId>(shape.peerId)
   /** Node authorisations, keyed by `node/member`. */
-  readonly vouched = new SortedTable<Vouched>(vouchedShape)
+  readonly authorizations = new SortedTable<Authorization>(authorizationShape)
   /** The ids of removed volumes that had this name. Stores check them before deleting leftover objects. */
   readonly removed = new SortedTable<number>(number)
   /** Keyed by `snapshotKey`, so the newest comes first. */
@@ -196,7 +196,7 @@ export class Rows {
   /** Deleted snapshots whose maps have not all been reassigned yet. */
   readonly released = new SortedTable<number>(number)
   /** The trees of snapshots, keyed by `snapshotKey`. */
-  readonly past = new PastTrees()
+  readonly past = new SnapshotTrees()
 
   /** Keyed by `inode/node/member/handle`. */
   readonly locks = new SortedTable<HeldLocks>(heldLocksShape)
@@ -211,15 +211,15 @@ export class Rows {
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
-    const { volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed } = this
-    const first = [volume, inodes, entries, blocks, uploads, retired, peers, vouched, removed]
+    const { volume, inodes, entries, blocks, uploads, retired, peers, authorizations, removed } = this
+    const first = [volume, inodes, entries, blocks, uploads, retired, peers, authorizations, removed]
     const timed = [...this.pins.tables, ...this.lifetimes.tables, this.reservations]
     return [...first, this.snapshots, this.kept, this.released, this.locks, ...timed, this.groups]
   }
 
   /** Deletes all rows that belong to the volume when it is removed. */
   clear(): void {
-    for (const table of this.#all) if (table !== this.vouched && table !== this.removed) table.clear()
+    for (const table of this.#all) if (table !== this.authorizations && table !== this.removed) table.clear()
     this.past.clear()
   }
 

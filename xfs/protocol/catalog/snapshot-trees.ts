@@ -13,7 +13,7 @@ export interface TreeTables {
  * tree and with other snapshots. A Raft snapshot encodes each tree as a delta from the next newer one, so that the
  * replica that restores it shares those rows too.
  */
-export class PastTrees {
+export class SnapshotTrees {
   readonly #trees = new Map<string, TreeTables>()
 
   get(key: string): TreeTables | undefined {

@@ -57,7 +57,7 @@ export class Snapshots {
   /**
    * Splits a path under `/.snap` into a snapshot's tree and the path within it. Returns undefined for any other path.
    */
-  lead({ at = ROOT, path }: Place): { readonly tree: Tree; readonly place: Place } | undefined {
+  resolve({ at = ROOT, path }: Place): { readonly tree: Tree; readonly place: Place } | undefined {
     const [first, name, ...rest] = at === ROOT || path.startsWith('/') ? namesOf(path) : []
     if (first !== SNAPSHOTS_NAME) return undefined
     if (name === undefined) return { tree: this.#listed(), place: { path: '/' } }
@@ -105,7 +105,7 @@ function snapshotKey(index: number): string {
  * number is the log index of its creation. If the map only became part of a file after the snapshot, it is kept for
  * longer than necessary.
  */
-export function holderOf(snapshots: SortedTable<Snapshot>, map: number, from: string): string | undefined {
+export function findReferringSnapshot(snapshots: SortedTable<Snapshot>, map: number, from: string): string | undefined {
   const [newest] = snapshots.entriesFrom(from).next().value ?? []
   return newest !== undefined && newest < snapshotKey(map) ? newest : undefined
 }

@@ -8,7 +8,7 @@ import type { Inode, Rows, Volume } from './rows.ts'
 export const ROOT = 1
 
 /** The result of resolving a path. */
-export interface Spot {
+export interface ResolvedPath {
   /** The directory that contains the last component. `name` is undefined for `.`, `..` and `/`. */
   readonly directory: number
   readonly name: string | undefined
@@ -18,7 +18,7 @@ export interface Spot {
   readonly path: string
 }
 
-export interface FoundSpot extends Spot {
+export interface ExistingPath extends ResolvedPath {
   readonly inode: number
 }
 
@@ -45,7 +45,7 @@ export class Tree {
    * Resolves a path with a member's permissions. The last component need not exist. With `isLink`, a final symbolic
    * link is not followed.
    */
-  find({ at = ROOT, path: below }: Place, by: number, { isLink = false } = {}): Spot {
+  find({ at = ROOT, path: below }: Place, by: number, { isLink = false } = {}): ResolvedPath {
     const path = this.#above + below
     const names = namesOf(below).reverse()
     let directory = below.startsWith('/') ? ROOT : at
@@ -86,10 +86,10 @@ export class Tree {
   }
 
   /** Resolves a path, and throws `ENOENT` if it does not exist. */
-  findExisting(place: Place, by: number, options?: { readonly isLink?: boolean }): FoundSpot {
-    const spot = this.find(place, by, options)
-    if (spot.inode === undefined) throw posixError('ENOENT', spot.path)
-    return { ...spot, inode: spot.inode }
+  findExisting(place: Place, by: number, options?: { readonly isLink?: boolean }): ExistingPath {
+    const resolved = this.find(place, by, options)
+    if (resolved.inode === undefined) throw posixError('ENOENT', resolved.path)
+    return { ...resolved, inode: resolved.inode }
   }
 
   /**
@@ -120,7 +120,7 @@ export class Tree {
   }
 
   /** Returns the name for a new entry. Throws unless the name is free and the member may write to the directory. */
-  requireFree({ inode, name, path, directory }: Spot, by: number): string {
+  requireFree({ inode, name, path, directory }: ResolvedPath, by: number): string {
     if (inode !== undefined || name === undefined) throw posixError('EEXIST', path)
     this.require('write', directory, by, path)
     return name
@@ -166,7 +166,7 @@ export class Tree {
    * Throws unless the member may remove an entry. This needs write access to the directory, and ownership if it is
    * sticky.
    */
-  requireRemovable({ directory, inode, path }: FoundSpot, by: number): void {
+  requireRemovable({ directory, inode, path }: ExistingPath, by: number): void {
     this.require('write', directory, by, path)
     const { mode, owner } = this.inode(directory)
     if ((mode & STICKY) !== 0 && by !== owner) this.requireOwner(inode, by, path)

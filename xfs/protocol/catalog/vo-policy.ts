@@ -20,11 +20,11 @@ action "fs.make", "fs.configure", "fs.read", "fs.write", "fs.remove"
 export type FileAction = `fs.${'make' | 'configure' | 'read' | 'write' | 'remove'}`
 
 /** The attributes of a volume that a policy can refer to. */
-export interface Governed extends Pick<Volume, 'id' | 'copiesCount' | 'quorumCount' | 'quotaBytes' | 'keyId'> {
+export interface PolicyResource extends Pick<Volume, 'id' | 'copiesCount' | 'quorumCount' | 'quotaBytes' | 'keyId'> {
   readonly owner: PeerId
 }
 
-export function policyRequest(member: PeerId, action: FileAction, volume: Governed): PolicyRequest {
+export function policyRequest(member: PeerId, action: FileAction, volume: PolicyResource): PolicyRequest {
   const { owner, copiesCount: copies, quorumCount: quorum, quotaBytes, keyId } = volume
   const name = volumeNameOf(volume.id)
   const attributes = { name, owner: { member: owner }, copies, quorum, encrypted: keyId !== undefined }
@@ -35,14 +35,14 @@ export function policyRequest(member: PeerId, action: FileAction, volume: Govern
   }
 }
 
-export function makingRequest(command: CatalogCommand & { type: 'found' }): PolicyRequest {
+export function creationRequest(command: CatalogCommand & { type: 'found' }): PolicyRequest {
   return policyRequest(command.by, 'fs.make', { ...command, owner: command.by })
 }
 
 /** Returns the policy checks that a command must pass. A change of settings is checked against the new values. */
 export function policyRequestsOf(
   command: Exclude<CatalogCommand, { type: 'found' }>,
-  volume: Governed,
+  volume: PolicyResource,
 ): readonly PolicyRequest[] {
   const { by } = command
   if (command.type === 'set-policy') return [policyRequest(by, 'fs.configure', { ...volume, ...command })]

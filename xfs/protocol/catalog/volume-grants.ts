@@ -6,17 +6,17 @@ import {
   type PeerId,
   type SortedTable,
 } from '../../../overlay/index.ts'
-import { VOUCHED_MS, type Vouched } from './node-authorizations.ts'
+import { AUTHORIZATION_MS, type Authorization } from './node-authorizations.ts'
 
 const DAY_MS = 24 * 3_600_000
 /**
  * How long a volume grant is valid, in group time. It has to cover a job's time in the queue as well as its run time.
  */
-export const LENT_MS = 30 * DAY_MS
+export const GRANT_MS = 30 * DAY_MS
 /** The maximum number of distinct signing days among one member's valid grants. */
 const DAYS_COUNT_MAX = 64
 
-export interface LendingPorts {
+export interface GrantContext {
   /** The name of the volume. */
   readonly name: string
   readonly vo: string
@@ -29,28 +29,28 @@ export interface LendingPorts {
  * has no wall clock. All grants signed on the same day therefore expire together, `GRANT_MS` after the group saw the
  * first of them. The group remembers the last expired day and rejects new grants from that day or earlier.
  */
-export class Lending {
-  readonly #rows: SortedTable<Vouched>
+export class VolumeGrants {
+  readonly #rows: SortedTable<Authorization>
 
   /** Shares the table of node authorisations, using keys that cannot be node ids. */
-  constructor(rows: SortedTable<Vouched>) {
+  constructor(rows: SortedTable<Authorization>) {
     this.#rows = rows
   }
 
   take(
     loan: VolumeGrant,
     { by, to, atMs }: { readonly by: PeerId; readonly to: PeerId; readonly atMs: number },
-    ports: LendingPorts,
+    ports: GrantContext,
   ): void {
     if (loan.volume !== ports.name || !verifyVolumeGrant(by, loan, ports))
       throw new RoostError('SIGNATURE_INVALID', `member ${by} has not granted access to volume ${ports.name}`)
-    const lentUntilMs = this.#untilMs(by, Math.floor(loan.atMs / DAY_MS), atMs)
-    if (atMs >= lentUntilMs)
+    const grantUntilMs = this.#untilMs(by, Math.floor(loan.atMs / DAY_MS), atMs)
+    if (atMs >= grantUntilMs)
       throw new RoostError('STATEMENT_STALE', `the grant from member ${by} for volume ${ports.name} has expired`, {
-        hint: `a job may use volumes for ${LENT_MS / DAY_MS} days; submit it again`,
+        hint: `a job may use volumes for ${GRANT_MS / DAY_MS} days; submit it again`,
       })
     const { untilMs, saidMs } = this.#rows.get(`${to}/${by}`) ?? { untilMs: 0, saidMs: 0 }
-    const nextMs = Math.min(atMs + VOUCHED_MS, lentUntilMs)
+    const nextMs = Math.min(atMs + AUTHORIZATION_MS, grantUntilMs)
     this.#rows.set(`${to}/${by}`, { untilMs: Math.max(untilMs, nextMs), saidMs })
   }
 
@@ -69,11 +69,11 @@ export class Lending {
     if (day <= lastOver) return 0
     if (daysCount >= DAYS_COUNT_MAX)
       throw new RoostError('BUSY', `member ${by} has too many active grants for this volume`)
-    this.#rows.set(prefix + day, { untilMs: atMs + LENT_MS, saidMs: day })
-    return atMs + LENT_MS
+    this.#rows.set(prefix + day, { untilMs: atMs + GRANT_MS, saidMs: day })
+    return atMs + GRANT_MS
   }
 
-  *#daysOf(prefix: string): Generator<[string, Vouched], void, void> {
+  *#daysOf(prefix: string): Generator<[string, Authorization], void, void> {
     for (const [key, row] of this.#rows.entriesFrom(`${prefix}0`)) {
       if (!key.startsWith(prefix)) return
       yield [key, row]

@@ -1,2 +1,2 @@
 export { Batches } from './batches.ts'
-export { several } from './run-concurrently.ts'
+export { runConcurrently } from './run-concurrently.ts'

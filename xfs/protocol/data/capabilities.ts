@@ -8,7 +8,7 @@ import type { Volumes } from './volumes.ts'
 /** How long a catalog's signers and epoch are cached. A revoked capability is accepted for at most this long. */
 const SIGNERS_MS = 60_000
 /** The minimum interval between refreshes caused by an unknown signer. It limits the work that forgeries can cause. */
-const AGAIN_MS = 1_000
+const RETRY_MS = 1_000
 /** The size of the signer cache, in volumes. The oldest entry is evicted first. */
 const VOLUMES_COUNT_MAX = 1_000
 /** The size of the cache of verified signatures. The oldest entry is evicted first. */
@@ -40,7 +40,7 @@ export class Capabilities {
     checkCapability(capability, { caller, name, right }, { wallMs, crypto: { verify: this.#verify } })
     const { signer, volume, epoch = 0 } = capability
     let known = await this.#signersOf(volume, SIGNERS_MS)
-    if (!known.signers.includes(signer)) known = await this.#signersOf(volume, AGAIN_MS)
+    if (!known.signers.includes(signer)) known = await this.#signersOf(volume, RETRY_MS)
     if (!known.signers.includes(signer)) throw denied(volume, 'the signer is not a catalog replica')
     if (epoch < known.epoch) throw denied(volume, 'it was revoked')
   }
@@ -73,7 +73,11 @@ export class Capabilities {
    * Fetches a volume's signers. A new volume with the same name has a different id and cannot answer for the old one.
    */
   async #ask(volume: VolumeId): Promise<Signers> {
-    const { id, signers, epoch = 0 } = await this.#volumes.of(volumeNameOf(volume)).ask('signers', { type: 'signers' })
+    const {
+      id,
+      signers,
+      epoch = 0,
+    } = await this.#volumes.of(volumeNameOf(volume)).query('signers', { type: 'signers' })
     if (id !== volume) throw denied(volume, 'the volume no longer exists')
     return { signers, epoch }
   }

@@ -1,12 +1,12 @@
 import { shuffle, type Absences, type GroupState, type PeerId } from '../../../overlay/index.ts'
 import { zoneByZone } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
-import { leavingAmong } from './draining.ts'
+import { filterDraining } from './draining.ts'
 import { zoneOf, type Stores } from './stores.ts'
 import type { Volume } from './volumes.ts'
 
 /** The number of catalog replicas. Three tolerate the loss of any one. */
-export const KEEPERS_COUNT = 3
+export const CATALOG_REPLICAS_COUNT = 3
 /** How long a replica may be down before it is replaced. This allows for a restart or a nightly update. */
 const REPLACE_MS = 10 * 60_000
 const POLL_MS = 25
@@ -17,13 +17,13 @@ type Runtime = Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime'>
  * Chooses nodes for further catalog replicas, in different zones if possible. Never grows one replica to two, because
  * the failure of either would then stop the catalog.
  */
-export function chooseKeepers(
+export function chooseCatalogReplicas(
   host: Runtime,
   except: ReadonlySet<PeerId> = new Set([host.self]),
   among: readonly { readonly id: PeerId }[] = host.nodes.list(),
 ): PeerId[] {
   const spares = among.filter(({ id }) => host.nodes.get(id)?.state === 'alive' && !except.has(id))
-  const wantedCount = KEEPERS_COUNT - except.size
+  const wantedCount = CATALOG_REPLICAS_COUNT - except.size
   if (except.size === 1 && spares.length < wantedCount) return []
   const drawn = shuffle(spares, host.runtime.rng).map(({ id }) => ({ id, zone: zoneOf(host, id) }))
   return zoneByZone(
@@ -33,7 +33,7 @@ export function chooseKeepers(
 }
 
 /** Waits until all learners of a group have become voters, or until the timeout. */
-export async function joined(
+export async function waitForVoters(
   { groups, runtime, sleep }: Pick<DataHost, 'groups' | 'runtime' | 'sleep'>,
   { kind, name }: Pick<GroupState, 'kind' | 'name'>,
   timeoutMs: number,
@@ -46,7 +46,7 @@ export async function joined(
   while (!isComplete() && runtime.nowMs < untilMs) await sleep(POLL_MS)
 }
 
-export interface KeepersCare {
+export interface CatalogReplicasContext {
   readonly host: Runtime & Pick<DataHost, 'log'>
   readonly absences: Absences
   readonly stores: Stores
@@ -62,48 +62,48 @@ const NO_CHANGE: Change = { fresh: [] }
  * Brings a catalog that this node leads up to its full number of replicas, and replaces a replica that is draining or
  * has been down for too long. Makes at most one change, and returns whether it did.
  */
-export async function tendKeepers(
-  care: KeepersCare,
+export async function maintainCatalogReplicas(
+  dependencies: CatalogReplicasContext,
   volume: Pick<Volume, 'name' | 'group' | 'change'>,
 ): Promise<boolean> {
-  const { host } = care
+  const { host } = dependencies
   const { group, name } = volume
   if (group?.role !== 'leader') return false
-  const { fresh, going } = await nextChange(care, group)
+  const { fresh, going } = await nextChange(dependencies, group)
   if (fresh.length === 0 && going === undefined) return false
   await Promise.all(fresh.map((peer) => volume.change('add', peer)))
   // A single replica may hand over to another single one, but a catalog with three never drops below three.
-  const leftCountMin = group.configuration.voters.length < KEEPERS_COUNT ? 1 : KEEPERS_COUNT
+  const leftCountMin = group.configuration.voters.length < CATALOG_REPLICAS_COUNT ? 1 : CATALOG_REPLICAS_COUNT
   if (going !== undefined) await volume.change('remove', going, leftCountMin)
   host.log.info({ volume: name, fresh, going }, 'changed the catalog replicas of a volume')
   return true
 }
 
 async function nextChange(
-  { host, absences, stores }: KeepersCare,
+  { host, absences, stores }: CatalogReplicasContext,
   { configuration: { voters, learners } }: GroupState,
 ): Promise<Change> {
   const isGone = (peer: PeerId): boolean => absences.awayMs(peer) > REPLACE_MS
   // A replica is already joining. Wait for it unless it has failed.
   if (learners.length > 0) return { fresh: [], going: learners.find(isGone) }
-  const keepers = new Set(voters.map(({ peer }) => peer))
-  const gone = [...keepers].find(isGone)
-  const more = gone === undefined && keepers.size < KEEPERS_COUNT ? chooseKeepers(host, keepers) : []
+  const replicas = new Set(voters.map(({ peer }) => peer))
+  const gone = [...replicas].find(isGone)
+  const more = gone === undefined && replicas.size < CATALOG_REPLICAS_COUNT ? chooseCatalogReplicas(host, replicas) : []
   if (more.length > 0) return { fresh: more }
-  const [going] = gone === undefined ? await leavingAmong(host, keepers) : [gone]
+  const [going] = gone === undefined ? await filterDraining(host, replicas) : [gone]
   // Four replicas tolerate no more failures than three.
-  if (keepers.size > KEEPERS_COUNT)
-    return { fresh: [], going: going ?? [...keepers].find((peer) => peer !== host.self) }
+  if (replicas.size > CATALOG_REPLICAS_COUNT)
+    return { fresh: [], going: going ?? [...replicas].find((peer) => peer !== host.self) }
   if (going === undefined) return NO_CHANGE
   // Any node is better than a dead one. A draining node is only replaced by one with free space, which is not draining.
   const among = going === gone ? host.nodes.list() : await stores.renew().then(() => stores.offers())
-  const staying = new Set([...keepers].filter((peer) => peer !== going))
-  const [spare] = chooseKeepers(
+  const staying = new Set([...replicas].filter((peer) => peer !== going))
+  const [spare] = chooseCatalogReplicas(
     host,
     staying,
     among.filter(({ id }) => id !== going),
   )
   if (spare !== undefined) return { fresh: [spare], going }
   // Two replicas are less available than one, because both must be up.
-  return keepers.size === 2 ? { fresh: [], going } : NO_CHANGE
+  return replicas.size === 2 ? { fresh: [], going } : NO_CHANGE
 }

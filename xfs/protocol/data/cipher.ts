@@ -8,21 +8,21 @@ import type { VolumeInfo } from './volumes.ts'
 export interface Cipher {
   /** Returns an id that identifies a key without revealing anything about it. */
   idOf(key: Uint8Array): Uint8Array
-  seal(key: Uint8Array, bytes: Uint8Array): Uint8Array
+  encrypt(key: Uint8Array, bytes: Uint8Array): Uint8Array
   /** Decrypts an object. Returns undefined if it was not encrypted with this key. */
-  open(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined
+  decrypt(key: Uint8Array, encrypted: Uint8Array): Uint8Array | undefined
 }
 
 /** Converts between a file's chunks and the objects that stores keep. */
-export interface Sealer {
+export interface ChunkCipher {
   /** True if the volume is not encrypted, so that chunks and objects are identical. */
   readonly isPlain: boolean
-  seal(bytes: Uint8Array): Uint8Array
+  encrypt(bytes: Uint8Array): Uint8Array
   /** Decrypts an object. Throws `OBJECT_CORRUPT` if it fails authentication. */
-  open(stored: Uint8Array): Uint8Array
+  decrypt(stored: Uint8Array): Uint8Array
 }
 
-const PLAIN: Sealer = { isPlain: true, seal: (bytes) => bytes, open: (stored) => stored }
+const PLAIN: ChunkCipher = { isPlain: true, encrypt: (bytes) => bytes, decrypt: (stored) => stored }
 
 /** The maximum number of cached keys per volume. The oldest is evicted, and its member has to supply it again. */
 const KEYS_COUNT_MAX = 1_000
@@ -48,7 +48,7 @@ export class VolumeKeys {
   /**
    * Returns the cipher for a member. Throws `KEY_REQUIRED` if the member's key is missing or does not match the volume.
    */
-  sealerFor(member: PeerId, { keyId }: Pick<VolumeInfo, 'keyId'>): Sealer {
+  cipherFor(member: PeerId, { keyId }: Pick<VolumeInfo, 'keyId'>): ChunkCipher {
     const cipher = this.#cipher
     const key = this.#keys.get(member)
     if (!keyId && !key) return PLAIN
@@ -58,9 +58,9 @@ export class VolumeKeys {
     if (!isSame(cipher.idOf(key), keyId)) throw this.#refused('is encrypted with a different key than the one supplied')
     return {
       isPlain: false,
-      seal: (bytes) => cipher.seal(key, bytes),
-      open: (stored) => {
-        const bytes = cipher.open(key, stored)
+      encrypt: (bytes) => cipher.encrypt(key, bytes),
+      decrypt: (stored) => {
+        const bytes = cipher.decrypt(key, stored)
         if (bytes) return bytes
         throw new RoostError(
           'OBJECT_CORRUPT',

@@ -13,7 +13,7 @@ import type { ReplyOf, Volumes } from './volumes.ts'
  */
 export const ORPHAN_MS = 6 * 3_600_000
 /** The maximum number of unreferenced objects tracked. Further ones are tracked once these have been deleted. */
-const UNWANTED_COUNT_MAX = 100_000
+const UNREFERENCED_COUNT_MAX = 100_000
 /** The maximum age of the health report that allows garbage collection. */
 const HEALTH_MS_MAX = 3_600_000
 /**
@@ -25,7 +25,7 @@ const READ_MS_MAX = 30 * 60_000
 const DIGITS_COUNT = 12
 /** The delay before the first pass. Later passes run every `COLLECT_MS`, or sooner after a loss. */
 const SOON_MS = 60_000
-const AGAIN_MS = 5 * 60_000
+const RETRY_MS = 5 * 60_000
 const COLLECT_MS = 3_600_000
 /** The maximum number of missing objects reported per pass. The leader does not remember more than this. */
 const MISSING_COUNT_MAX = 10_000
@@ -46,7 +46,7 @@ export interface CollectorDependencies {
 export class Collector {
   readonly #dependencies: CollectorDependencies
   /** When each object was first seen unreferenced. An object that is uploaded again after that time is not deleted. */
-  readonly #unwanted = new Map<string, { readonly nowMs: number; readonly wallMs: number }>()
+  readonly #unreferenced = new Map<string, { readonly nowMs: number; readonly wallMs: number }>()
 
   constructor(dependencies: CollectorDependencies) {
     this.#dependencies = dependencies
@@ -58,9 +58,9 @@ export class Collector {
     await host.sleep(SOON_MS)
     for (;;) {
       await this.collect()
-      for (let restedMs = 0; restedMs < COLLECT_MS; restedMs += AGAIN_MS) {
-        await host.sleep(AGAIN_MS)
-        if (losses.takeNews()) break
+      for (let restedMs = 0; restedMs < COLLECT_MS; restedMs += RETRY_MS) {
+        await host.sleep(RETRY_MS)
+        if (losses.takeHasReports()) break
       }
     }
   }
@@ -73,9 +73,9 @@ export class Collector {
           await this.#dropAll(volume)
           continue
         }
-        const { wanted, missing } = await this.#wanted(volume)
-        await this.#tell(volume, missing)
-        await this.#collectOf(volume, wanted, orphanMs)
+        const { wanted, missing } = await this.#listExpected(volume)
+        await this.#reportMissing(volume, missing)
+        await this.#deleteUnreferenced(volume, wanted, orphanMs)
       } catch (thrown) {
         host.log.debug(
           { volume, error: asRoostError(thrown) },
@@ -88,19 +88,19 @@ export class Collector {
   async #volumes(): Promise<ReadonlySet<VolumeId>> {
     const { store, volumes } = this.#dependencies
     const names = await volumes.list().catch(() => [])
-    const found = await Promise.allSettled(names.map((name) => volumes.of(name).ask('volume', { type: 'volume' })))
+    const found = await Promise.allSettled(names.map((name) => volumes.of(name).query('volume', { type: 'volume' })))
     const ids = found.flatMap((one) => (one.status === 'fulfilled' ? [one.value.id] : []))
     return new Set([...(await store.volumes()), ...ids])
   }
 
-  async #tell(volume: VolumeId, missing: readonly string[]): Promise<void> {
+  async #reportMissing(volume: VolumeId, missing: readonly string[]): Promise<void> {
     const { losses, host } = this.#dependencies
     if (missing.length === 0) return
     host.log.warn({ volume, missingCount: missing.length }, 'objects are missing from this store; requesting repair')
-    for (const hash of missing) await losses.tell({ volume, hash })
+    for (const hash of missing) await losses.report({ volume, hash })
   }
 
-  async #collectOf(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
+  async #deleteUnreferenced(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
     const { store, host } = this.#dependencies
     const { runtime } = host
     if (!(await this.#isComplete(volume))) return
@@ -108,15 +108,16 @@ export class Collector {
     for await (const name of store.names(volume)) {
       const key = `${volume}/${name.hash}`
       const { nowMs, wallMs } = runtime
-      const seen = this.#unwanted.get(key)
+      const seen = this.#unreferenced.get(key)
       // If the clock was set back, a newly uploaded object would look older than the recorded time.
       const isSetBack = seen && wallMs - seen.wallMs < nowMs - seen.nowMs - CLOCKS_APART_MS
       const since = seen && !isSetBack ? seen : { nowMs, wallMs }
-      this.#unwanted.delete(key)
+      this.#unreferenced.delete(key)
       if (wanted.has(numberOf(name.hash))) continue
       const isOver = nowMs - since.nowMs >= orphanMs
       if (isOver && (await store.deleteOlder(name, { beforeMs: since.wallMs }))) removedCount++
-      else if (this.#unwanted.size < UNWANTED_COUNT_MAX) this.#unwanted.set(key, isOver ? { nowMs, wallMs } : since)
+      else if (this.#unreferenced.size < UNREFERENCED_COUNT_MAX)
+        this.#unreferenced.set(key, isOver ? { nowMs, wallMs } : since)
     }
     if (removedCount > 0) host.log.info({ volume, removedCount }, 'deleted unreferenced objects')
   }
@@ -124,7 +125,7 @@ export class Collector {
   /** Asks the catalog whether a volume was removed. Failing to find a volume is not evidence of that. */
   async #isRemoved(volume: VolumeId): Promise<boolean> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
-    return (await catalog.ask('fate', { type: 'fate', id: volume })).isRemoved
+    return (await catalog.query('fate', { type: 'fate', id: volume })).isRemoved
   }
 
   async #dropAll(volume: VolumeId): Promise<void> {
@@ -137,8 +138,8 @@ export class Collector {
   async #isComplete(volume: VolumeId): Promise<boolean> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     const [{ id, copiesCount }, { health }] = await Promise.all([
-      catalog.ask('volume', { type: 'volume' }),
-      catalog.ask('health', { type: 'health' }),
+      catalog.query('volume', { type: 'volume' }),
+      catalog.query('health', { type: 'health' }),
     ])
     const { wallMs } = this.#dependencies.host.runtime
     const isKnown = id === volume && health !== undefined && wallMs - health.atMs < HEALTH_MS_MAX
@@ -146,7 +147,7 @@ export class Collector {
   }
 
   /** Returns the objects that the catalog expects on this node, and those of them that are missing. */
-  async #wanted(
+  async #listExpected(
     volume: VolumeId,
   ): Promise<{ readonly wanted: ReadonlySet<number>; readonly missing: readonly string[] }> {
     const { store } = this.#dependencies
@@ -156,7 +157,7 @@ export class Collector {
     const wanted = new Set<number>()
     const missing: string[] = []
     for (let from: string | undefined = ''; from !== undefined;) {
-      const { hashes, next }: ReplyOf<'held'> = await catalog.ask('held', { type: 'held', from })
+      const { hashes, next }: ReplyOf<'held'> = await catalog.query('held', { type: 'held', from })
       for (const hash of hashes) {
         wanted.add(numberOf(hash))
         if (missing.length < MISSING_COUNT_MAX && !(await store.has({ volume, hash }))) missing.push(hash)

@@ -3,9 +3,9 @@ import { BLOCK_BYTES, type Catalog, type ExtentPlace } from '../catalog/index.ts
 import type { Acknowledgement } from '../objects.ts'
 import { placesFor } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
-import { firstCopy, type Objects } from './objects.ts'
+import { fetchFromAny, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
-import type { UsedVolume } from './volume-session.ts'
+import type { VolumeSession } from './volume-session.ts'
 import type { Volume } from './volumes.ts'
 
 const COPY_MS = 30_000
@@ -19,7 +19,7 @@ export interface CopiesDependencies {
 }
 
 /** A chunk of a file and the stores that have it. */
-interface Piece {
+interface Chunk {
   readonly place: ExtentPlace
   readonly hash: string
   readonly stores: readonly PeerId[]
@@ -37,40 +37,40 @@ export class Copies {
    * Replicates a file to a store, skipping chunks that have `copiesCountMax` replicas. Returns the number of chunks
    * copied.
    */
-  async add(volume: UsedVolume, path: string, store: PeerId, copiesCountMax = Infinity): Promise<number> {
+  async add(volume: VolumeSession, path: string, store: PeerId, copiesCountMax = Infinity): Promise<number> {
     const { objects, stores } = this.#dependencies
     let addedCount = 0
-    for await (const { place, hash, stores: those } of piecesOf(volume, path)) {
-      if (those.includes(store) || those.length >= copiesCountMax) continue
+    for await (const { place, hash, stores: sources } of chunksOf(volume, path)) {
+      if (sources.includes(store) || sources.length >= copiesCountMax) continue
       // Order matters: refreshing the volume's information discards revoked capabilities.
       const { id } = await volume.known()
       const options = { capability: await volume.capability('write'), timeoutMs: COPY_MS }
-      const bytes = await firstCopy(objects, stores.goodFirst(those), { volume: id, hash }, options)
+      const bytes = await fetchFromAny(objects, stores.sortHealthyFirst(sources), { volume: id, hash }, options)
       const copy = await objects.put(store, { volume: id, hash }, bytes, options)
-      await volume.tell('done', { type: 'add-copy', ...place, copy })
+      await volume.execute('done', { type: 'add-copy', ...place, copy })
       addedCount++
     }
     return addedCount
   }
 
   /** Removes a store's replica of a file. Throws `EINVAL` if too few replicas would remain. */
-  async remove(volume: UsedVolume, path: string, store: PeerId): Promise<number> {
+  async remove(volume: VolumeSession, path: string, store: PeerId): Promise<number> {
     let removedCount = 0
-    for await (const piece of piecesOf(volume, path)) {
-      if (!piece.stores.includes(store)) continue
+    for await (const chunk of chunksOf(volume, path)) {
+      if (!chunk.stores.includes(store)) continue
       const { id, copiesCount } = await volume.known()
       const capability = await volume.capability('write')
-      if (piece.stores.length <= copiesCount)
+      if (chunk.stores.length <= copiesCount)
         throw new RoostError(
           'EINVAL',
-          `cannot remove a copy of ${path}: it has ${piece.stores.length} and the volume requires ${copiesCount}`,
+          `cannot remove a copy of ${path}: it has ${chunk.stores.length} and the volume requires ${copiesCount}`,
           {
             hint: 'add a copy elsewhere with `roost fs replica add`, or lower the number with `roost fs policy`',
           },
         )
-      const others = piece.stores.filter((one) => one !== store)
-      const kept = await this.#confirm(piece, others, { volume: id, capability })
-      await volume.tell('done', { type: 'drop-copy', ...piece.place, store, kept })
+      const others = chunk.stores.filter((one) => one !== store)
+      const kept = await this.#confirm(chunk, others, { volume: id, capability })
+      await volume.execute('done', { type: 'drop-copy', ...chunk.place, store, kept })
       removedCount++
     }
     return removedCount
@@ -82,17 +82,17 @@ export class Copies {
     const offers = await stores.offers()
     let [droppedCount, failedCount] = [0, 0]
     for (let from: string | undefined = ''; from !== undefined && catalog.volume?.hasSurplus;) {
-      const { pieces, next } = surplusIn(catalog, from)
-      for (const piece of pieces) {
+      const { chunks, next } = surplusIn(catalog, from)
+      for (const chunk of chunks) {
         const { copiesCount, id } = catalog.volume
-        const inOrder = placesFor(piece.hash, offers).filter((store) => piece.stores.includes(store))
-        const staying = [...new Set([...inOrder, ...piece.stores])].slice(0, copiesCount)
+        const inOrder = placesFor(chunk.hash, offers).filter((store) => chunk.stores.includes(store))
+        const staying = [...new Set([...inOrder, ...chunk.stores])].slice(0, copiesCount)
         try {
           const capability = await volume.capability('write', host.self)
-          const kept = await this.#confirm(piece, staying, { volume: id, capability })
-          for (const store of piece.stores.filter((one) => !staying.includes(one))) {
-            const said = { by: host.self, atMs: Math.floor(host.runtime.wallMs) }
-            await volume.tell('done', { type: 'drop-copy', ...said, ...piece.place, store, kept })
+          const kept = await this.#confirm(chunk, staying, { volume: id, capability })
+          for (const store of chunk.stores.filter((one) => !staying.includes(one))) {
+            const sender = { by: host.self, atMs: Math.floor(host.runtime.wallMs) }
+            await volume.execute('done', { type: 'drop-copy', ...sender, ...chunk.place, store, kept })
             droppedCount++
           }
         } catch (thrown) {
@@ -104,8 +104,8 @@ export class Copies {
       from = next
     }
     if (droppedCount > 0) host.log.info({ volume: volume.name, droppedCount }, 'removed surplus replicas')
-    const said = { by: host.self, atMs: Math.floor(host.runtime.wallMs) }
-    if (failedCount === 0) await volume.tell('done', { type: 'trimmed', ...said })
+    const sender = { by: host.self, atMs: Math.floor(host.runtime.wallMs) }
+    if (failedCount === 0) await volume.execute('done', { type: 'trimmed', ...sender })
   }
 
   /**
@@ -114,37 +114,37 @@ export class Copies {
    * may have lost it, and repair ignores objects that have enough replicas.
    */
   async #confirm(
-    { hash, stores: those }: Piece,
+    { hash, stores: sources }: Chunk,
     staying: readonly PeerId[],
     { volume, capability }: { readonly volume: string; readonly capability: Plain },
   ): Promise<Acknowledgement[]> {
     const { objects, stores } = this.#dependencies
     const options = { capability, timeoutMs: COPY_MS }
-    const bytes = await firstCopy(objects, stores.goodFirst(those), { volume, hash }, options)
+    const bytes = await fetchFromAny(objects, stores.sortHealthyFirst(sources), { volume, hash }, options)
     return Promise.all(staying.map((store) => objects.put(store, { volume, hash }, bytes, options)))
   }
 }
 
 /** Yields the chunks of a file, except all-zero chunks, which have no object. */
-async function* piecesOf(volume: UsedVolume, path: string): AsyncGenerator<Piece, void, void> {
-  const { entry, map: opened, ...first } = await volume.ask('file', { type: 'open', place: { path } })
+async function* chunksOf(volume: VolumeSession, path: string): AsyncGenerator<Chunk, void, void> {
+  const { entry, map: opened, ...first } = await volume.query('file', { type: 'open', place: { path } })
   if (!opened) return
   for (let block = 0; block * BLOCK_BYTES < entry.sizeBytes; block++) {
-    const { stores, extents } = block === 0 ? first : await volume.ask('block', { type: 'block', ...opened, block })
+    const { stores, extents } = block === 0 ? first : await volume.query('block', { type: 'block', ...opened, block })
     for (const [at, { hash, stores: places }] of extents.entries())
       if (hash !== '')
         yield { place: { map: opened.map, block, at }, hash, stores: places.map((place) => stores[place]!) }
   }
 }
 
-function surplusIn(catalog: Catalog, from: string): { readonly pieces: Piece[]; readonly next: string | undefined } {
-  const pieces: Piece[] = []
+function surplusIn(catalog: Catalog, from: string): { readonly chunks: Chunk[]; readonly next: string | undefined } {
+  const chunks: Chunk[] = []
   let [last, seenCount] = [from, 0]
   for (const { key, place, extent } of catalog.maps.extentsFrom(from)) {
-    if (seenCount++ >= SLICE_COUNT && key !== last) return { pieces, next: `${last}!` }
+    if (seenCount++ >= SLICE_COUNT && key !== last) return { chunks, next: `${last}!` }
     last = key
     if (extent.stores.length > catalog.volume!.copiesCount && !catalog.isPinned(place.map))
-      pieces.push({ place, hash: extent.hash, stores: extent.stores.map((store) => catalog.peerOf(store)) })
+      chunks.push({ place, hash: extent.hash, stores: extent.stores.map((store) => catalog.peerOf(store)) })
   }
-  return { pieces, next: undefined }
+  return { chunks, next: undefined }
 }

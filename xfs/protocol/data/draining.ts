@@ -2,20 +2,23 @@ import type { PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
 
 /** The attribute of a draining node. It is true while the node still has objects to move, and false afterwards. */
-export const LEAVING_ATTRIBUTE = 'StoreLeaves'
+export const DRAINING_ATTRIBUTE = 'StoreLeaves'
 const LEAVING_COUNT_MAX = 64
 const FIND_MS = 2_000
 
 /** Finds the draining nodes that still have objects. */
-export async function leavingStores({ nodes }: Pick<DataHost, 'nodes'>): Promise<ReadonlySet<PeerId>> {
-  const query = { where: LEAVING_ATTRIBUTE, count: LEAVING_COUNT_MAX }
+export async function findDrainingStores({ nodes }: Pick<DataHost, 'nodes'>): Promise<ReadonlySet<PeerId>> {
+  const query = { where: DRAINING_ATTRIBUTE, count: LEAVING_COUNT_MAX }
   const { candidates } = await nodes.find(query, { timeoutMs: FIND_MS })
   return new Set(candidates.map(({ id }) => id))
 }
 
 /** Returns those of the given nodes that are draining, even if they have no objects left. */
-export async function leavingAmong({ nodes }: Pick<DataHost, 'nodes'>, among: ReadonlySet<PeerId>): Promise<PeerId[]> {
-  const query = { where: `${LEAVING_ATTRIBUTE} =!= undefined`, count: among.size }
+export async function filterDraining(
+  { nodes }: Pick<DataHost, 'nodes'>,
+  among: ReadonlySet<PeerId>,
+): Promise<PeerId[]> {
+  const query = { where: `${DRAINING_ATTRIBUTE} =!= undefined`, count: among.size }
   const { candidates } = await nodes.find(query, { timeoutMs: FIND_MS, among })
   return candidates.map(({ id }) => id)
 }

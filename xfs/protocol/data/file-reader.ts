@@ -2,11 +2,11 @@ import { asRoostError, RoostError, shuffle, type AbortSignalLike, type PeerId } 
 import { BLOCK_EXTENTS_COUNT, type Entry, type Located, type Place } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import { Ending } from './linked-abort.ts'
+import { LinkedAbort } from './linked-abort.ts'
 import { Hedging, type HedgingOptions } from './hedging.ts'
 import type { Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
-import type { UsedVolume } from './volume-session.ts'
+import type { VolumeSession } from './volume-session.ts'
 
 /** The number of chunks read ahead, which is also a reader's memory limit in MiB. */
 const AHEAD_COUNT = 8
@@ -25,7 +25,7 @@ export interface OpenFile {
   /** Streams the bytes from `from` up to, but excluding, `until`. */
   read(from: number, until: number, signal: AbortSignalLike): AsyncGenerator<Uint8Array, void, void>
   /** Fetches one chunk by its index. */
-  piece(number: number, signal: AbortSignalLike): Promise<Uint8Array>
+  chunk(number: number, signal: AbortSignalLike): Promise<Uint8Array>
   /** Returns a tag that identifies a chunk's contents, and is comparable across versions of the file. */
   tagOf(number: number): Promise<string>
 }
@@ -42,25 +42,25 @@ export class FileReader {
     this.hedging = new Hedging(dependencies.host, options)
   }
 
-  open(volume: UsedVolume, path: string): Promise<OpenFile> {
+  open(volume: VolumeSession, path: string): Promise<OpenFile> {
     return this.openAt(volume, { path })
   }
 
-  async openAt(volume: UsedVolume, place: Place): Promise<OpenFile> {
-    const { entry, map, ...first } = await volume.ask('file', { type: 'open', place })
+  async openAt(volume: VolumeSession, place: Place): Promise<OpenFile> {
+    const { entry, map, ...first } = await volume.query('file', { type: 'open', place })
     // Fail on a missing encryption key now, before the caller starts a response.
-    if (map !== undefined) await volume.sealer()
+    if (map !== undefined) await volume.cipher()
     const blocks = new Map<number, Promise<Located>>([[0, Promise.resolve(first)]])
     const blockAt = (block: number): Promise<Located> => {
       const known = blocks.get(block)
       if (known || map === undefined) return known ?? Promise.resolve({ stores: [], extents: [] })
-      const asked = volume.ask('block', { type: 'block', ...map, block })
+      const asked = volume.query('block', { type: 'block', ...map, block })
       // Reads are sequential, so cache only the current block, plus the first for a reader that starts again.
       for (const other of blocks.keys()) if (other > 0) blocks.delete(other)
       blocks.set(block, asked)
       return asked
     }
-    const piece = async (number: number, signal: AbortSignalLike): Promise<Uint8Array> => {
+    const chunk = async (number: number, signal: AbortSignalLike): Promise<Uint8Array> => {
       const { stores, extents } = await blockAt(Math.floor(number / BLOCK_EXTENTS_COUNT))
       const length = Math.min(OBJECT_BYTES_MAX, entry.sizeBytes - number * OBJECT_BYTES_MAX)
       const extent = extents[number % BLOCK_EXTENTS_COUNT]
@@ -74,8 +74,8 @@ export class FileReader {
     }
     return {
       entry,
-      piece,
-      read: (from, until, signal) => readAhead(piece, { from, until }, signal),
+      chunk,
+      read: (from, until, signal) => readAhead(chunk, { from, until }, signal),
       async tagOf(number) {
         const { extents } = await blockAt(Math.floor(number / BLOCK_EXTENTS_COUNT))
         const { hash, bytes } = extents[number % BLOCK_EXTENTS_COUNT] ?? { hash: '', bytes: 0 }
@@ -86,7 +86,7 @@ export class FileReader {
 
   /** Fetches and decrypts a chunk from the first store that returns it. */
   async get(
-    volume: UsedVolume,
+    volume: VolumeSession,
     { hash, stores: places }: { readonly hash: string; readonly stores: readonly PeerId[] },
     signal: AbortSignalLike,
   ): Promise<Uint8Array> {
@@ -118,7 +118,7 @@ export class FileReader {
         },
       )
     }
-    return (await volume.sealer()).open(stored)
+    return (await volume.cipher()).decrypt(stored)
   }
 
   /** Sorts stores into the order in which a read would try them now. */
@@ -126,24 +126,24 @@ export class FileReader {
     const { host, stores } = this.#dependencies
     const others = shuffle([...places], host.runtime.rng).filter((store) => store !== host.self)
     const ownFirst = places.includes(host.self) ? [host.self, ...others] : others
-    return stores.goodFirst(this.hedging.quickFirst(ownFirst))
+    return stores.sortHealthyFirst(this.hedging.sortFastestFirst(ownFirst))
   }
 }
 
 /** Yields chunks in order while prefetching the following ones. */
 async function* readAhead(
-  piece: (number: number, signal: AbortSignalLike) => Promise<Uint8Array>,
+  chunk: (number: number, signal: AbortSignalLike) => Promise<Uint8Array>,
   { from, until }: { readonly from: number; readonly until: number },
   signal: AbortSignalLike,
 ): AsyncGenerator<Uint8Array, void, void> {
-  const ending = new Ending(signal)
+  const ending = new LinkedAbort(signal)
   const ahead: Promise<Uint8Array>[] = []
   let next = Math.floor(from / OBJECT_BYTES_MAX)
   const end = Math.ceil(until / OBJECT_BYTES_MAX)
   try {
     for (let number = next; number < end; number++) {
       while (next < end && ahead.length < AHEAD_COUNT) {
-        const fetched = piece(next++, ending)
+        const fetched = chunk(next++, ending)
         // A failure is reported when the reader reaches this chunk.
         fetched.catch(() => {})
         ahead.push(fetched)

@@ -3,20 +3,20 @@ import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../c
 import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { placesFor, stripedPlacesFor, type StoreOffer } from '../placement.ts'
 import { ORPHAN_MS } from './collector.ts'
-import { cut } from './chunking.ts'
+import { splitIntoChunks } from './chunking.ts'
 import type { DataHost } from './data-host.ts'
-import { Ending } from './linked-abort.ts'
+import { LinkedAbort } from './linked-abort.ts'
 import type { Objects } from './objects.ts'
 import { Resumption } from './resumption.ts'
 import type { Stores } from './stores.ts'
-import type { UsedVolume } from './volume-session.ts'
+import type { VolumeSession } from './volume-session.ts'
 
 /**
  * The limit on concurrent object uploads from this node, which also bounds their memory in MiB for files of any size.
  */
-const UNDER_WAY_COUNT_MAX = 16
+const IN_FLIGHT_COUNT_MAX = 16
 /** A separate limit for small objects. */
-const SMALL_UNDER_WAY_COUNT_MAX = 64
+const SMALL_IN_FLIGHT_COUNT_MAX = 64
 /** The timeout for uploading one object to a store, after which the next store is tried. */
 const PUT_MS = 30_000
 /** The delay before retrying a busy store. Each object gets up to `BUSY_COUNT_MAX` such retries. */
@@ -26,7 +26,7 @@ const BUSY_COUNT_MAX = 50
  * The time within which uploaded objects must be registered with the catalog. Stores keep unregistered objects for
  * twice as long.
  */
-const UNNAMED_MS_MAX = ORPHAN_MS / 2
+const UNREGISTERED_MS_MAX = ORPHAN_MS / 2
 /**
  * How long to wait for the remaining replicas once the quorum is reached. Later ones are not recorded in the catalog.
  */
@@ -51,7 +51,7 @@ export interface WriteOptions {
 }
 
 /** The candidate stores and the abort signal for an object upload. */
-export interface Way {
+export interface UploadOptions {
   /** The path of the file that the object belongs to. */
   readonly path: string
   readonly offers: readonly StoreOffer[]
@@ -60,14 +60,14 @@ export interface Way {
 }
 
 /** An object, with the signature of each store that has written it to disk. */
-export interface Kept {
+export interface StoredObject {
   readonly hash: string
   readonly bytes: number
   readonly stores: ReadonlyMap<PeerId, Uint8Array>
 }
 
 /** An object upload in progress. `stores` grows as acknowledgements arrive. */
-export interface Sent extends Kept {
+export interface ObjectUpload extends StoredObject {
   readonly sinceMs: number
   /** Resolves when the write quorum is reached, and rejects if it cannot be. */
   readonly enough: Promise<void>
@@ -81,8 +81,8 @@ export interface Sent extends Kept {
  */
 export class FileWriter {
   readonly #dependencies: FileWriterDependencies
-  readonly #underWay = new Semaphore(UNDER_WAY_COUNT_MAX)
-  readonly #smallUnderWay = new Semaphore(SMALL_UNDER_WAY_COUNT_MAX)
+  readonly #inFlight = new Semaphore(IN_FLIGHT_COUNT_MAX)
+  readonly #smallInFlight = new Semaphore(SMALL_IN_FLIGHT_COUNT_MAX)
   /** The buffers of uploaded chunks, kept for reuse. */
   readonly #free: Uint8Array[] = []
 
@@ -91,32 +91,32 @@ export class FileWriter {
   }
 
   async write(
-    volume: UsedVolume,
+    volume: VolumeSession,
     path: string,
     body: AsyncIterable<Uint8Array>,
     { mode, ifVersion, expectedBytes = 0, signal }: WriteOptions,
   ): Promise<Entry> {
-    const ending = new Ending(signal)
+    const ending = new LinkedAbort(signal)
     let failure: unknown
     // Fail on a missing encryption key before consuming any input.
-    await volume.sealer()
+    await volume.cipher()
     const { stores } = this.#dependencies
     // Use the same candidates for a whole block, because a block can only refer to a limited number of stores.
     let offers = await stores.offers()
-    let unnamed: Sent[] = []
+    let unregistered: ObjectUpload[] = []
     let map: number | undefined
     let sizeBytes = 0
     let resumption: Resumption | undefined
     try {
-      for await (const bytes of cut(body, () => this.#free.pop() ?? new Uint8Array(OBJECT_BYTES_MAX))) {
-        if (unnamed.length === ATTESTED_COUNT_MAX) {
-          const staged = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unnamed)) }
-          map = (await volume.tell('staged', { type: 'stage', ...staged })).map
-          unnamed = []
+      for await (const bytes of splitIntoChunks(body, () => this.#free.pop() ?? new Uint8Array(OBJECT_BYTES_MAX))) {
+        if (unregistered.length === ATTESTED_COUNT_MAX) {
+          const staged = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }
+          map = (await volume.execute('staged', { type: 'stage', ...staged })).map
+          unregistered = []
           if (sizeBytes % BLOCK_BYTES === 0) offers = await stores.offers()
         }
         // Only check large files in advance. For a small one, the check costs as much as the write.
-        if (unnamed.length === 0 && bytes.length === OBJECT_BYTES_MAX) {
+        if (unregistered.length === 0 && bytes.length === OBJECT_BYTES_MAX) {
           await requireWritable(volume, {
             path,
             sizeBytes: Math.max(expectedBytes, sizeBytes + bytes.length),
@@ -125,17 +125,17 @@ export class FileWriter {
           resumption ??= new Resumption()
         }
         const sent = await this.begin(volume, bytes, { path, offers, resumption, signal: ending })
-        sent.all.then(() => this.#takeBack(bytes)).catch(() => {})
+        sent.all.then(() => this.#recycleBuffer(bytes)).catch(() => {})
         sent.enough.catch((thrown: unknown) => {
           failure ??= thrown
           ending.abort()
         })
         if (failure !== undefined) throw failure
-        unnamed.push(sent)
+        unregistered.push(sent)
         sizeBytes += bytes.length
       }
-      const written = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unnamed)) }
-      const { entry } = await volume.tell('entry', {
+      const written = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }
+      const { entry } = await volume.execute('entry', {
         type: 'write',
         place: { path },
         mode,
@@ -151,42 +151,46 @@ export class FileWriter {
   }
 
   /** Queues an object upload, and resolves once it has started. */
-  begin(volume: UsedVolume, bytes: Uint8Array, way: Way): Promise<Sent> {
-    const { promise, resolve, reject } = Promise.withResolvers<Sent>()
+  begin(volume: VolumeSession, bytes: Uint8Array, options: UploadOptions): Promise<ObjectUpload> {
+    const { promise, resolve, reject } = Promise.withResolvers<ObjectUpload>()
     const send = async (): Promise<void> => {
-      const sent = await this.#send(volume, bytes, way)
+      const sent = await this.#send(volume, bytes, options)
       resolve(sent)
       await sent.all
     }
     // Go by the buffer's size: the short last chunk of a large file may occupy a full buffer.
-    const underWay = bytes.buffer.byteLength <= SMALL_OBJECT_BYTES_MAX ? this.#smallUnderWay : this.#underWay
-    underWay.run(send).catch(reject)
+    const inFlight = bytes.buffer.byteLength <= SMALL_OBJECT_BYTES_MAX ? this.#smallInFlight : this.#inFlight
+    inFlight.run(send).catch(reject)
     return promise
   }
 
   /** Returns a buffer to the pool once no upload uses it. */
-  #takeBack({ buffer }: Uint8Array): void {
-    if (buffer.byteLength === OBJECT_BYTES_MAX && this.#free.length < UNDER_WAY_COUNT_MAX)
+  #recycleBuffer({ buffer }: Uint8Array): void {
+    if (buffer.byteLength === OBJECT_BYTES_MAX && this.#free.length < IN_FLIGHT_COUNT_MAX)
       this.#free.push(new Uint8Array(buffer))
   }
 
   /** Uploads an object to its stores, moving to the next candidate if one fails. An all-zero chunk is not uploaded. */
-  async #send(volume: UsedVolume, bytes: Uint8Array, { path, offers, resumption, signal }: Way): Promise<Sent> {
+  async #send(
+    volume: VolumeSession,
+    bytes: Uint8Array,
+    { path, offers, resumption, signal }: UploadOptions,
+  ): Promise<ObjectUpload> {
     const { objects, stores, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
-    const [{ id, copiesCount, quorumCount, stripeCount }, sealer] = await Promise.all([
+    const [{ id, copiesCount, quorumCount, stripeCount }, cipher] = await Promise.all([
       volume.known(),
-      volume.sealer(),
+      volume.cipher(),
       volume.capability('write'),
     ])
     // Encrypted volumes store zeros too, so that the holes in a file are not revealed.
-    if (sealer.isPlain && isZeros(bytes)) {
+    if (cipher.isPlain && isZeros(bytes)) {
       const done = Promise.resolve()
       return { hash: '', bytes: bytes.length, sinceMs, stores: new Map(), enough: done, all: done }
     }
-    const object = sealer.seal(bytes)
+    const object = cipher.encrypt(bytes)
     const hash = host.hash(object)
-    const places = stores.goodFirst(
+    const places = stores.sortHealthyFirst(
       stripeCount
         ? stripedPlacesFor(hash, offers, { path, count: stripeCount * copiesCount })
         : placesFor(hash, offers),
@@ -224,7 +228,7 @@ export class FileWriter {
       if (signal.aborted) return cancelled()
       if (failure instanceof RoostError && failure.code === 'DENIED') return failure
       for (const store of await stores.full()) if (!kept.has(store)) full.add(store)
-      return tooFew(id, { quorumCount, keptCount: kept.size, fullCount: full.size, cause: failure })
+      return quorumError(id, { quorumCount, keptCount: kept.size, fullCount: full.size, cause: failure })
     }
     const all = Promise.all(Array.from({ length: copiesCount }, copy)).then(() => {
       if (kept.size < quorumCount) explain().then(reject, reject)
@@ -233,23 +237,23 @@ export class FileWriter {
   }
 
   /** Waits until each object has reached its write quorum. */
-  async settle<Some extends Sent>(unnamed: readonly Some[]): Promise<readonly Some[]> {
-    await Promise.all(unnamed.map(({ enough }) => enough))
+  async settle<Some extends ObjectUpload>(unregistered: readonly Some[]): Promise<readonly Some[]> {
+    await Promise.all(unregistered.map(({ enough }) => enough))
     const { runtime, sleep } = this.#dependencies.host
-    await Promise.race([sleep(LATE_COPIES_MS), Promise.all(unnamed.map(({ all }) => all))])
+    await Promise.race([sleep(LATE_COPIES_MS), Promise.all(unregistered.map(({ all }) => all))])
     const { nowMs } = runtime
-    if (unnamed[0] && nowMs - unnamed[0].sinceMs > UNNAMED_MS_MAX)
+    if (unregistered[0] && nowMs - unregistered[0].sinceMs > UNREGISTERED_MS_MAX)
       throw new RoostError(
         'TIMEOUT',
-        `upload too slow: ${ATTESTED_COUNT_MAX} MiB took more than ${UNNAMED_MS_MAX / 3_600_000} hours`,
+        `upload too slow: ${ATTESTED_COUNT_MAX} MiB took more than ${UNREGISTERED_MS_MAX / 3_600_000} hours`,
       )
-    return unnamed
+    return unregistered
   }
 }
 
 /** Throws the error that committing a file of this size would cause, if any. */
 async function requireWritable(
-  volume: UsedVolume,
+  volume: VolumeSession,
   {
     path,
     sizeBytes,
@@ -258,7 +262,7 @@ async function requireWritable(
 ): Promise<void> {
   const query = { type: 'writable', place: { path }, sizeBytes, ...(ifVersion !== undefined && { ifVersion }) } as const
   try {
-    await volume.ask('done', query)
+    await volume.query('done', query)
   } catch (thrown) {
     const { code } = asRoostError(thrown)
     // Older catalogs do not support this query.
@@ -266,13 +270,13 @@ async function requireWritable(
     if (code !== 'EBUSY' && code !== 'EDQUOT') throw thrown
     // The pin or reservation may have expired. Only commands advance the catalog's time, so send an empty one and
     // retry.
-    await volume.tell('done', { type: 'batch', changes: [] })
-    await volume.ask('done', query)
+    await volume.execute('done', { type: 'batch', changes: [] })
+    await volume.query('done', query)
   }
 }
 
 /** Converts stored objects to the signed extents that the catalog expects. */
-export function attestedOf(objects: readonly Kept[]): Attested {
+export function attestedOf(objects: readonly StoredObject[]): Attested {
   const stores = [...new Set(objects.flatMap((object) => [...object.stores.keys()]))]
   const places = new Map(stores.map((store, place) => [store, place]))
   const extents = objects.map(({ hash, bytes, stores: kept }) => ({
@@ -283,7 +287,7 @@ export function attestedOf(objects: readonly Kept[]): Attested {
   return { stores, extents, signatures: objects.map((object) => [...object.stores.values()]) }
 }
 
-function tooFew(
+function quorumError(
   volume: VolumeId,
   {
     quorumCount,

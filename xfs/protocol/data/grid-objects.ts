@@ -2,11 +2,11 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { AskObjects, Objects, PutOptions, TransferOptions } from './objects.ts'
-import type { OwnObjects } from './local-objects.ts'
+import type { LocalObjects } from './local-objects.ts'
 
 export interface GridObjectsDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime' | 'hash'>
-  readonly own: OwnObjects
+  readonly own: LocalObjects
   readonly ask: AskObjects
 }
 

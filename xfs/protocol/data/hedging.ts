@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
 import { Distances } from './distances.ts'
-import { Ending } from './linked-abort.ts'
+import { LinkedAbort } from './linked-abort.ts'
 import { RecentTimes } from './recent-times.ts'
 
 /** A store counts as late after this multiple of the recent median response time. */
@@ -11,8 +11,8 @@ const LATE_MS_MIN = 20
 /** The hedging delay until enough response times have been measured. */
 const LATE_MS_UNKNOWN = 500
 /** The budget of hedged requests per ordinary request. Unused budget accumulates up to the burst size below. */
-const SECOND_SHARE = 0.05
-const SECONDS_COUNT_MAX = 10
+const HEDGE_SHARE = 0.05
+const HEDGE_BURST_MAX = 10
 /** How long a late store is tried last. */
 const PROBATION_MS = 15_000
 /** The maximum number of stores on probation. The oldest entry is evicted first. */
@@ -47,8 +47,8 @@ export class Hedging {
   readonly #times = new RecentTimes()
   /** When each store was last late, oldest first. */
   readonly #lateAtMs = new Map<PeerId, number>()
-  #leftCount = SECONDS_COUNT_MAX
-  #secondsCount = 0
+  #leftCount = HEDGE_BURST_MAX
+  #hedgedCount = 0
 
   constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, { isOff = false }: HedgingOptions = {}) {
     this.#host = host
@@ -57,12 +57,12 @@ export class Hedging {
   }
 
   /** The number of hedged requests sent. */
-  get secondsCount(): number {
-    return this.#secondsCount
+  get hedgedCount(): number {
+    return this.#hedgedCount
   }
 
   /** Sorts stores by distance, with those on probation last. */
-  quickFirst(stores: readonly PeerId[]): PeerId[] {
+  sortFastestFirst(stores: readonly PeerId[]): PeerId[] {
     const sinceMs = this.#host.runtime.nowMs - PROBATION_MS
     const lateAtMs = (store: PeerId): number => Math.max(sinceMs, this.#lateAtMs.get(store) ?? sinceMs)
     return this.#distances.nearFirst(stores).sort((one, other) => lateAtMs(one) - lateAtMs(other))
@@ -81,7 +81,7 @@ export class Hedging {
     const { runtime, sleep } = this.#host
     const left = [...stores]
     const failed = new Set<PeerId>()
-    const ending = new Ending(signal)
+    const ending = new LinkedAbort(signal)
     const asked = new Map<PeerId, Asked<Result>>()
     const askNext = (): void => {
       const store = left.shift()
@@ -92,7 +92,7 @@ export class Hedging {
       )
       asked.set(store, { sinceMs: runtime.nowMs, outcome })
     }
-    this.#leftCount = Math.min(this.#leftCount + SECOND_SHARE, SECONDS_COUNT_MAX)
+    this.#leftCount = Math.min(this.#leftCount + HEDGE_SHARE, HEDGE_BURST_MAX)
     // Hedge only once: a third store is asked only after failures. If the node stops, the requests fail by themselves.
     const nothing = (): undefined => undefined
     let late = this.#isOff ? undefined : sleep(this.#lateMs).then(nothing, nothing)
@@ -104,7 +104,7 @@ export class Hedging {
         if (outcome === undefined) {
           late = undefined
           for (const store of asked.keys()) this.#wasLate(store)
-          if (left.length > 0 && this.#takeSecond()) askNext()
+          if (left.length > 0 && this.#takeHedgeToken()) askNext()
           continue
         }
         if ('result' in outcome) {
@@ -135,10 +135,10 @@ export class Hedging {
     return usualMs === undefined ? LATE_MS_UNKNOWN : Math.max(LATE_MS_MIN, LATE_FACTOR * usualMs)
   }
 
-  #takeSecond(): boolean {
+  #takeHedgeToken(): boolean {
     if (this.#leftCount < 1) return false
     this.#leftCount--
-    this.#secondsCount++
+    this.#hedgedCount++
     return true
   }
 

@@ -1,7 +1,7 @@
 import { Abort, type AbortSignalLike } from '../../../overlay/index.ts'
 
 /** An abort signal that can be triggered directly and also follows a parent signal. */
-export class Ending extends Abort {
+export class LinkedAbort extends Abort {
   constructor(whole: AbortSignalLike) {
     super()
     if (whole.aborted) this.abort()

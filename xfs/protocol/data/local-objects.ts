@@ -1,20 +1,20 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import type { GetOptions, MakeRoom, ObjectStore } from './object-store.ts'
+import type { GetOptions, Allocate, ObjectStore } from './object-store.ts'
 import type { CheckCapability, ObjectRequest } from './objects.ts'
 
-export interface OwnObjectsDependencies {
+export interface LocalObjectsDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime'>
   readonly store: ObjectStore
   readonly check: CheckCapability
 }
 
 /** Serves this node's objects. Local and remote callers go through the same capability check. */
-export class OwnObjects {
-  readonly #dependencies: OwnObjectsDependencies
+export class LocalObjects {
+  readonly #dependencies: LocalObjectsDependencies
 
-  constructor(dependencies: OwnObjectsDependencies) {
+  constructor(dependencies: LocalObjectsDependencies) {
     this.#dependencies = dependencies
   }
 
@@ -37,9 +37,9 @@ export class OwnObjects {
   async answer(
     caller: PeerId,
     { method, name, capability, isUnchecked }: ObjectRequest,
-    { body, makeRoom }: { readonly body: Uint8Array; readonly makeRoom?: MakeRoom },
+    { body, allocate }: { readonly body: Uint8Array; readonly allocate?: Allocate },
   ): Promise<Uint8Array> {
-    if (method === 'get') return this.get(caller, capability, name, { makeRoom, isUnchecked })
+    if (method === 'get') return this.get(caller, capability, name, { allocate, isUnchecked })
     return (await this.put(caller, capability, name, body)).signature
   }
 }

@@ -7,22 +7,22 @@ import type { Volumes } from './volumes.ts'
  */
 export class Losses {
   readonly #volumes: Pick<Volumes, 'of'>
-  #hasNews = false
+  #hasReports = false
 
   constructor(volumes: Pick<Volumes, 'of'>) {
     this.#volumes = volumes
   }
 
   /** Reports a lost object. Rejects if the catalog did not receive the report. */
-  async tell({ volume, hash }: ObjectName): Promise<void> {
-    this.#hasNews = true
-    await this.#volumes.of(volumeNameOf(volume)).ask('done', { type: 'damaged', hash })
+  async report({ volume, hash }: ObjectName): Promise<void> {
+    this.#hasReports = true
+    await this.#volumes.of(volumeNameOf(volume)).query('done', { type: 'damaged', hash })
   }
 
   /** Returns whether a loss has been reported since the last call. */
-  takeNews(): boolean {
-    const hasNews = this.#hasNews
-    this.#hasNews = false
-    return hasNews
+  takeHasReports(): boolean {
+    const hasReports = this.#hasReports
+    this.#hasReports = false
+    return hasReports
   }
 }

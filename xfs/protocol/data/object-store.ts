@@ -1,11 +1,11 @@
 import type { ObjectName, VolumeId } from '../objects.ts'
 
 /** Allocates a buffer of the given size, which need not be zeroed. */
-export type MakeRoom = (bytesCount: number) => Uint8Array
+export type Allocate = (bytesCount: number) => Uint8Array
 
 export interface GetOptions {
   /** Lets a caller that reads many objects supply the buffers. */
-  readonly makeRoom?: MakeRoom | undefined
+  readonly allocate?: Allocate | undefined
   /**
    * Skips hash verification. The caller must verify the data, and repeat the request without this flag on a mismatch.
    */

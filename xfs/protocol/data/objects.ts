@@ -31,7 +31,7 @@ export interface PutOptions extends TransferOptions {
 }
 
 /** Fetches an object from the first store that returns it. Throws `STORES_UNREACHABLE` if none does. */
-export async function firstCopy(
+export async function fetchFromAny(
   objects: Objects,
   stores: readonly PeerId[],
   name: ObjectName,

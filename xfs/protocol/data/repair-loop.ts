@@ -2,7 +2,7 @@ import { Absences, asRoostError } from '../../../overlay/index.ts'
 import type { Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
-import { tendKeepers } from './catalog-replicas.ts'
+import { maintainCatalogReplicas } from './catalog-replicas.ts'
 import type { Repair } from './repair.ts'
 import type { Stores } from './stores.ts'
 import type { Volume, Volumes } from './volumes.ts'
@@ -12,15 +12,15 @@ const SOON_MS = 2_000
 /**
  * The interval between checks of a healthy volume. A large volume waits `REST_FACTOR` times the duration of a check.
  */
-const TEND_MS = 60_000
+const CHECK_MS = 60_000
 const REST_FACTOR = 20
 /**
  * The interval after a round that found missing replicas. More may have been lost since, and waiting for nodes is
  * cheap.
  */
-const AGAIN_MS = 5_000
+const RETRY_MS = 5_000
 
-export interface CaretakerDependencies {
+export interface RepairLoopDependencies {
   readonly host: DataHost
   readonly volumes: Volumes
   readonly repair: Repair
@@ -29,27 +29,27 @@ export interface CaretakerDependencies {
 }
 
 /** The background loop that maintains the catalog replicas and object replicas of the volumes that this node leads. */
-export class Caretaker {
-  readonly #dependencies: CaretakerDependencies
+export class RepairLoop {
+  readonly #dependencies: RepairLoopDependencies
   readonly #absences: Absences
   readonly #unwatch: () => void
   /** When each volume is next due, by name. A volume without an entry is due now. */
   #dueMs = new Map<string, number>()
   #isStopped = false
 
-  constructor(dependencies: CaretakerDependencies) {
+  constructor(dependencies: RepairLoopDependencies) {
     this.#dependencies = dependencies
     this.#absences = new Absences(dependencies.host)
     const states = new Map<string, string>()
     this.#unwatch = dependencies.host.nodes.watch(({ id, state }) => {
-      if (states.get(id) !== state) this.hurry()
+      if (states.get(id) !== state) this.checkSoon()
       states.set(id, state)
     })
-    void this.#lookAgain()
+    void this.#run()
   }
 
   /** Makes all volumes due for a check. */
-  hurry(): void {
+  checkSoon(): void {
     this.#dueMs = new Map()
   }
 
@@ -58,15 +58,15 @@ export class Caretaker {
     this.#unwatch()
   }
 
-  async #lookAgain(): Promise<void> {
+  async #run(): Promise<void> {
     const { sleep } = this.#dependencies.host
     while (!this.#isStopped) {
       await sleep(SOON_MS).catch(() => this.stop())
-      await this.#look()
+      await this.#checkDueVolumes()
     }
   }
 
-  async #look(): Promise<void> {
+  async #checkDueVolumes(): Promise<void> {
     const { runtime } = this.#dependencies.host
     const led = this.#dependencies.volumes.led()
     for (const name of this.#dueMs.keys()) if (!led.some(({ volume }) => volume.name === name)) this.#dueMs.delete(name)
@@ -75,36 +75,36 @@ export class Caretaker {
       // A request during the check replaces the map, so the volume stays due.
       const dueMs = this.#dueMs
       if (this.#isStopped || startMs < (dueMs.get(volume.name) ?? 0)) continue
-      const restMs = await this.#tend(volume, catalog)
+      const restMs = await this.#checkVolume(volume, catalog)
       dueMs.set(volume.name, runtime.nowMs + restMs)
     }
   }
 
   /** Checks and repairs one volume, and returns the delay until its next check. */
-  async #tend(volume: Volume, catalog: Catalog): Promise<number> {
+  async #checkVolume(volume: Volume, catalog: Catalog): Promise<number> {
     const { host, repair, copies, stores } = this.#dependencies
     try {
       // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
-      if (await tendKeepers({ host, absences: this.#absences, stores }, volume)) return 0
-      if (catalog.hasRemains) await this.#tidy(volume)
+      if (await maintainCatalogReplicas({ host, absences: this.#absences, stores }, volume)) return 0
+      if (catalog.hasGarbage) await this.#collectGarbage(volume)
       const startMs = host.runtime.nowMs
       const isComplete = await repair.round(volume, catalog)
       const tookMs = host.runtime.nowMs - startMs
       if (isComplete && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
       const isWell = isComplete && !catalog.volume?.hasSurplus
-      return isWell ? Math.max(TEND_MS, REST_FACTOR * tookMs) : Math.max(AGAIN_MS, tookMs)
+      return isWell ? Math.max(CHECK_MS, REST_FACTOR * tookMs) : Math.max(RETRY_MS, tookMs)
     } catch (thrown) {
       host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'volume maintenance failed')
-      return AGAIN_MS
+      return RETRY_MS
     }
   }
 
   /** Runs the catalog's garbage collection until no expired rows remain. */
-  async #tidy(volume: Volume): Promise<void> {
+  async #collectGarbage(volume: Volume): Promise<void> {
     const { self, runtime } = this.#dependencies.host
     for (let isAll = false; !isAll && !this.#isStopped;) {
-      const said = { by: self, atMs: Math.floor(runtime.wallMs) }
-      isAll = (await volume.tell('tidied', { type: 'tidy', ...said })).isAll
+      const sender = { by: self, atMs: Math.floor(runtime.wallMs) }
+      isAll = (await volume.execute('tidied', { type: 'tidy', ...sender })).isAll
     }
   }
 }

@@ -3,17 +3,17 @@ import { COPIES_COUNT_MAX, REPLACED_COUNT_MAX, type Catalog, type Health } from 
 import type { VolumeId } from '../objects.ts'
 import { placesFor, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
-import { leavingStores } from './draining.ts'
-import { firstCopy, type Objects } from './objects.ts'
+import { findDrainingStores } from './draining.ts'
+import { fetchFromAny, type Objects } from './objects.ts'
 import { zoneOf, type Stores } from './stores.ts'
-import { Survey, type Standing } from './survey.ts'
+import { Survey, type ObjectStatus } from './survey.ts'
 import type { Volume } from './volumes.ts'
 
 /**
  * The concurrency and rate (half of 1 Gbit/s) of repair per volume. Higher values repair sooner but leave less for
  * users.
  */
-const AT_ONCE_COUNT = 4
+const CONCURRENCY = 4
 const BYTES_PER_MS_MAX = 62_500
 const COPY_MS = 30_000
 /** The fixed cost of copying an object, expressed as the bytes that could be sent in the same time. */
@@ -30,7 +30,7 @@ export interface RepairDependencies {
 interface Round {
   readonly volume: Volume
   readonly id: VolumeId
-  readonly keepersKey: Uint8Array
+  readonly replicasKey: Uint8Array
   readonly survey: Survey
   readonly balance: readonly StoreOffer[] | undefined
   /** When the round started, in Unix milliseconds. */
@@ -79,43 +79,43 @@ export class Repair {
     const round = await this.#begin(volume, catalog)
     if (!round) return true
     const work: Work = { count: 0, bytes: 0, replaced: new Set() }
-    const found = await this.#pass(round, (standing) => note(work, standing))
+    const found = await this.#pass(round, (status) => addToWork(work, status))
     const isComplete = work.count === 0
-    const health = isComplete ? found : await this.#mendAll(round, found, work)
+    const health = isComplete ? found : await this.#repairAll(round, found, work)
     this.#healths.set(round.id, health)
     const { repairedCount, failedCount } = health
     if (isComplete) this.#forgetDamaged(round.id, startMs)
     else host.log.info({ volume: volume.name, repairedCount, failedCount }, 'repair round found missing replicas')
-    if (round.balance) await volume.tell('done', { type: 'rebalanced', ...this.#said })
+    if (round.balance) await volume.execute('done', { type: 'rebalanced', ...this.#sender })
     return isComplete
   }
 
   /** Prepares a round. Returns undefined if the volume has been removed. */
   async #begin(volume: Volume, catalog: Catalog): Promise<Round | undefined> {
     const { stores, host } = this.#dependencies
-    const fromMs = this.#said.atMs
+    const fromMs = this.#sender.atMs
     // The cached capability may have been revoked since the last round.
-    volume.doubtCapability('write', host.self)
+    volume.invalidateCapability('write', host.self)
     await stores.renew()
-    const [emptied, offers] = await Promise.all([leavingStores(host), stores.offers()])
+    const [draining, offers] = await Promise.all([findDrainingStores(host), stores.offers()])
     if (!catalog.volume) return undefined
     const { id, isUneven } = catalog.volume
     const balance = isUneven ? offers : undefined
     const isDamaged = (store: PeerId, hash: string): boolean => this.#damagedIn(id).has(`${store} ${hash}`)
-    const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, emptied, balance, isDamaged })
-    return { volume, id, keepersKey: catalog.keepersKey, survey, balance, fromMs }
+    const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, draining, balance, isDamaged })
+    return { volume, id, replicasKey: catalog.replicasKey, survey, balance, fromMs }
   }
 
   /** Counts replicas. Calls `make` for each under-replicated object and includes the replicas that it creates. */
-  async #pass({ survey, fromMs }: Round, make: (standing: Standing) => number | Promise<number>): Promise<Health> {
+  async #pass({ survey, fromMs }: Round, make: (status: ObjectStatus) => number | Promise<number>): Promise<Health> {
     const byCopies = Array.from({ length: COPIES_COUNT_MAX + 1 }, () => 0)
     const counts = { objectsCount: 0, bytes: 0, repairedCount: 0, failedCount: 0, leavingCount: 0 }
-    const work = async (slice: Standing[]): Promise<void> => {
+    const work = async (slice: ObjectStatus[]): Promise<void> => {
       for (let one = slice.pop(); one !== undefined; one = slice.pop()) {
         const madeCount = one.missingCount > 0 ? await make(one) : 0
         // New replicas replace lost ones first, and then those that have to move.
         const movedCount = Math.min(one.leaving.length, Math.max(0, madeCount - one.lost.length))
-        byCopies[Math.min(one.there.length + madeCount - movedCount, COPIES_COUNT_MAX)]!++
+        byCopies[Math.min(one.available.length + madeCount - movedCount, COPIES_COUNT_MAX)]!++
         counts.objectsCount++
         counts.bytes += one.bytes
         counts.repairedCount += madeCount
@@ -125,14 +125,14 @@ export class Repair {
       }
     }
     for (const slice of survey.slices()) {
-      await Promise.all(Array.from({ length: AT_ONCE_COUNT }, () => work(slice)))
+      await Promise.all(Array.from({ length: CONCURRENCY }, () => work(slice)))
       await this.#dependencies.host.sleep(0)
     }
-    return { fromMs, atMs: this.#said.atMs, byCopies, ...counts }
+    return { fromMs, atMs: this.#sender.atMs, byCopies, ...counts }
   }
 
   /** Repairs all objects, and publishes the remaining work and a time estimate in the health report as it goes. */
-  #mendAll(round: Round, found: Health, work: Work): Promise<Health> {
+  #repairAll(round: Round, found: Health, work: Work): Promise<Health> {
     const { runtime, sleep } = this.#dependencies.host
     const startMs = runtime.nowMs
     let [repairedCount, copiedBytes] = [0, 0]
@@ -144,12 +144,12 @@ export class Repair {
       this.#healths.set(round.id, { ...found, repairedCount, failedCount: 0, repairing })
     }
     publish()
-    return this.#pass(round, async (standing) => {
-      const madeCount = await this.#mend(round, standing)
+    return this.#pass(round, async (status) => {
+      const madeCount = await this.#repairObject(round, status)
       repairedCount += madeCount
-      copiedBytes += madeCount * standing.bytes
-      work.count -= standing.missingCount
-      work.bytes -= standing.missingCount * standing.bytes
+      copiedBytes += madeCount * status.bytes
+      work.count -= status.missingCount
+      work.bytes -= status.missingCount * status.bytes
       publish()
       const aheadMs = startMs + copiedBytes / BYTES_PER_MS_MAX - runtime.nowMs
       if (aheadMs > 0) await sleep(aheadMs)
@@ -158,20 +158,20 @@ export class Repair {
   }
 
   /** Creates an object's missing replicas, records each in the catalog, and returns how many it created. */
-  async #mend(round: Round, standing: Standing): Promise<number> {
+  async #repairObject(round: Round, status: ObjectStatus): Promise<number> {
     const { host, objects, stores } = this.#dependencies
-    const { volume, id, keepersKey: key } = round
-    const { hash, place, there, missingCount } = standing
+    const { volume, id, replicasKey: key } = round
+    const { hash, place, available, missingCount } = status
     const name = { volume: id, hash }
-    const replaced = [...standing.lost, ...standing.leaving]
+    const replaced = [...status.lost, ...status.leaving]
     // A replica that was reported as damaged may have been uploaded again since, and may be the only one.
-    const doubted = standing.lost.filter((store) => round.survey.isThere(store))
+    const doubted = status.lost.filter((store) => round.survey.isAvailable(store))
     let madeCount = 0
     try {
       const options = { capability: await volume.capability('write', host.self), timeoutMs: COPY_MS }
       let bytes: Uint8Array | undefined
-      for (const target of (await this.#targetsFor(round, standing)).slice(0, missingCount)) {
-        bytes ??= await firstCopy(objects, [...stores.goodFirst(there), ...doubted], name, options)
+      for (const target of (await this.#targetsFor(round, status)).slice(0, missingCount)) {
+        bytes ??= await fetchFromAny(objects, [...stores.sortHealthyFirst(available), ...doubted], name, options)
         const copy = await objects.put(target, name, bytes, options).catch((thrown: unknown) => {
           stores.failed(target)
           throw thrown
@@ -179,7 +179,7 @@ export class Repair {
         this.#damagedIn(id).delete(`${target} ${hash}`)
         // If the target is the store that lost the object, it replaces its own entry.
         const [lost] = replaced.splice(Math.max(0, replaced.indexOf(target)), 1)
-        await volume.tell('done', { type: 'add-copy', ...this.#said, ...place, copy, ...(lost && { lost, key }) })
+        await volume.execute('done', { type: 'add-copy', ...this.#sender, ...place, copy, ...(lost && { lost, key }) })
         madeCount++
       }
     } catch (thrown) {
@@ -188,17 +188,19 @@ export class Repair {
     return madeCount
   }
 
-  async #targetsFor({ survey, balance }: Round, { hash, there, leaving }: Standing): Promise<PeerId[]> {
+  async #targetsFor({ survey, balance }: Round, { hash, available, leaving }: ObjectStatus): Promise<PeerId[]> {
     const { stores, host } = this.#dependencies
-    const offers = (balance ?? (await stores.offers())).filter(({ id }) => survey.isThere(id) && !there.includes(id))
-    const zones = there.filter((store) => !leaving.includes(store)).map((store) => zoneOf(host, store))
-    return stores.goodFirst(placesFor(hash, offers, zones))
+    const offers = (balance ?? (await stores.offers())).filter(
+      ({ id }) => survey.isAvailable(id) && !available.includes(id),
+    )
+    const zones = available.filter((store) => !leaving.includes(store)).map((store) => zoneOf(host, store))
+    return stores.sortHealthyFirst(placesFor(hash, offers, zones))
   }
 
   /** Discards the damage reports from before a round that found nothing to repair. */
   #forgetDamaged(volume: VolumeId, beforeMs: number): void {
     const damaged = this.#damagedIn(volume)
-    for (const [copy, toldMs] of damaged) if (toldMs < beforeMs) damaged.delete(copy)
+    for (const [copy, reportedMs] of damaged) if (reportedMs < beforeMs) damaged.delete(copy)
   }
 
   #damagedIn(volume: VolumeId): Map<string, number> {
@@ -206,14 +208,14 @@ export class Repair {
     return this.#damaged.get(volume)!
   }
 
-  get #said(): { readonly by: PeerId; readonly atMs: number } {
+  get #sender(): { readonly by: PeerId; readonly atMs: number } {
     const { self, runtime } = this.#dependencies.host
     return { by: self, atMs: Math.floor(runtime.wallMs) }
   }
 }
 
 /** Adds an object's missing replicas to the pending work without creating any. */
-function note(work: Work, { missingCount, bytes, lost, leaving }: Standing): 0 {
+function addToWork(work: Work, { missingCount, bytes, lost, leaving }: ObjectStatus): 0 {
   work.count += missingCount
   work.bytes += missingCount * bytes
   for (const store of [...lost, ...leaving]) if (work.replaced.size < REPLACED_COUNT_MAX) work.replaced.add(store)

@@ -2,10 +2,10 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
-import { LEAVING_ATTRIBUTE } from './draining.ts'
+import { DRAINING_ATTRIBUTE } from './draining.ts'
 
 /** The node attribute that advertises the free space of its store. */
-export const ROOM_ATTRIBUTE = 'FreeStore'
+export const FREE_SPACE_ATTRIBUTE = 'FreeStore'
 
 /** The maximum number of candidate stores at a time. More are unnecessary, since each file can use a different set. */
 export const STORES_COUNT_MAX = 64
@@ -45,7 +45,7 @@ export class Stores {
 
   /** Finds the stores that are full. */
   async full(): Promise<readonly PeerId[]> {
-    const where = `${ROOM_ATTRIBUTE} < ${OBJECT_BYTES_MAX} && ${LEAVING_ATTRIBUTE} =?= undefined`
+    const where = `${FREE_SPACE_ATTRIBUTE} < ${OBJECT_BYTES_MAX} && ${DRAINING_ATTRIBUTE} =?= undefined`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
     return candidates.map(({ id }) => id)
   }
@@ -57,7 +57,7 @@ export class Stores {
   }
 
   /** Sorts stores so that those that are down or failed recently come last. */
-  goodFirst(stores: readonly PeerId[]): PeerId[] {
+  sortHealthyFirst(stores: readonly PeerId[]): PeerId[] {
     return [...stores].sort((one, other) => Number(this.#isAvoided(one)) - Number(this.#isAvoided(other)))
   }
 
@@ -71,11 +71,11 @@ export class Stores {
   }
 
   async #find(): Promise<void> {
-    const where = `${ROOM_ATTRIBUTE} >= ${OBJECT_BYTES_MAX}`
+    const where = `${FREE_SPACE_ATTRIBUTE} >= ${OBJECT_BYTES_MAX}`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
     this.#atMs = this.#host.runtime.nowMs
     this.#offers = candidates.map(({ id, attributes }) => {
-      const { [ROOM_ATTRIBUTE]: freeBytes, Zone: zone } = attributes
+      const { [FREE_SPACE_ATTRIBUTE]: freeBytes, Zone: zone } = attributes
       return { id, freeBytes: Number(freeBytes), ...(typeof zone === 'string' && { zone }) }
     })
   }

@@ -10,12 +10,12 @@ const LOST_MS = 15 * 60_000
 const SLICE_COUNT = 1_000
 
 /** The replication status of one object. */
-export interface Standing {
+export interface ObjectStatus {
   readonly hash: string
   readonly bytes: number
   readonly place: ExtentPlace
   /** The stores that can serve the object now. */
-  readonly there: readonly PeerId[]
+  readonly available: readonly PeerId[]
   /** The stores that have lost the object or are presumed permanently down. */
   readonly lost: readonly PeerId[]
   /** The live stores from which the object has to be moved. */
@@ -28,7 +28,7 @@ export interface SurveyOptions {
   /** When this node started observing the others. An unknown store counts as down since then. */
   readonly sinceMs: number
   /** The draining stores. */
-  readonly emptied: ReadonlySet<PeerId>
+  readonly draining: ReadonlySet<PeerId>
   /** Set during rebalancing: objects should be placed as if they were written to these stores now. */
   readonly balance: readonly StoreOffer[] | undefined
   isDamaged(store: PeerId, hash: string): boolean
@@ -47,14 +47,14 @@ export class Survey {
   }
 
   /** Yields all objects in batches. The catalog may change between batches. */
-  *slices(): Generator<Standing[], void> {
+  *slices(): Generator<ObjectStatus[], void> {
     for (let last = ''; this.#catalog.volume;) {
-      const slice: Standing[] = []
+      const slice: ObjectStatus[] = []
       for (const { key, place, extent } of this.#catalog.maps.extentsFrom(`${last}!`)) {
         // End a batch only at a block boundary.
         if (slice.length >= SLICE_COUNT && key !== last) break
         last = key
-        slice.push(this.#standingOf(place, extent))
+        slice.push(this.#statusOf(place, extent))
       }
       const isLast = slice.length < SLICE_COUNT
       yield slice
@@ -62,28 +62,28 @@ export class Survey {
     }
   }
 
-  isThere(store: PeerId): boolean {
+  isAvailable(store: PeerId): boolean {
     const { self, nodes } = this.#host
     const state = nodes.get(store)?.state
     return store === self || state === 'alive' || state === 'suspect'
   }
 
-  #standingOf(place: ExtentPlace, { hash, bytes, stores: numbers }: Extent): Standing {
+  #statusOf(place: ExtentPlace, { hash, bytes, stores: numbers }: Extent): ObjectStatus {
     const { copiesCount, quorumCount } = this.#catalog.volume!
-    const { emptied, isDamaged } = this.#options
+    const { draining, isDamaged } = this.#options
     const stores = numbers.map((store) => this.#catalog.peerOf(store))
-    const there = stores.filter((store) => this.isThere(store) && !isDamaged(store, hash))
-    const graceMs = there.length < quorumCount ? 0 : LOST_MS
+    const available = stores.filter((store) => this.isAvailable(store) && !isDamaged(store, hash))
+    const graceMs = available.length < quorumCount ? 0 : LOST_MS
     const lost = stores.filter((store) => isDamaged(store, hash) || this.#isAway(store, graceMs))
     // Extra replicas were placed deliberately, so such objects are not moved.
-    const mayMove = there.length === stores.length && stores.length === copiesCount
-    const misplaced = mayMove ? this.#misplaced(hash, place, there) : []
-    const leaving = there.filter((store) => emptied.has(store) || misplaced.includes(store))
+    const mayMove = available.length === stores.length && stores.length === copiesCount
+    const misplaced = mayMove ? this.#misplaced(hash, place, available) : []
+    const leaving = available.filter((store) => draining.has(store) || misplaced.includes(store))
     const lackingCount = copiesCount - (stores.length - lost.length - leaving.length)
     // Do not drop a readable replica on the strength of one that is only expected to come back.
-    const movingCount = Math.min(leaving.length, copiesCount - (there.length - leaving.length))
+    const movingCount = Math.min(leaving.length, copiesCount - (available.length - leaving.length))
     const missingCount = Math.max(0, lackingCount, movingCount)
-    return { hash, bytes, place, there, lost, leaving, missingCount }
+    return { hash, bytes, place, available, lost, leaving, missingCount }
   }
 
   #misplaced(hash: string, { map }: ExtentPlace, stores: readonly PeerId[]): readonly PeerId[] {
@@ -91,13 +91,13 @@ export class Survey {
     if (balance.length < stores.length || this.#catalog.isPinned(map)) return []
     const best = placesFor(hash, balance).slice(0, stores.length)
     // A store without an offer is full, except in a large grid, where it may simply not be among the candidates.
-    const isJudged = (store: PeerId): boolean =>
+    const wasConsidered = (store: PeerId): boolean =>
       balance.length < STORES_COUNT_MAX || balance.some(({ id }) => id === store)
-    return stores.filter((store) => !best.includes(store) && isJudged(store))
+    return stores.filter((store) => !best.includes(store) && wasConsidered(store))
   }
 
   #isAway(store: PeerId, forMs: number): boolean {
-    if (this.isThere(store)) return false
+    if (this.isAvailable(store)) return false
     const { nodes, runtime } = this.#host
     const { state, sinceMs = this.#options.sinceMs } = nodes.get(store) ?? {}
     return state === 'left' || runtime.nowMs - sinceMs >= forMs

@@ -1,16 +1,16 @@
 import { asRoostError, type VolumeGrant, type PeerId } from '../../../overlay/index.ts'
 import type { Capability } from '../capability.ts'
-import type { CatalogCommand, CatalogQuery, CatalogReply, Word } from '../catalog/index.ts'
+import type { CatalogCommand, CatalogQuery, CatalogReply, SignedAuthorization } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
-import type { Sealer } from './cipher.ts'
+import type { ChunkCipher } from './cipher.ts'
 import type { ReplyOf, Volume, VolumeInfo } from './volumes.ts'
 
-type Unsaid<Said, Known extends string> = Said extends unknown ? Omit<Said, Known> : never
+type OmitFromEach<Union, Known extends string> = Union extends unknown ? Omit<Union, Known> : never
 
 /** The member on whose behalf a request is made, with any credentials that came with the request. */
 export interface Member {
   readonly id: PeerId
-  readonly word?: Word
+  readonly word?: SignedAuthorization
   /** A volume grant, which any node working for the member may present. */
   readonly loan?: VolumeGrant
   /** The key of an encrypted volume. It is never sent to the catalog. */
@@ -18,7 +18,7 @@ export interface Member {
 }
 
 /** Accesses a volume on behalf of one member. */
-export class UsedVolume {
+export class VolumeSession {
   readonly #volume: Volume
   readonly #member: Member
   readonly #host: Pick<DataHost, 'runtime'>
@@ -40,26 +40,29 @@ export class UsedVolume {
   }
 
   /** Returns the cipher for the volume's chunks. Throws `KEY_REQUIRED` if the member has not supplied the key. */
-  async sealer(): Promise<Sealer> {
-    return this.#volume.keys.sealerFor(this.#member.id, await this.#volume.known())
+  async cipher(): Promise<ChunkCipher> {
+    return this.#volume.keys.cipherFor(this.#member.id, await this.#volume.known())
   }
 
-  ask<Type extends CatalogReply['type']>(type: Type, query: Unsaid<CatalogQuery, 'by'>): Promise<ReplyOf<Type>> {
-    const said = { ...query, by: this.#member.id } as CatalogQuery
-    return this.#vouched(() => this.#volume.ask(type, said))
-  }
-
-  tell<Type extends CatalogReply['type']>(
+  query<Type extends CatalogReply['type']>(
     type: Type,
-    command: Unsaid<CatalogCommand, 'by' | 'atMs'>,
+    query: OmitFromEach<CatalogQuery, 'by'>,
   ): Promise<ReplyOf<Type>> {
-    const said = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
-    return this.#vouched(() => this.#volume.tell(type, said))
+    const request = { ...query, by: this.#member.id } as CatalogQuery
+    return this.#withAuthorization(() => this.#volume.query(type, request))
+  }
+
+  execute<Type extends CatalogReply['type']>(
+    type: Type,
+    command: OmitFromEach<CatalogCommand, 'by' | 'atMs'>,
+  ): Promise<ReplyOf<Type>> {
+    const request = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
+    return this.#withAuthorization(() => this.#volume.execute(type, request))
   }
 
   /** Returns a capability that lets this node access the volume's objects. */
   capability(right: Capability['right']): Promise<Capability> {
-    return this.#vouched(() => this.#volume.capability(right, this.#member.id))
+    return this.#withAuthorization(() => this.#volume.capability(right, this.#member.id))
   }
 
   /**
@@ -68,33 +71,33 @@ export class UsedVolume {
    */
   async withCapability<Result>(
     right: Capability['right'],
-    ask: (capability: Capability) => Promise<Result>,
+    send: (capability: Capability) => Promise<Result>,
   ): Promise<Result> {
     const shown = await this.capability(right)
     try {
-      return await ask(shown)
+      return await send(shown)
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'DENIED') throw thrown
-      this.#volume.doubtCapability(right, this.#member.id)
+      this.#volume.invalidateCapability(right, this.#member.id)
       const other = await this.capability(right)
       if (other === shown) throw thrown
-      return ask(other)
+      return send(other)
     }
   }
 
   /** Runs a catalog request. If this node is not authorised yet, presents the member's credentials and retries. */
-  async #vouched<Result>(ask: () => Promise<Result>): Promise<Result> {
+  async #withAuthorization<Result>(send: () => Promise<Result>): Promise<Result> {
     try {
-      return await ask()
+      return await send()
     } catch (thrown) {
       const { id: by, word, loan } = this.#member
       if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan)) throw thrown
-      const said = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
-      await this.#volume.tell('done', { ...said, by, atMs: this.#atMs }).catch((refused: unknown) => {
+      const request = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
+      await this.#volume.execute('done', { ...request, by, atMs: this.#atMs }).catch((refused: unknown) => {
         // A concurrent request has already presented the authorisation.
         if (asRoostError(refused).code !== 'STATEMENT_STALE' || !word) throw refused
       })
-      return ask()
+      return send()
     }
   }
 

@@ -10,10 +10,10 @@ import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
   Catalog,
   catalogReply,
-  makingRequest,
+  creationRequest,
   SECRET_BYTES,
   type CatalogCommand,
-  type CatalogKeeper,
+  type CatalogHost,
   type CatalogQuery,
   type CatalogReply,
   type Tuning,
@@ -21,7 +21,7 @@ import {
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { chooseKeepers, joined, KEEPERS_COUNT } from './catalog-replicas.ts'
+import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 
@@ -77,12 +77,12 @@ export class Volumes {
   }
 
   /** Starts hosting catalog replicas: those on disk, and any that this node is chosen for later. */
-  async keep(care: Pick<CatalogKeeper, 'health' | 'damaged' | 'tend'>): Promise<void> {
+  async keep(dependencies: Pick<CatalogHost, 'health' | 'damaged' | 'requestRepair'>): Promise<void> {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
       this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
     await groups.register(VOLUMES_KIND, () => {
-      const catalog = new Catalog({ runtime, vo: trust.vo, policy, members, ...care })
+      const catalog = new Catalog({ runtime, vo: trust.vo, policy, members, ...dependencies })
       this.#catalogs.push(catalog)
       return catalog
     })
@@ -109,8 +109,8 @@ export class Volumes {
   /** Returns the names of the volumes that are published in the directory. */
   async list(): Promise<readonly string[]> {
     const names = await this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS })
-    const isThere = await Promise.all(names.map((name) => this.of(name).isThere()))
-    return names.filter((_, at) => isThere[at])
+    const exists = await Promise.all(names.map((name) => this.of(name).exists()))
+    return names.filter((_, at) => exists[at])
   }
 
   /** Lists every volume that there is a trace of, with or without a leader, and checks whether its catalog answers. */
@@ -165,10 +165,10 @@ export class Volumes {
       ...(keyId && { keyId }),
     }
     // The catalog checks the policy too, but a rejection there would leave an empty replica group behind.
-    this.#host.policy.authorize(makingRequest(found))
+    this.#host.policy.authorize(creationRequest(found))
     await this.#create(name)
     const volume = this.of(name)
-    await volume.tell('entry', found)
+    await volume.execute('entry', found)
     log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'created volume')
     return volume.info()
   }
@@ -177,7 +177,7 @@ export class Volumes {
   async #create(name: string): Promise<void> {
     const { groups } = this.#host
     try {
-      await groups.create(VOLUMES_KIND, name, { members: chooseKeepers(this.#host) })
+      await groups.create(VOLUMES_KIND, name, { members: chooseCatalogReplicas(this.#host) })
     } catch (thrown) {
       const { code } = asRoostError(thrown)
       if (code === 'USAGE')
@@ -193,7 +193,7 @@ export class Volumes {
         )
       if (isMade) throw new RoostError('EEXIST', `volume ${name} already exists`, { cause: thrown })
     }
-    await joined(this.#host, { kind: VOLUMES_KIND, name }, JOIN_MS_MAX)
+    await waitForVoters(this.#host, { kind: VOLUMES_KIND, name }, JOIN_MS_MAX)
   }
 }
 
@@ -222,18 +222,18 @@ export class Volume {
   }
 
   /** Runs a read-only query. Throws `VOLUME_NOT_FOUND`, `GROUP_UNREACHABLE` or the catalog's own error. */
-  async ask<Type extends CatalogReply['type']>(type: Type, query: CatalogQuery): Promise<ReplyOf<Type>> {
+  async query<Type extends CatalogReply['type']>(type: Type, query: CatalogQuery): Promise<ReplyOf<Type>> {
     try {
-      return expected(type, await this.#found(() => this.#catalog.read(query, { timeoutMs: ASK_MS })))
+      return expected(type, await this.#withCatalog(() => this.#catalog.read(query, { timeoutMs: ASK_MS })))
     } catch (thrown) {
       throw this.#explain(thrown)
     }
   }
 
   /** Runs a command. When the promise resolves, the command has been applied exactly once. */
-  async tell<Type extends CatalogReply['type']>(type: Type, command: CatalogCommand): Promise<ReplyOf<Type>> {
+  async execute<Type extends CatalogReply['type']>(type: Type, command: CatalogCommand): Promise<ReplyOf<Type>> {
     try {
-      return expected(type, await this.#found(() => this.#catalog.execute(command, { timeoutMs: ASK_MS })))
+      return expected(type, await this.#withCatalog(() => this.#catalog.execute(command, { timeoutMs: ASK_MS })))
     } catch (thrown) {
       throw this.#explain(thrown)
     }
@@ -259,7 +259,7 @@ export class Volume {
 
   /** Fetches the volume's current id, policy and usage. */
   async info(): Promise<VolumeInfo> {
-    const info = await this.ask('volume', { type: 'volume' })
+    const info = await this.query('volume', { type: 'volume' })
     // Capabilities are invalid after a revocation, or if the volume was recreated under the same name.
     if (info.id !== this.#info?.id || info.epoch !== this.#info.epoch) this.#capabilities.clear()
     this.#info = info
@@ -283,7 +283,7 @@ export class Volume {
   }
 
   /** Returns false if the volume was removed or cannot be found. */
-  async isThere(): Promise<boolean> {
+  async exists(): Promise<boolean> {
     return this.info().then(
       () => true,
       (thrown: unknown) => asRoostError(thrown).code !== 'VOLUME_NOT_FOUND',
@@ -296,7 +296,7 @@ export class Volume {
   }
 
   /** Adds or removes a catalog replica. A removal must leave at least `votersCountMin` voters. */
-  change(action: 'add' | 'remove', peer: PeerId, votersCountMin = KEEPERS_COUNT): Promise<void> {
+  change(action: 'add' | 'remove', peer: PeerId, votersCountMin = CATALOG_REPLICAS_COUNT): Promise<void> {
     return this.#catalog.change(action, peer, { timeoutMs: ASK_MS, votersCountMin })
   }
 
@@ -308,7 +308,7 @@ export class Volume {
     // Stores check expiry by the wall clock, which also advances while machines are suspended.
     const ageMs = before === undefined ? Infinity : Math.max(nowMs - before.atMs, wallMs - before.wallMs)
     if (before !== undefined && ageMs < CAPABILITY_MS / 2) return before.given
-    const given = this.ask('permit', { type: 'permit', by, right }).then(({ capability }) => capability)
+    const given = this.query('permit', { type: 'permit', by, right }).then(({ capability }) => capability)
     this.#capabilities.set(key, { given, atMs: nowMs, wallMs })
     if (this.#capabilities.size > CAPABILITIES_COUNT_MAX)
       this.#capabilities.delete(this.#capabilities.keys().next().value!)
@@ -317,14 +317,14 @@ export class Volume {
   }
 
   /** Drops a cached capability that a store may reject, unless it has only just been issued. */
-  doubtCapability(right: Capability['right'], by: PeerId): void {
+  invalidateCapability(right: Capability['right'], by: PeerId): void {
     const key = `${right} ${by}`
     const { atMs = 0 } = this.#capabilities.get(key) ?? {}
     if (this.#host.runtime.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
   }
 
   /** Runs a catalog request. Fails quickly for an unknown name, but waits the full timeout for a known catalog. */
-  async #found<Result>(ask: () => Promise<Result>): Promise<Result> {
+  async #withCatalog<Result>(ask: () => Promise<Result>): Promise<Result> {
     if (this.#isFound) return ask()
     try {
       await this.#catalog.read({ type: 'volume' }, { timeoutMs: FIND_MS })

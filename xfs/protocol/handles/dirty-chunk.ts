@@ -1,4 +1,4 @@
-import type { Kept, Sent } from '../data/index.ts'
+import type { StoredObject, ObjectUpload } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 
 /** A byte range. `until` is exclusive. */
@@ -15,20 +15,20 @@ const RANGES_COUNT_MAX = 1_024
  * contents, which another writer may change before the commit. The data is either in memory, where only this class
  * modifies it, or on stores as an object.
  */
-export class ChangedPiece {
+export class DirtyChunk {
   /** The written ranges, sorted and disjoint. */
   #written: readonly Range[] = []
   #bytes: Uint8Array | undefined = new Uint8Array(OBJECT_BYTES_MAX)
   /** Whether the gaps between the written ranges have been filled with the base contents. */
   #isFilled = false
   /** The upload in progress, if any. It reads the buffer, which must not be modified meanwhile. */
-  sending: Promise<Sent> | undefined
-  #kept: Kept | undefined
+  sending: Promise<ObjectUpload> | undefined
+  #kept: StoredObject | undefined
   /** Identifies the base contents that the gaps were filled from. */
   tag = ''
 
   /** The stored object, or undefined while the data is in memory. */
-  get kept(): Kept | undefined {
+  get kept(): StoredObject | undefined {
     return this.#kept
   }
 
@@ -62,7 +62,7 @@ export class ChangedPiece {
   }
 
   /** Whether the range limit is reached, so that the chunk must be filled and simplified before the next write. */
-  get isCrowded(): boolean {
+  get isFragmented(): boolean {
     return this.#written.length >= RANGES_COUNT_MAX
   }
 
@@ -93,14 +93,14 @@ export class ChangedPiece {
   }
 
   /** Records that the chunk is on stores, and releases its memory. */
-  keep(kept: Kept): void {
+  keep(kept: StoredObject): void {
     this.#kept = kept
     this.#bytes = undefined
     this.sending = undefined
   }
 
   /** Abandons the upload. Requests still in flight keep the old buffer, and the chunk continues with a copy. */
-  retake(): void {
+  abandonUpload(): void {
     if (this.#bytes) this.#own()
   }
 

@@ -1,13 +1,13 @@
 import { asRoostError, type AbortSignalLike } from '../../../overlay/index.ts'
 import { posixError, type Entry } from '../catalog/index.ts'
-import type { UsedVolume } from '../data/index.ts'
+import type { VolumeSession } from '../data/index.ts'
 import { FileHandle, openOrNone, type HandleDependencies, type HandleOptions } from './file-handle.ts'
 
 /** The read size for moving appended data to a new handle after the file has grown. */
 const READ_BYTES = 1_048_576
 /** The maximum number of attempts to append to a contended file. The delay between them grows with each attempt. */
 const TRIES_COUNT_MAX = 100
-const AGAIN_MS = 20
+const RETRY_MS = 20
 
 export interface OpenOptions extends HandleOptions {
   /** The version that the file must have. */
@@ -28,7 +28,7 @@ export class FileHandles {
     this.#dependencies = dependencies
   }
 
-  async open(volume: UsedVolume, path: string, { ifVersion, ...options }: OpenOptions): Promise<FileHandle> {
+  async open(volume: VolumeSession, path: string, { ifVersion, ...options }: OpenOptions): Promise<FileHandle> {
     const file = await openOrNone(this.#dependencies.reader, volume, { path }, options.mode)
     if (ifVersion !== undefined && ifVersion !== (file?.entry.version ?? 0)) throw posixError('ESTALE', path)
     // A one-shot write to a path must be atomic, however many parts its body arrives in.
@@ -38,7 +38,7 @@ export class FileHandles {
 
   /** Writes a stream at an offset, atomically. */
   async write(
-    volume: UsedVolume,
+    volume: VolumeSession,
     { path, from }: { readonly path: string; readonly from: number },
     body: AsyncIterable<Uint8Array>,
     options: PartOptions,
@@ -58,7 +58,7 @@ export class FileHandles {
 
   /** Appends a stream atomically. Concurrent appends end up before or after it, and are never interleaved with it. */
   async append(
-    volume: UsedVolume,
+    volume: VolumeSession,
     path: string,
     body: AsyncIterable<Uint8Array>,
     options: PartOptions,
@@ -75,7 +75,7 @@ export class FileHandles {
         } catch (thrown) {
           const isOther = asRoostError(thrown).code === 'ESTALE' && options.ifVersion === undefined
           if (!isOther || triesCount === TRIES_COUNT_MAX) throw thrown
-          await sleep(runtime.rng.below(AGAIN_MS * triesCount))
+          await sleep(runtime.rng.below(RETRY_MS * triesCount))
           const before = handle
           handle = await open()
           const end = await handle.sizeBytes()

@@ -1,10 +1,10 @@
 import { asRoostError, type AbortSignalLike } from '../../../overlay/index.ts'
 import { LOCK_MS, type Entry, type Place } from '../catalog/index.ts'
-import type { DataHost, UsedVolume } from '../data/index.ts'
+import type { DataHost, VolumeSession } from '../data/index.ts'
 
 /** The first delay before retrying a contended lock. It doubles up to the maximum below. */
-const AGAIN_MS = 50
-const AGAIN_MS_MAX = 1_000
+const RETRY_MS = 50
+const RETRY_MS_MAX = 1_000
 /** How often lock holders renew their leases. */
 export const RENEW_MS = LOCK_MS / 3
 
@@ -24,19 +24,19 @@ export interface LockOptions {
 
 /** Locks a byte range for a handle and returns the file's metadata. Throws `EAGAIN` if the wait times out. */
 export async function lockFile(
-  { host, volume }: { readonly host: Pick<DataHost, 'sleep' | 'runtime'>; readonly volume: UsedVolume },
+  { host, volume }: { readonly host: Pick<DataHost, 'sleep' | 'runtime'>; readonly volume: VolumeSession },
   wanted: { readonly place: Place; readonly handle: number; readonly isMore: boolean } & LockRange,
   { isExclusive, waitMs = 0, signal }: LockOptions,
 ): Promise<Entry> {
   const { runtime, sleep } = host
   const untilMs = runtime.nowMs + waitMs
-  for (let againMs = AGAIN_MS; ; againMs = Math.min(2 * againMs, AGAIN_MS_MAX))
+  for (let retryMs = RETRY_MS; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX))
     try {
-      return (await volume.tell('entry', { type: 'lock', ...wanted, isExclusive })).entry
+      return (await volume.execute('entry', { type: 'lock', ...wanted, isExclusive })).entry
     } catch (thrown) {
       const leftMs = untilMs - runtime.nowMs
       if (asRoostError(thrown).code !== 'EAGAIN' || leftMs <= 0 || signal?.aborted) throw thrown
       // Add jitter so that competing waiters do not retry in step.
-      await sleep(Math.min(leftMs, againMs / 2 + runtime.rng.below(againMs / 2)))
+      await sleep(Math.min(leftMs, retryMs / 2 + runtime.rng.below(retryMs / 2)))
     }
 }

@@ -3,7 +3,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { below } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import { copy, requireOrdinary, type Progress } from './copying.ts'
-import { isOpenEnded, nameOf, pathOf, schemeOf, toldOf, within, type TransferPlace } from './place.ts'
+import { hasTrailingSlash, nameOf, pathOf, schemeOf, formatPlace, within, type TransferPlace } from './place.ts'
 import type { TransferRecord } from './schemas.ts'
 import { openSite, type Site } from './sites/index.ts'
 
@@ -16,8 +16,8 @@ export interface Attempt {
 }
 
 /** Makes one attempt at a transfer. A failure leaves no partial files behind. */
-export async function attempt(record: Readonly<TransferRecord>, means: Attempt): Promise<void> {
-  const { files, signal, progress } = means
+export async function attempt(record: Readonly<TransferRecord>, context: Attempt): Promise<void> {
+  const { files, signal, progress } = context
   const member = { id: record.member }
   const from = await openSite(record.from, files, member)
   const to = await openSite(record.to, files, member)
@@ -26,22 +26,22 @@ export async function attempt(record: Readonly<TransferRecord>, means: Attempt):
   signal.throwIfAborted()
   signal.addEventListener('abort', close)
   try {
-    if (!record.isPlaced) await means.place(await placeIn(to, record))
-    const aside = below(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
+    if (!record.isPlaced) await context.place(await resolveDestination(to, record))
+    const temporaryPath = below(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
     const { isRecursive, isMove = false, isForced = false, beginningsCount } = record
     const isThere = async (site: Site, place: TransferPlace) =>
-      (await site.look(pathOf(place), { isLink: true })) !== undefined
+      (await site.lookup(pathOf(place), { isLink: true })) !== undefined
     // The move had finished, but the daemon stopped before recording that.
     if (isMove && beginningsCount > 1 && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
     // A web server has no entries to inspect or replace: a PUT is all that it takes.
     const isNameDerived = record.isNameDerived === true && schemeOf(record.to) !== 'web'
-    const options = { isRecursive, isMove, isForced, isNameDerived, aside, progress, signal }
+    const options = { isRecursive, isMove, isForced, isNameDerived, temporaryPath, progress, signal }
     try {
-      await copy(spot(from, record.from), spot(to, record.to), options)
+      await copy(toEndpoint(from, record.from), toEndpoint(to, record.to), options)
     } catch (thrown) {
-      await to.discard(aside).catch((cause: unknown) => {
+      await to.discard(temporaryPath).catch((cause: unknown) => {
         const { code, message, hint } = asRoostError(thrown)
-        throw new RoostError(code, `${message}; could not remove the partial file ${aside}`, { cause, hint })
+        throw new RoostError(code, `${message}; could not remove the partial file ${temporaryPath}`, { cause, hint })
       })
       throw thrown
     }
@@ -51,20 +51,20 @@ export async function attempt(record: Readonly<TransferRecord>, means: Attempt):
   }
 }
 
-function spot(site: Site, place: TransferPlace) {
-  return { site, path: pathOf(place), told: toldOf(place) }
+function toEndpoint(site: Site, place: TransferPlace) {
+  return { site, path: pathOf(place), displayName: formatPlace(place) }
 }
 
 /** Resolves the destination: a path inside `to` if that is a directory, and otherwise `to` itself. */
-async function placeIn(site: Site, { from, to }: Readonly<TransferRecord>): Promise<TransferPlace> {
-  if (!isOpenEnded(to)) {
-    const there = await site.look(pathOf(to))
-    requireOrdinary(there, toldOf(to))
+async function resolveDestination(site: Site, { from, to }: Readonly<TransferRecord>): Promise<TransferPlace> {
+  if (!hasTrailingSlash(to)) {
+    const there = await site.lookup(pathOf(to))
+    requireOrdinary(there, formatPlace(to))
     if (there?.type !== 'directory') return to
   }
   const name = nameOf(from)
   if (name !== '') return within(to, name)
-  throw new RoostError('USAGE', `cannot derive a name in ${toldOf(to)} from ${toldOf(from)}`, {
+  throw new RoostError('USAGE', `cannot derive a name in ${formatPlace(to)} from ${formatPlace(from)}`, {
     hint: 'add a name to the destination',
   })
 }

@@ -26,7 +26,7 @@ export class History {
     return { history: new History(directory), records }
   }
 
-  async keep(record: TransferRecord): Promise<void> {
+  async save(record: TransferRecord): Promise<void> {
     const path = this.#pathOf(record.id)
     // Keep the file private, because a URL may contain a password.
     await writeFile(`${path}.new`, JSON.stringify(record), { mode: 0o600, flush: true })

@@ -15,19 +15,19 @@ export function schemeOf(place: TransferPlace): Scheme {
   const { protocol, hostname, pathname } = parsed(place)
   const scheme = SCHEMES[protocol]
   if (scheme === undefined)
-    throw new RoostError('USAGE', `${toldOf(place)}: unsupported URL scheme ${protocol}`, {
+    throw new RoostError('USAGE', `${formatPlace(place)}: unsupported URL scheme ${protocol}`, {
       hint: 'use a volume path or an https:, http:, file: or sftp: URL',
     })
   if (scheme === 'file' && hostname !== '')
-    throw new RoostError('USAGE', `${toldOf(place)}: a file: URL cannot have a host`, {
+    throw new RoostError('USAGE', `${formatPlace(place)}: a file: URL cannot have a host`, {
       hint: "use three slashes for the daemon's machine (file:///data/a.csv), or sftp: for other machines",
     })
   if (scheme === 'sftp' && (hostname === '' || pathname === ''))
-    throw new RoostError('USAGE', `${toldOf(place)} is missing a host or path`, {
+    throw new RoostError('USAGE', `${formatPlace(place)} is missing a host or path`, {
       hint: 'use the form sftp://USER@HOST/PATH',
     })
   if (scheme !== 'web' && isAlteredByParsing(place.url))
-    throw new RoostError('USAGE', `${toldOf(place)}: the path contains a character that must be percent-encoded`, {
+    throw new RoostError('USAGE', `${formatPlace(place)}: the path contains a character that must be percent-encoded`, {
       hint: 'write ? as %3F, # as %23, \\ as %5C, a tab as %09, a newline as %0A and a trailing space as %20',
     })
   return scheme
@@ -58,12 +58,12 @@ export function within(place: TransferPlace, name: string): TransferPlace {
 }
 
 /** Reports whether a location ends in a slash, which marks it as a directory. */
-export function isOpenEnded(place: TransferPlace): boolean {
+export function hasTrailingSlash(place: TransferPlace): boolean {
   return ('volume' in place ? place.path : parsed(place).pathname).endsWith('/')
 }
 
 /** Formats a location for display. Omits the password and the query string, which often contains a secret. */
-export function toldOf(place: TransferPlace): string {
+export function formatPlace(place: TransferPlace): string {
   if ('volume' in place) return `${place.volume}:${place.path}`
   if (!URL.canParse(place.url)) return JSON.stringify(place.url.replace(/[?#].*/s, ''))
   const url = new URL(place.url)
@@ -75,7 +75,7 @@ export function toldOf(place: TransferPlace): string {
 
 function parsed(place: { readonly url: string }): URL {
   if (URL.canParse(place.url)) return new URL(place.url)
-  throw new RoostError('USAGE', `invalid URL ${toldOf(place)}`)
+  throw new RoostError('USAGE', `invalid URL ${formatPlace(place)}`)
 }
 
 function decoded(place: { readonly url: string }, path: string): string {
@@ -85,7 +85,7 @@ function decoded(place: { readonly url: string }, path: string): string {
   } catch {
     // Fall through to the error below.
   }
-  throw new RoostError('USAGE', `${toldOf(place)} is not percent-encoded as UTF-8`, { hint: 'write % as %25' })
+  throw new RoostError('USAGE', `${formatPlace(place)} is not percent-encoded as UTF-8`, { hint: 'write % as %25' })
 }
 
 /** Rejects a move whose source does not end in a name, or that is between two URLs, which might be the same file. */
@@ -93,7 +93,7 @@ export function requireMovable(from: TransferPlace, to: TransferPlace): void {
   if ('url' in from && 'url' in to)
     throw new RoostError('USAGE', 'the source or destination of a move must be in a volume')
   if (/(^|\/)\.{0,2}$/.test(pathOf(from)) || (schemeOf(from) === 'sftp' && pathOf(from) === '/~'))
-    throw new RoostError('EINVAL', `${toldOf(from)} cannot be moved`, {
+    throw new RoostError('EINVAL', `${formatPlace(from)} cannot be moved`, {
       hint: 'the source must end in a name, without a trailing slash',
     })
 }

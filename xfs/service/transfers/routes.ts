@@ -1,7 +1,7 @@
 import { createRoute, OpenAPIHono } from '@hono/zod-openapi'
 import type { Caller, RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { json, refuseInvalid, SIGNED, taken } from '../openapi.ts'
+import { json, refuseInvalid, SIGNED, jsonBody } from '../openapi.ts'
 import type { Members } from '../members.ts'
 import { newTransferSchema, transferParamsSchema, transferSchema, transfersSchema } from './schemas.ts'
 import type { Transfers } from './transfers.ts'
@@ -12,7 +12,7 @@ const routes = {
     path: '/transfers',
     summary: 'Start copying a file or directory between two volumes, or between a volume and a URL',
     description: `${SIGNED} Sign for the volume of \`to\`, or of \`from\` if \`to\` is a URL. If both are volumes, the member must also have used the source volume through this node within the last day.`,
-    request: { body: taken(newTransferSchema) },
+    request: { body: jsonBody(newTransferSchema) },
     responses: json(transferSchema, 'The transfer, which continues in the background'),
   }),
   list: createRoute({

@@ -5,7 +5,7 @@ import type { Files } from '../files.ts'
 import { attempt } from './attempt.ts'
 import type { Progress } from './copying.ts'
 import type { History } from './history.ts'
-import { toldOf, type TransferPlace } from './place.ts'
+import { formatPlace, type TransferPlace } from './place.ts'
 import type { TransferRecord, TransferReport } from './schemas.ts'
 
 /** The maximum number of attempts for a transfer that loses a host or store partway. The delay doubles each time. */
@@ -35,7 +35,7 @@ export class Transfer {
 
   get report(): TransferReport {
     const { member: _member, isPlaced: _isPlaced, isNameDerived: _isNameDerived, ...report } = this.#record
-    return { ...report, from: shown(report.from), to: shown(report.to) }
+    return { ...report, from: redact(report.from), to: redact(report.to) }
   }
 
   /** Runs the transfer, and resolves when it has finished, failed or been cancelled. */
@@ -87,7 +87,7 @@ export class Transfer {
       } catch (thrown) {
         const error = asRoostError(thrown)
         const hadBegun = this.#record.bytes > 0 || this.#record.again !== undefined
-        if (signal.aborted || !hadBegun || !mayPass(error) || triesCount === TRIES_COUNT_MAX) throw thrown
+        if (signal.aborted || !hadBegun || !isTransient(error) || triesCount === TRIES_COUNT_MAX) throw thrown
         this.#record.again = error.message
         await sleep(FIRST_WAIT_MS * 2 ** (triesCount - 1), undefined, { signal })
       }
@@ -99,16 +99,16 @@ export class Transfer {
     Object.assign(record, { bytes: 0, filesCount: 0, sizeBytes: undefined, passed: undefined })
     record.beginningsCount++
     record.startedMs ??= this.#nowMs
-    await history.keep(record)
+    await history.save(record)
     const progress: Progress = {
       size: (bytes) => (record.sizeBytes = bytes),
       bytes: (count) => (record.bytes += count),
       file: () => record.filesCount++,
-      pass: (path) => (record.passed ??= { count: 0, firstPath: path }).count++,
+      skip: (path) => (record.passed ??= { count: 0, firstPath: path }).count++,
     }
     const place = async (to: TransferPlace): Promise<void> => {
       Object.assign(record, { to, isPlaced: true, isNameDerived: to !== record.to })
-      await history.keep(record)
+      await history.save(record)
     }
     await attempt(record, { files, place, progress, signal: this.#ending.signal })
   }
@@ -116,9 +116,9 @@ export class Transfer {
   async #end(state: 'done' | 'failed' | 'cancelled', error?: RoostError): Promise<void> {
     const record = this.#record
     // Remove passwords from the stored record.
-    const places = { from: shown(record.from), to: shown(record.to) }
+    const places = { from: redact(record.from), to: redact(record.to) }
     Object.assign(record, { ...places, state, endedMs: this.#nowMs, ...(error && { error: error.toJSON() }) })
-    await this.#dependencies.history.keep(record)
+    await this.#dependencies.history.save(record)
   }
 
   get #nowMs(): number {
@@ -127,10 +127,10 @@ export class Transfer {
 }
 
 /** Reports whether an error is worth retrying. A node that has just started may not have found every volume yet. */
-function mayPass({ code, exitCode }: RoostError): boolean {
+function isTransient({ code, exitCode }: RoostError): boolean {
   return exitCode === EXIT.unreachable || exitCode === EXIT.timeout || code === 'VOLUME_NOT_FOUND'
 }
 
-function shown(place: TransferPlace): TransferPlace {
-  return 'url' in place ? { url: toldOf(place) } : place
+function redact(place: TransferPlace): TransferPlace {
+  return 'url' in place ? { url: formatPlace(place) } : place
 }

@@ -62,7 +62,7 @@ export class Transfers {
       filesCount: 0,
       beginningsCount: 0,
     }
-    await history.keep(record)
+    await history.save(record)
     const transfer = this.#add(record)
     this.#runNext()
     return transfer.report

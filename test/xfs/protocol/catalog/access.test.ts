@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest'
 import { accessText, changeOf } from '../../../../xfs/commands/access.ts'
 import { mayUse, type AccessChange, type Right } from '../../../../xfs/protocol/catalog/access.ts'
-import { foundIn, KeptCatalog, OTHER, OWNER, STORE } from './catalog-fixture.ts'
+import { foundIn, CatalogFixture, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 const place = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })
 
 /** Applies entries like `roost fs acl` and returns the resulting lines, with `OTHER` in place of that member's id. */
-function setAccess(kept: KeptCatalog, path: string, ...words: string[]): string[] {
+function setAccess(fixture: CatalogFixture, path: string, ...words: string[]): string[] {
   const changes = words.map((word) => changeOf(word.replace('OTHER', OTHER)) as AccessChange)
-  const reply = kept.tell({ type: 'set-access', ...place(path), changes })
+  const reply = fixture.execute({ type: 'set-access', ...place(path), changes })
   if (reply.type !== 'entry') throw new Error(reply.type)
   return accessText(reply.entry as never).map((line) => line.replace(OTHER, 'OTHER'))
 }
@@ -34,91 +34,93 @@ test.each([
 
 describe('an ACL', () => {
   test('prints like getfacl, and recalculates its mask unless one is given', () => {
-    const kept = new KeptCatalog()
-    kept.write('/f', 1)
+    const fixture = new CatalogFixture()
+    fixture.write('/f', 1)
     const all = ['user::rw-', 'user:OTHER:rw-', 'group::---']
-    expect(setAccess(kept, '/f', 'u:OTHER:rw')).toEqual([...all, 'mask::rw-', 'other::r--'])
-    expect(setAccess(kept, '/f', 'm::r', 'other::-')).toEqual([...all, 'mask::r--', 'other::---'])
-    expect(setAccess(kept, '/f', '-user:OTHER')).toEqual(['user::rw-', 'group::r--', 'other::---'])
+    expect(setAccess(fixture, '/f', 'u:OTHER:rw')).toEqual([...all, 'mask::rw-', 'other::r--'])
+    expect(setAccess(fixture, '/f', 'm::r', 'other::-')).toEqual([...all, 'mask::r--', 'other::---'])
+    expect(setAccess(fixture, '/f', '-user:OTHER')).toEqual(['user::rw-', 'group::r--', 'other::---'])
     const changes = [{ of: 'mask', isDefault: false } as const, changeOf(`u:${OTHER}:x`) as AccessChange]
-    expect(kept.tell({ type: 'set-access', ...place('/f'), changes })).toMatchObject({ entry: { mode: 0o610 } })
+    expect(fixture.execute({ type: 'set-access', ...place('/f'), changes })).toMatchObject({ entry: { mode: 0o610 } })
     for (const word of ['g:lab:r', 'user:ann:r', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
   })
 
   test('is checked on every access, and only the owner can change it', () => {
-    const kept = new KeptCatalog()
-    kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o700 })
-    kept.write('/d/f', 1)
-    expect(() => kept.ask({ type: 'open', by: OTHER, ...place('/d/f') })).toThrow(fails('EACCES'))
-    setAccess(kept, '/d', 'u:OTHER:rx')
-    expect(foundIn(kept, 'size == 1', { by: OTHER })).toEqual(['d/f'])
-    expect(kept.ask({ type: 'open', by: OTHER, ...place('/d/f') })).toMatchObject({ type: 'file' })
-    expect(() => kept.write('/d/new', 1, { by: OTHER })).toThrow(fails('EACCES'))
-    setAccess(kept, '/d', 'u:OTHER:rwx')
-    kept.write('/d/new', 1, { by: OTHER })
-    expect(() => kept.tell({ type: 'set-access', by: OTHER, ...place('/d/f'), changes: [] })).toThrow(fails('EPERM'))
+    const fixture = new CatalogFixture()
+    fixture.execute({ type: 'make-directory', ...place('/d'), mode: 0o700 })
+    fixture.write('/d/f', 1)
+    expect(() => fixture.query({ type: 'open', by: OTHER, ...place('/d/f') })).toThrow(fails('EACCES'))
+    setAccess(fixture, '/d', 'u:OTHER:rx')
+    expect(foundIn(fixture, 'size == 1', { by: OTHER })).toEqual(['d/f'])
+    expect(fixture.query({ type: 'open', by: OTHER, ...place('/d/f') })).toMatchObject({ type: 'file' })
+    expect(() => fixture.write('/d/new', 1, { by: OTHER })).toThrow(fails('EACCES'))
+    setAccess(fixture, '/d', 'u:OTHER:rwx')
+    fixture.write('/d/new', 1, { by: OTHER })
+    expect(() => fixture.execute({ type: 'set-access', by: OTHER, ...place('/d/f'), changes: [] })).toThrow(
+      fails('EPERM'),
+    )
   })
 
   test("is inherited from the directory's default ACL, limited by the requested mode", () => {
-    const kept = new KeptCatalog()
-    kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o755 })
-    setAccess(kept, '/d', 'd:u:OTHER:rwx', 'd:o::-')
-    kept.tell({ type: 'make-directory', ...place('/d/below'), mode: 0o755 })
-    kept.write('/d/below/f', 1)
-    const { entry } = kept.ask({ type: 'look', ...place('/d/below/f'), isLink: false }) as never
+    const fixture = new CatalogFixture()
+    fixture.execute({ type: 'make-directory', ...place('/d'), mode: 0o755 })
+    setAccess(fixture, '/d', 'd:u:OTHER:rwx', 'd:o::-')
+    fixture.execute({ type: 'make-directory', ...place('/d/below'), mode: 0o755 })
+    fixture.write('/d/below/f', 1)
+    const { entry } = fixture.query({ type: 'look', ...place('/d/below/f'), isLink: false }) as never
     expect(entry).toMatchObject({ mode: 0o670, members: { [OTHER]: 7 }, owner: OWNER })
     expect(entry).not.toHaveProperty('defaults')
-    kept.tell({ type: 'make-directory', ...place('/d/own'), mode: 0o700 })
-    expect(() => kept.ask({ type: 'list', by: OTHER, ...place('/d/own'), after: '' })).toThrow(fails('EACCES'))
-    expect(() => setAccess(kept, '/d/below/f', 'd:o::-')).toThrow(fails('ENOTDIR'))
+    fixture.execute({ type: 'make-directory', ...place('/d/own'), mode: 0o700 })
+    expect(() => fixture.query({ type: 'list', by: OTHER, ...place('/d/own'), after: '' })).toThrow(fails('EACCES'))
+    expect(() => setAccess(fixture, '/d/below/f', 'd:o::-')).toThrow(fails('ENOTDIR'))
   })
 })
 
 describe('a group', () => {
-  function shared(): KeptCatalog {
-    const kept = new KeptCatalog()
-    kept.tell({ type: 'set-group', name: 'lab', given: [OTHER], gone: [] })
-    kept.tell({ type: 'make-directory', ...place('/d'), mode: 0o770 })
-    kept.tell({ type: 'set', ...place('/d'), group: 'lab' })
-    kept.write('/d/f', 1)
-    return kept
+  function shared(): CatalogFixture {
+    const fixture = new CatalogFixture()
+    fixture.execute({ type: 'set-group', name: 'lab', given: [OTHER], gone: [] })
+    fixture.execute({ type: 'make-directory', ...place('/d'), mode: 0o770 })
+    fixture.execute({ type: 'set', ...place('/d'), group: 'lab' })
+    fixture.write('/d/f', 1)
+    return fixture
   }
 
   test('is inherited by new entries, and grants access only to current members, also in snapshots', () => {
-    const kept = shared()
-    kept.write('/d/own', 1, { by: OTHER })
-    kept.tell({ type: 'make-snapshot', name: 'then' })
-    expect(foundIn(kept, 'group == "lab"', { by: OTHER, path: '/.snap/then' })).toEqual(['d', 'd/f', 'd/own'])
-    kept.tell({ type: 'set-group', name: 'lab', given: [], gone: [OTHER] })
+    const fixture = shared()
+    fixture.write('/d/own', 1, { by: OTHER })
+    fixture.execute({ type: 'make-snapshot', name: 'then' })
+    expect(foundIn(fixture, 'group == "lab"', { by: OTHER, path: '/.snap/then' })).toEqual(['d', 'd/f', 'd/own'])
+    fixture.execute({ type: 'set-group', name: 'lab', given: [], gone: [OTHER] })
     for (const path of ['/d/f', '/.snap/then/d/f'])
-      expect(() => kept.ask({ type: 'open', by: OTHER, ...place(path) })).toThrow(fails('EACCES'))
-    expect(kept.ask({ type: 'groups' })).toMatchObject({ names: [] })
+      expect(() => fixture.query({ type: 'open', by: OTHER, ...place(path) })).toThrow(fails('EACCES'))
+    expect(fixture.query({ type: 'groups' })).toMatchObject({ names: [] })
   })
 
   test("is managed by the volume's owner, and its members can assign their own files to it", () => {
-    const kept = shared()
-    kept.write('/d/own', 1, { by: OTHER })
-    kept.tell({ type: 'set-group', name: 'board', given: [STORE], gone: [] })
-    const give = (path: string, group: string) => kept.tell({ type: 'set', by: OTHER, ...place(path), group })
-    expect(() => kept.tell({ type: 'set-group', by: OTHER, name: 'board', given: [OTHER], gone: [] })).toThrow(
+    const fixture = shared()
+    fixture.write('/d/own', 1, { by: OTHER })
+    fixture.execute({ type: 'set-group', name: 'board', given: [STORE], gone: [] })
+    const give = (path: string, group: string) => fixture.execute({ type: 'set', by: OTHER, ...place(path), group })
+    expect(() => fixture.execute({ type: 'set-group', by: OTHER, name: 'board', given: [OTHER], gone: [] })).toThrow(
       fails('EPERM'),
     )
     expect(() => give('/d/own', 'board')).toThrow(fails('EPERM'))
     expect(() => give('/d/f', '')).toThrow(fails('EPERM'))
     expect(() => give('/d/own', 'none')).toThrow(fails('EINVAL'))
     expect(give('/d/own', '')).not.toHaveProperty('entry.group')
-    kept.tell({ type: 'set', by: OTHER, ...place('/d/own'), mode: 0 })
-    expect(kept.write('/d/own', 2, { by: OWNER })).toHaveProperty('entry.sizeBytes', 2)
+    fixture.execute({ type: 'set', by: OTHER, ...place('/d/own'), mode: 0 })
+    expect(fixture.write('/d/own', 2, { by: OWNER })).toHaveProperty('entry.sizeBytes', 2)
   })
 
   test('gains no rights when an ACL is added or removed', () => {
-    const kept = shared()
-    const write = () => kept.write('/d/f', 2, { by: OTHER })
-    expect(setAccess(kept, '/d/f', `u:${STORE}:rw`)).toEqual(expect.arrayContaining(['group::r--', 'mask::rw-']))
+    const fixture = shared()
+    const write = () => fixture.write('/d/f', 2, { by: OTHER })
+    expect(setAccess(fixture, '/d/f', `u:${STORE}:rw`)).toEqual(expect.arrayContaining(['group::r--', 'mask::rw-']))
     expect(write).toThrow(fails('EACCES'))
-    kept.tell({ type: 'set-access', ...place('/d/f'), changes: [{ of: 'mask', isDefault: false }] })
+    fixture.execute({ type: 'set-access', ...place('/d/f'), changes: [{ of: 'mask', isDefault: false }] })
     expect(write).toThrow(fails('EACCES'))
-    setAccess(kept, '/d/f', 'g::rw')
+    setAccess(fixture, '/d/f', 'g::rw')
     expect(write()).toHaveProperty('entry.sizeBytes', 2)
   })
 })

@@ -3,7 +3,7 @@ import { weigh } from '../../../../overlay/replica/model/plain.ts'
 import { COMMAND_WEIGHT_MAX } from '../../../../overlay/replica/model/entry.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_STORES_COUNT_MAX, COPIES_COUNT_MAX } from '../../../../xfs/protocol/catalog/index.ts'
 import { acknowledge } from '../../../../xfs/protocol/index.ts'
-import { cryptoOf, KeptCatalog, MIB, OTHER, OWNER, STORE } from './catalog-fixture.ts'
+import { cryptoOf, CatalogFixture, MIB, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 const hash = 'a'.repeat(64)
 const copyAt = (store: string, of = hash) =>
@@ -11,7 +11,7 @@ const copyAt = (store: string, of = hash) =>
 const [first, second] = [copyAt(STORE).signature, copyAt(OTHER).signature]
 const file = { type: 'write', place: { path: '/f' }, mode: 0o644, sizeBytes: MIB } as const
 const extents = [{ hash, bytes: MIB, stores: [0, 1] }]
-const attested = (): KeptCatalog => new KeptCatalog({ quorumCount: 2, isAttested: true })
+const attested = (): CatalogFixture => new CatalogFixture({ quorumCount: 2, isAttested: true })
 
 test.each([
   ['no store has signed', [STORE, OTHER], []],
@@ -22,27 +22,27 @@ test.each([
 ])('rejects an object if %s', (_what, stores, signed) => {
   const amend = { ...file, type: 'amend', keptBytes: 0, ifVersion: 0, pieces: [0] } as const
   for (const command of [file, amend, { type: 'stage' }, { type: 'draft', pieces: [0] }] as const)
-    expect(() => attested().tell({ ...command, stores, extents, signatures: [signed] })).toThrow('have signed')
+    expect(() => attested().execute({ ...command, stores, extents, signatures: [signed] })).toThrow('have signed')
 })
 
 test('only catalog replicas can declare a copy lost', () => {
-  const kept = attested()
-  kept.tell({ ...file, stores: [STORE, OTHER], extents, signatures: [[first, second]] })
-  const { place } = kept.catalog.maps.extentsFrom('').next().value!
+  const fixture = attested()
+  fixture.execute({ ...file, stores: [STORE, OTHER], extents, signatures: [[first, second]] })
+  const { place } = fixture.catalog.maps.extentsFrom('').next().value!
   const replacing = { type: 'add-copy', ...place, copy: copyAt(OWNER), lost: STORE } as const
-  expect(() => kept.tell(replacing)).toThrow(expect.objectContaining({ code: 'EPERM' }))
-  kept.tell({ ...replacing, key: kept.catalog.keepersKey })
-  expect(kept.ask({ type: 'open', place: file.place })).toMatchObject({ stores: [OTHER, OWNER] })
+  expect(() => fixture.execute(replacing)).toThrow(expect.objectContaining({ code: 'EPERM' }))
+  fixture.execute({ ...replacing, key: fixture.catalog.replicasKey })
+  expect(fixture.query({ type: 'open', place: file.place })).toMatchObject({ stores: [OTHER, OWNER] })
 })
 
 test('extents staged in batches fill blocks in order', () => {
-  const kept = new KeptCatalog()
+  const fixture = new CatalogFixture()
   const all = Array.from({ length: 600 }, (_, at) => ({ hash: String(at).padStart(64, '0'), bytes: MIB, stores: [0] }))
   let staged = {}
   for (let from = 0; from < 500; from += 100)
-    staged = kept.tell({ ...staged, type: 'stage', stores: [STORE], extents: all.slice(from, from + 100) })
-  kept.tell({ ...staged, ...file, sizeBytes: 600 * MIB, stores: [STORE], extents: all.slice(500) })
-  const found = [...kept.catalog.maps.extentsFrom('')]
+    staged = fixture.execute({ ...staged, type: 'stage', stores: [STORE], extents: all.slice(from, from + 100) })
+  fixture.execute({ ...staged, ...file, sizeBytes: 600 * MIB, stores: [STORE], extents: all.slice(500) })
+  const found = [...fixture.catalog.maps.extentsFrom('')]
   expect(found.map(({ place, extent }) => [256 * place.block + place.at, extent.hash])).toEqual(
     all.map((extent, at) => [at, extent.hash]),
   )

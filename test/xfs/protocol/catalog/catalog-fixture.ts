@@ -5,11 +5,11 @@ import {
   Catalog,
   USE_ACTION,
   type CatalogCommand,
-  type CatalogKeeper,
+  type CatalogHost,
   type CatalogQuery,
   type CatalogReply,
   type Health,
-  type Word,
+  type SignedAuthorization,
 } from '../../../../xfs/protocol/index.ts'
 
 const rng = seededRng(1)
@@ -21,7 +21,10 @@ export const VO = 'grid'
 export const cryptoOf = (peer: PeerId): SimulatedCrypto => new SimulatedCrypto(peer, 1)
 
 /** Returns a member's signed authorisation for a node. */
-export function wordOf(member: PeerId, { volume = 'home', node = STORE, atMs = 1 } = {}): Word {
+export function signAuthorization(
+  member: PeerId,
+  { volume = 'home', node = STORE, atMs = 1 } = {},
+): SignedAuthorization {
   const nonce = new Uint8Array(16)
   const statement = { action: USE_ACTION, body: { volume, node }, atMs, nonce }
   const signature = cryptoOf(member).sign(STATEMENT_CONTEXT, statementToSign(VO, statement))
@@ -29,24 +32,29 @@ export function wordOf(member: PeerId, { volume = 'home', node = STORE, atMs = 1
 }
 
 /** A command or query whose sender defaults to the volume's owner. */
-type Said<One> = One extends unknown ? Omit<One, 'by' | 'atMs'> & { readonly by?: PeerId } : never
+type Request<One> = One extends unknown ? Omit<One, 'by' | 'atMs'> & { readonly by?: PeerId } : never
 
-export interface KeptOptions {
+export interface CatalogFixtureOptions {
   readonly quotaBytes?: number
   readonly quorumCount?: number
   readonly isAttested?: boolean
   /** The VO's policy. */
-  readonly authorize?: CatalogKeeper['policy']['authorize']
+  readonly authorize?: CatalogHost['policy']['authorize']
   readonly health?: () => Health | undefined
 }
 
 /** Drives a catalog directly, as its Raft log would. `OWNER` and `OTHER` have both authorised the node `STORE`. */
-export class KeptCatalog {
+export class CatalogFixture {
   readonly catalog: Catalog
   #index = 0
   #atMs = 0
 
-  constructor({ quorumCount = 1, health = () => undefined, authorize = () => {}, ...policy }: KeptOptions = {}) {
+  constructor({
+    quorumCount = 1,
+    health = () => undefined,
+    authorize = () => {},
+    ...policy
+  }: CatalogFixtureOptions = {}) {
     this.catalog = new Catalog({
       runtime: { self: STORE, wallMs: 0, crypto: cryptoOf(STORE) },
       vo: VO,
@@ -54,33 +62,34 @@ export class KeptCatalog {
       members: () => [STORE],
       health,
       damaged: () => {},
-      tend: () => {},
+      requestRepair: () => {},
     })
-    this.tell({
+    this.execute({
       type: 'found',
       id: 'home-000000000000',
-      word: wordOf(OWNER),
+      word: signAuthorization(OWNER),
       secret: new Uint8Array(16),
       copiesCount: 2,
       quorumCount,
       ...policy,
     })
-    this.tell({ type: 'vouch', by: OTHER, word: wordOf(OTHER) })
+    this.execute({ type: 'vouch', by: OTHER, word: signAuthorization(OTHER) })
   }
 
   /** Advances group time and renews both members' authorisations. */
   advance(ms: number): void {
     this.#atMs += ms
-    for (const by of [OWNER, OTHER]) this.tell({ type: 'vouch', by, word: wordOf(by, { atMs: this.#atMs }) })
+    for (const by of [OWNER, OTHER])
+      this.execute({ type: 'vouch', by, word: signAuthorization(by, { atMs: this.#atMs }) })
   }
 
-  tell(said: Said<CatalogCommand>, peer = STORE): CatalogReply {
-    const command = this.catalog.command({ by: OWNER, ...said, atMs: 1_000 + this.#index }, 'command')
+  execute(request: Request<CatalogCommand>, peer = STORE): CatalogReply {
+    const command = this.catalog.command({ by: OWNER, ...request, atMs: 1_000 + this.#index }, 'command')
     this.catalog.admit(command)
     return this.catalog.apply(command, { index: ++this.#index, atMs: this.#atMs, peer })
   }
 
-  ask(asked: Said<CatalogQuery>, peer = STORE): CatalogReply {
+  query(asked: Request<CatalogQuery>, peer = STORE): CatalogReply {
     return this.catalog.read(this.catalog.query({ by: OWNER, ...asked }, 'query'), peer)
   }
 
@@ -91,15 +100,15 @@ export class KeptCatalog {
       bytes: Math.min(MIB, sizeBytes - at * MIB),
       stores: [0],
     }))
-    return this.tell({ type: 'write', by, place: { path }, mode: 0o644, sizeBytes, stores: [STORE], extents })
+    return this.execute({ type: 'write', by, place: { path }, mode: 0o644, sizeBytes, stores: [STORE], extents })
   }
 }
 
 /** Returns all paths that match an expression, across all pages. */
-export function foundIn(kept: KeptCatalog, where: string, { path = '/', by = OWNER } = {}): string[] {
+export function foundIn(fixture: CatalogFixture, where: string, { path = '/', by = OWNER } = {}): string[] {
   const found: string[] = []
   for (let after: string | undefined = ''; after !== undefined;) {
-    const page = kept.ask({ type: 'find', by, place: { path }, where, after })
+    const page = fixture.query({ type: 'find', by, place: { path }, where, after })
     if (page.type !== 'found') throw new Error(page.type)
     found.push(...page.found.map((one) => one.path))
     after = page.next

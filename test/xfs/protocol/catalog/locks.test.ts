@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RoostError } from '../../../../overlay/index.ts'
 import { LOCK_MS } from '../../../../xfs/protocol/catalog/locks.ts'
-import { KeptCatalog, OTHER, OWNER } from './catalog-fixture.ts'
+import { CatalogFixture, OTHER, OWNER } from './catalog-fixture.ts'
 
 const BYTES_COUNT = 12
 const HANDLES = [1, 2, 3] as const
@@ -52,15 +52,15 @@ class ReferenceLocks {
   }
 }
 
-function outcomeOf(kept: KeptCatalog, { do: what, handle, from, length, isExclusive }: Step): string {
+function outcomeOf(fixture: CatalogFixture, { do: what, handle, from, length, isExclusive }: Step): string {
   const until = Math.min(from + length, BYTES_COUNT)
   // A range that reaches the last modelled byte is sent as open-ended.
   const range = { from, ...(until < BYTES_COUNT && { until }) }
   try {
-    if (what === 'lock') kept.tell({ type: 'lock', place: { path: '/f' }, handle, ...range, isExclusive })
-    else if (what === 'unlock') kept.tell({ type: 'unlock', inode: 2, handle, ...range })
-    else if (what === 'renew') kept.tell({ type: 'renew-locks', inode: 2, handle })
-    else kept.advance(LOCK_MS / 2)
+    if (what === 'lock') fixture.execute({ type: 'lock', place: { path: '/f' }, handle, ...range, isExclusive })
+    else if (what === 'unlock') fixture.execute({ type: 'unlock', inode: 2, handle, ...range })
+    else if (what === 'renew') fixture.execute({ type: 'renew-locks', inode: 2, handle })
+    else fixture.advance(LOCK_MS / 2)
     return 'done'
   } catch (thrown) {
     if (thrown instanceof RoostError) return thrown.code
@@ -68,8 +68,8 @@ function outcomeOf(kept: KeptCatalog, { do: what, handle, from, length, isExclus
   }
 }
 
-function heldIn(kept: KeptCatalog): string {
-  const reply = kept.ask({ type: 'locks', place: { path: '/f' } })
+function heldIn(fixture: CatalogFixture): string {
+  const reply = fixture.query({ type: 'locks', place: { path: '/f' } })
   const locks = reply.type === 'locks' ? reply.locks : []
   return Array.from({ length: BYTES_COUNT }, (_, byte) => {
     const owners = locks.filter(({ from, until = Infinity }) => from <= byte && byte < until)
@@ -80,12 +80,12 @@ function heldIn(kept: KeptCatalog): string {
 test('property: locks match a byte-by-byte model, and expire unless renewed', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
-      const kept = new KeptCatalog()
-      kept.write('/f', 1)
+      const fixture = new CatalogFixture()
+      fixture.write('/f', 1)
       const reference = new ReferenceLocks()
       for (const one of steps) {
-        expect([one, outcomeOf(kept, one)]).toEqual([one, reference.do(one)])
-        expect([one, heldIn(kept)]).toEqual([one, reference.held])
+        expect([one, outcomeOf(fixture, one)]).toEqual([one, reference.do(one)])
+        expect([one, heldIn(fixture)]).toEqual([one, reference.held])
       }
     }),
     { numRuns: 300, seed: 1, endOnFailure: true },
@@ -95,19 +95,19 @@ test('property: locks match a byte-by-byte model, and expire unless renewed', ()
 const fails = (code: string) => expect.objectContaining({ code })
 
 test('rejects a write under an expired lock, and lets another handle take the lock', () => {
-  const kept = new KeptCatalog()
-  const written = kept.write('/f', 1)
+  const fixture = new CatalogFixture()
+  const written = fixture.write('/f', 1)
   const ifVersion = 'entry' in written ? written.entry.version : 0
   const lock = (handle: number, isMore = false) =>
-    kept.tell({ type: 'lock', place: { path: '/f' }, handle, from: 0, isExclusive: true, isMore })
+    fixture.execute({ type: 'lock', place: { path: '/f' }, handle, from: 0, isExclusive: true, isMore })
   const amend = (handle: number) =>
-    kept.tell({
+    fixture.execute({
       ...{ type: 'amend', place: { path: '/f' }, keptBytes: 0, sizeBytes: 0, ifVersion, handle },
       ...{ pieces: [], stores: [], extents: [] },
     })
   lock(1)
   expect(() => lock(2)).toThrow(fails('EAGAIN'))
-  kept.advance(LOCK_MS)
+  fixture.advance(LOCK_MS)
   expect(() => amend(1)).toThrow(fails('ENOLCK'))
   expect(() => lock(1, true)).toThrow(fails('ENOLCK'))
   lock(2)
@@ -115,10 +115,10 @@ test('rejects a write under an expired lock, and lets another handle take the lo
 })
 
 test('an exclusive lock needs write permission', () => {
-  const kept = new KeptCatalog()
-  kept.write('/f', 1)
+  const fixture = new CatalogFixture()
+  fixture.write('/f', 1)
   const lock = (by: string, isExclusive: boolean) =>
-    kept.tell({ type: 'lock', by, place: { path: '/f' }, handle: 1, from: 0, isExclusive })
+    fixture.execute({ type: 'lock', by, place: { path: '/f' }, handle: 1, from: 0, isExclusive })
   expect(() => lock(OTHER, true)).toThrow(fails('EACCES'))
   lock(OTHER, false)
   expect(() => lock(OWNER, true)).toThrow(fails('EAGAIN'))

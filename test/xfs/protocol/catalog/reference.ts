@@ -57,7 +57,7 @@ export class ReferenceTree {
     const file = (found as File | undefined) ?? { sizeBytes, held: new Map() }
     if (!found) directory.set(name!, file)
     file.sizeBytes = sizeBytes
-    file.held = new Map(OFFSETS.filter((at) => at < sizeBytes).map((at) => [at, String(Math.floor(at / PIECE_BYTES))]))
+    file.held = new Map(OFFSETS.filter((at) => at < sizeBytes).map((at) => [at, String(Math.floor(at / CHUNK_BYTES))]))
     return file
   }
 
@@ -65,10 +65,10 @@ export class ReferenceTree {
     cut(this.#file(path), sizeBytes).sizeBytes = sizeBytes
   }
 
-  #amend({ path, piece, mark, keptBytes }: Extract<Step, { readonly do: 'amend' }>): void {
+  #amend({ path, chunk, mark, keptBytes }: Extract<Step, { readonly do: 'amend' }>): void {
     const file = cut(this.#file(path), keptBytes)
-    for (const at of OFFSETS) if (Math.floor(at / PIECE_BYTES) === piece) file.held.set(at, mark)
-    file.sizeBytes = Math.max(Math.min(file.sizeBytes, keptBytes), (piece + 1) * PIECE_BYTES)
+    for (const at of OFFSETS) if (Math.floor(at / CHUNK_BYTES) === chunk) file.held.set(at, mark)
+    file.sizeBytes = Math.max(Math.min(file.sizeBytes, keptBytes), (chunk + 1) * CHUNK_BYTES)
   }
 
   #file(path: string): File {
@@ -151,10 +151,10 @@ export interface File {
   /** The contents at some of `OFFSETS`. The other offsets are zeros or past the end. */
   held: Map<number, string>
 }
-const PIECE_BYTES = 1_048_576
+const CHUNK_BYTES = 1_048_576
 /** The offsets at which contents are compared: around chunk boundaries, and beyond the first block of a map. */
-export const OFFSETS = [0, 1, 2, 3, 255, 256, 600].flatMap((piece) =>
-  [0, 1, PIECE_BYTES - 1].map((at) => piece * PIECE_BYTES + at),
+export const OFFSETS = [0, 1, 2, 3, 255, 256, 600].flatMap((chunk) =>
+  [0, 1, CHUNK_BYTES - 1].map((at) => chunk * CHUNK_BYTES + at),
 )
 export type Directory = Map<string, Directory | File>
 
@@ -177,7 +177,7 @@ export type Step =
       /** Truncates a file to `keptBytes` and replaces one chunk. */
       readonly do: 'amend'
       readonly path: string
-      readonly piece: number
+      readonly chunk: number
       readonly mark: string
       readonly keptBytes: number
       readonly isDrafted: boolean

@@ -5,7 +5,7 @@ import type { Catalog } from '../../../../xfs/protocol/index.ts'
 import { faultOf } from '../../../../sim/files/catalog-fault.ts'
 import { RETIRED_MS, type FileMaps } from '../../../../xfs/protocol/catalog/file-maps.ts'
 import type { Tree } from '../../../../xfs/protocol/catalog/tree.ts'
-import { foundIn, KeptCatalog, MIB, STORE } from './catalog-fixture.ts'
+import { foundIn, CatalogFixture, MIB, STORE } from './catalog-fixture.ts'
 import { Failure, OFFSETS, ReferenceTree, type Directory, type Step } from './reference.ts'
 
 /** Few names and short paths make operations collide often. */
@@ -16,7 +16,7 @@ const snapshot = fc.constantFrom('one', 'other')
 const pathThen = fc.tuple(snapshot, path).map(([of, at]) => `/.snap/${of}${at}`)
 const amended = {
   path,
-  piece: fc.constantFrom(0, 1, 2, 256, 600),
+  chunk: fc.constantFrom(0, 1, 2, 256, 600),
   mark: fc.constantFrom('a', 'b'),
   keptBytes: fc.constantFrom(0, 1, MIB + 1, 300 * MIB, 1_000 * MIB),
   isDrafted: fc.boolean(),
@@ -35,39 +35,40 @@ const steps = fc.array(
   { maxLength: 60, size: 'max' },
 )
 
-function tell(kept: KeptCatalog, step: Step): void {
-  if ('from' in step) kept.tell({ type: step.do, from: { path: step.from }, to: { path: step.to } })
-  else if ('name' in step) kept.tell({ type: step.do, name: step.name })
-  else if (step.do === 'wait') kept.advance(RETIRED_MS)
-  else if (step.do === 'write') kept.write(step.path, step.sizeBytes)
-  else if (step.do === 'amend') amend(kept, step)
-  else if (step.do === 'truncate') kept.tell({ type: 'set', place: { path: step.path }, sizeBytes: step.sizeBytes })
+function execute(fixture: CatalogFixture, step: Step): void {
+  if ('from' in step) fixture.execute({ type: step.do, from: { path: step.from }, to: { path: step.to } })
+  else if ('name' in step) fixture.execute({ type: step.do, name: step.name })
+  else if (step.do === 'wait') fixture.advance(RETIRED_MS)
+  else if (step.do === 'write') fixture.write(step.path, step.sizeBytes)
+  else if (step.do === 'amend') amend(fixture, step)
+  else if (step.do === 'truncate')
+    fixture.execute({ type: 'set', place: { path: step.path }, sizeBytes: step.sizeBytes })
   else if (step.do === 'mark' || step.do === 'unmark') {
     const change = step.do === 'mark' ? { given: { run: Buffer.from('7') }, gone: [] } : { given: {}, gone: ['run'] }
-    kept.tell({ type: 'set-attributes', place: { path: step.path }, ...change })
-  } else if (step.do === 'make-directory') kept.tell({ type: step.do, place: { path: step.path }, mode: 0o755 })
-  else kept.tell({ type: 'remove', place: { path: step.path }, isDirectory: step.do === 'remove-directory' })
+    fixture.execute({ type: 'set-attributes', place: { path: step.path }, ...change })
+  } else if (step.do === 'make-directory') fixture.execute({ type: step.do, place: { path: step.path }, mode: 0o755 })
+  else fixture.execute({ type: 'remove', place: { path: step.path }, isDirectory: step.do === 'remove-directory' })
 }
 
 /** Changes one chunk as a file handle would, either directly or through a draft. */
 function amend(
-  kept: KeptCatalog,
-  { path: at, piece, mark, keptBytes, isDrafted }: Extract<Step, { do: 'amend' }>,
+  fixture: CatalogFixture,
+  { path: at, chunk, mark, keptBytes, isDrafted }: Extract<Step, { do: 'amend' }>,
 ): void {
   const place = { path: at }
-  const looked = kept.ask({ type: 'look', place, isLink: false })
+  const looked = fixture.query({ type: 'look', place, isLink: false })
   if (looked.type !== 'entry') throw new Error(looked.type)
   const { version, sizeBytes: before } = looked.entry
   const extents = [{ hash: mark.repeat(64), bytes: MIB, stores: [0] }]
-  const said = { pieces: [piece], stores: [STORE], extents }
-  const draft = isDrafted ? kept.tell({ type: 'draft', ...said }) : undefined
-  kept.tell({
+  const request = { pieces: [chunk], stores: [STORE], extents }
+  const draft = isDrafted ? fixture.execute({ type: 'draft', ...request }) : undefined
+  fixture.execute({
     type: 'amend',
     place,
     keptBytes,
-    sizeBytes: Math.max(Math.min(before, keptBytes), (piece + 1) * MIB),
+    sizeBytes: Math.max(Math.min(before, keptBytes), (chunk + 1) * MIB),
     ifVersion: version,
-    ...(draft?.type === 'staged' ? { map: draft.map, pieces: [], stores: [], extents: [] } : said),
+    ...(draft?.type === 'staged' ? { map: draft.map, pieces: [], stores: [], extents: [] } : request),
   })
 }
 
@@ -94,8 +95,8 @@ function contentOf(tree: Tree, maps: FileMaps, directory = 1, above = ''): strin
 
 function heldOf(maps: FileMaps, { map, sizeBytes: size }: { readonly map?: number; readonly sizeBytes: number }) {
   const held = OFFSETS.filter((at) => at < size && map !== undefined).flatMap((at) => {
-    const piece = Math.floor(at / MIB)
-    const extent = maps.block(map!, Math.floor(piece / 256))[piece % 256]
+    const chunk = Math.floor(at / MIB)
+    const extent = maps.block(map!, Math.floor(chunk / 256))[chunk % 256]
     return extent && at % MIB < extent.bytes && extent.hash ? [`${at}:${extent.hash.replace(/^0*(?=.)/, '')}`] : []
   })
   return held.join()
@@ -113,13 +114,13 @@ function contentOfReference(root: Directory): string[] {
       const at = `${above}/${name}`
       return child instanceof Map
         ? [at, ...list(child, at)]
-        : [`${at} ${child.sizeBytes} ${counts.get(child)} ${saidOf(child)}`]
+        : [`${at} ${child.sizeBytes} ${counts.get(child)} ${formatContents(child)}`]
     })
   count(root)
   return list(root, '')
 }
 
-function saidOf({ held }: { readonly held: ReadonlyMap<number, string> }): string {
+function formatContents({ held }: { readonly held: ReadonlyMap<number, string> }): string {
   const inOrder = [...held].sort(([one], [other]) => one - other)
   return inOrder.map(([at, mark]) => `${at}:${mark.length === 1 && mark > '9' ? mark.repeat(64) : mark}`).join()
 }
@@ -136,7 +137,7 @@ function markedOf({ root, marked }: ReferenceTree): string[] {
 }
 
 const pastOf = ({ snapshots, maps }: Catalog, name: string): string[] =>
-  contentOf(snapshots.lead({ path: `/.snap/${name}` })!.tree, maps)
+  contentOf(snapshots.resolve({ path: `/.snap/${name}` })!.tree, maps)
 
 /** Returns leaked maps: those that no file, snapshot or upload refers to. */
 function forgottenIn({ rows }: Catalog): readonly number[] {
@@ -148,42 +149,42 @@ function forgottenIn({ rows }: Catalog): readonly number[] {
 }
 
 /** Creates another replica from a Raft snapshot. */
-function followerOf({ catalog }: KeptCatalog): Catalog {
-  const follower = new KeptCatalog().catalog
+function followerOf({ catalog }: CatalogFixture): Catalog {
+  const follower = new CatalogFixture().catalog
   const take = follower.restore()
   for (const chunk of catalog.snapshot()) take(chunk)
   return follower
 }
 
-function checkLaw(plant: (catalog: Catalog) => void, numRuns: number): void {
+function checkProperty(plant: (catalog: Catalog) => void, numRuns: number): void {
   fc.assert(
     fc.property(steps, (taken) => {
-      const kept = new KeptCatalog()
-      plant(kept.catalog)
+      const fixture = new CatalogFixture()
+      plant(fixture.catalog)
       const reference = new ReferenceTree()
       for (const step of taken) {
-        expect([step, outcomeOf(() => tell(kept, step))]).toEqual([step, outcomeOf(() => reference.do(step))])
-        expect(faultOf(kept.catalog)).toBeUndefined()
+        expect([step, outcomeOf(() => execute(fixture, step))]).toEqual([step, outcomeOf(() => reference.do(step))])
+        expect(faultOf(fixture.catalog)).toBeUndefined()
       }
-      const follower = followerOf(kept)
-      expect([...follower.snapshot()]).toEqual([...kept.catalog.snapshot()])
-      for (const catalog of [kept.catalog, follower]) {
+      const follower = followerOf(fixture)
+      expect([...follower.snapshot()]).toEqual([...fixture.catalog.snapshot()])
+      for (const catalog of [fixture.catalog, follower]) {
         expect(contentOf(catalog.tree, catalog.maps)).toEqual(contentOfReference(reference.root))
         for (const [name, root] of reference.snapshots) expect(pastOf(catalog, name)).toEqual(contentOfReference(root))
       }
-      expect(foundIn(kept, 'run == 7')).toEqual(markedOf(reference))
+      expect(foundIn(fixture, 'run == 7')).toEqual(markedOf(reference))
       for (let at = 0; at < 2; at++) {
-        kept.tell({ type: 'tidy' })
-        kept.advance(RETIRED_MS)
+        fixture.execute({ type: 'tidy' })
+        fixture.advance(RETIRED_MS)
       }
-      expect(forgottenIn(kept.catalog)).toEqual([])
+      expect(forgottenIn(fixture.catalog)).toEqual([])
     }),
     { numRuns, seed: 1, endOnFailure: true },
   )
 }
 
 test("property: matches the reference model's results and errors, and keeps its invariants at every step", () => {
-  checkLaw(() => {}, 300)
+  checkProperty(() => {}, 300)
 })
 
 describe('the property catches each planted bug', () => {
@@ -199,5 +200,6 @@ describe('the property catches each planted bug', () => {
     'a partial write keeps truncated data': ({ maps }) => void (maps.cut = () => {}),
     'a partial write loses the existing data': ({ maps }) => void (maps.copy = () => 0),
   }
-  for (const [name, plant] of Object.entries(mistakes)) test(name, () => expect(() => checkLaw(plant, 300)).toThrow())
+  for (const [name, plant] of Object.entries(mistakes))
+    test(name, () => expect(() => checkProperty(plant, 300)).toThrow())
 })

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import { RoostError, type PolicyRequest } from '../../../../overlay/index.ts'
-import { KeptCatalog, OTHER, OWNER, STORE } from './catalog-fixture.ts'
+import { CatalogFixture, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
-function watched(): { kept: KeptCatalog; asked: PolicyRequest[] } {
+function watched(): { kept: CatalogFixture; asked: PolicyRequest[] } {
   const asked: PolicyRequest[] = []
-  return { kept: new KeptCatalog({ quotaBytes: 100, authorize: (request) => void asked.push(request) }), asked }
+  return { kept: new CatalogFixture({ quotaBytes: 100, authorize: (request) => void asked.push(request) }), asked }
 }
 
 test('checks the policy against the new settings when a volume is created or changed', () => {
-  const { kept, asked } = watched()
-  kept.tell({ type: 'set-policy', copiesCount: 3 })
-  kept.tell({ type: 'set-policy', quotaBytes: 0 })
+  const { kept: fixture, asked } = watched()
+  fixture.execute({ type: 'set-policy', copiesCount: 3 })
+  fixture.execute({ type: 'set-policy', quotaBytes: 0 })
   const same = { name: 'home', owner: { member: OWNER }, quorum: 1, encrypted: false }
   expect(asked.map(({ action, resource }) => [action, resource.attributes])).toEqual([
     ['fs.make', { ...same, copies: 2, quotaBytes: 100 }],
@@ -20,16 +20,16 @@ test('checks the policy against the new settings when a volume is created or cha
 })
 
 test('checks every action in a batch, and does not check maintenance commands', () => {
-  const { kept, asked } = watched()
+  const { kept: fixture, asked } = watched()
   asked.length = 0
   const place = { path: '/a' }
   const changes = [
     { type: 'make-directory', place, mode: 0o755 },
     { type: 'remove', place, isDirectory: true },
   ] as const
-  kept.tell({ type: 'batch', changes })
-  kept.tell({ type: 'tidy' })
-  kept.ask({ type: 'permit', right: 'write', by: STORE })
+  fixture.execute({ type: 'batch', changes })
+  fixture.execute({ type: 'tidy' })
+  fixture.query({ type: 'permit', right: 'write', by: STORE })
   expect(asked.map(({ action }) => action)).toEqual(['fs.write', 'fs.remove'])
 })
 
@@ -37,14 +37,14 @@ test('hides names from a member without read access, without affecting other mem
   const authorize = ({ member }: PolicyRequest): void => {
     if (member === OTHER) throw new RoostError('DENIED', 'forbidden')
   }
-  const kept = new KeptCatalog({ authorize })
-  kept.write('/a', 1)
+  const fixture = new CatalogFixture({ authorize })
+  fixture.write('/a', 1)
   const place = { path: '/a' }
   for (const query of [
     { type: 'open', place },
     { type: 'list', place: { path: '/' }, after: '' },
   ] as const) {
-    expect(() => kept.ask({ ...query, by: OTHER })).toThrow('forbidden')
-    expect(() => kept.ask(query)).not.toThrow()
+    expect(() => fixture.query({ ...query, by: OTHER })).toThrow('forbidden')
+    expect(() => fixture.query(query)).not.toThrow()
   }
 })

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { seededRng } from '../../../../overlay/index.ts'
-import { chooseKeepers } from '../../../../xfs/protocol/data/catalog-replicas.ts'
+import { chooseCatalogReplicas } from '../../../../xfs/protocol/data/catalog-replicas.ts'
 import { OBJECT_BYTES_MAX } from '../../../../xfs/protocol/index.ts'
-import { BOUND_MS, Story } from './volume-fixture.ts'
+import { BOUND_MS, VolumeFixture } from './volume-fixture.ts'
 
-function keepersOf({ daemons }: Story['grid']): string[] {
+function catalogReplicasOf({ daemons }: VolumeFixture['grid']): string[] {
   const led = daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')!
   return led.configuration.voters.map(({ peer }) => peer).sort()
 }
@@ -17,53 +17,53 @@ test('spreads catalog replicas across zones', () => {
   }))
   const nodes = { list: () => all, get: (id: string) => all.find((node) => node.id === id) }
   const host = { self: 'a1', nodes, runtime: { rng: seededRng(1) } } as never
-  const chosen = Array.from({ length: 30 }, () => chooseKeepers(host).sort().join())
+  const chosen = Array.from({ length: 30 }, () => chooseCatalogReplicas(host).sort().join())
   expect(new Set(chosen)).toEqual(new Set(['b1,c1', 'b2,c1', 'b3,c1']))
 })
 
 test('replaces a replica that died before the others restarted and is unknown to them', async () => {
-  const { grid, simulation } = await Story.begin()
-  const gone = keepersOf(grid).find((peer) => peer !== grid.ids[0])!
+  const { grid, simulation } = await VolumeFixture.begin()
+  const gone = catalogReplicasOf(grid).find((peer) => peer !== grid.ids[0])!
   for (const id of grid.ids) grid.crash(id)
   for (const id of grid.ids) if (id !== gone) grid.restart(id)
   await simulation.run(9 * 60_000)
-  expect(keepersOf(grid)).toContain(gone)
+  expect(catalogReplicasOf(grid)).toContain(gone)
   await simulation.run(4 * 60_000)
-  expect(keepersOf(grid)).toHaveLength(3)
-  expect(keepersOf(grid)).not.toContain(gone)
+  expect(catalogReplicasOf(grid)).toHaveLength(3)
+  expect(catalogReplicasOf(grid)).not.toContain(gone)
 })
 
 test('moves the catalog off three draining replicas, including the leader', async () => {
-  const story = await Story.begin()
-  const { grid, simulation } = story
-  await story.write('/f')
-  const before = keepersOf(grid)
+  const fixture = await VolumeFixture.begin()
+  const { grid, simulation } = fixture
+  await fixture.write('/f')
+  const before = catalogReplicasOf(grid)
   for (const id of before) grid.machines.get(id)!.isLeaving = true
   await simulation.run(3 * 60_000)
   for (const id of before) grid.crash(id)
   await simulation.run(10_000)
-  expect(keepersOf(grid)).toEqual(grid.ids.filter((id) => !before.includes(id)).sort())
+  expect(catalogReplicasOf(grid)).toEqual(grid.ids.filter((id) => !before.includes(id)).sort())
   const { volume } = grid.daemons[0]!
-  const found = await simulation.converse(() => volume.ask('file', { type: 'open', place: { path: '/f' } }), BOUND_MS)
+  const found = await simulation.converse(() => volume.query('file', { type: 'open', place: { path: '/f' } }), BOUND_MS)
   expect(found.entry.sizeBytes).toBe(OBJECT_BYTES_MAX)
 })
 
 test('does not replace a draining replica with another draining node', async () => {
-  const { grid, simulation } = await Story.begin()
-  const before = keepersOf(grid)
+  const { grid, simulation } = await VolumeFixture.begin()
+  const before = catalogReplicasOf(grid)
   for (const [id, machine] of grid.machines) machine.isLeaving = !before.includes(id)
   await simulation.run(5_000)
   for (const machine of grid.machines.values()) machine.isLeaving = true
   for (let minutesCount = 0; minutesCount < 4; minutesCount++) {
     await simulation.run(60_000)
-    expect(keepersOf(grid)).toEqual(before)
+    expect(catalogReplicasOf(grid)).toEqual(before)
   }
 })
 
 test('with two machines, a draining sole replica hands over to the other', async () => {
-  const { grid, simulation } = await Story.begin({}, 4)
-  expect(keepersOf(grid)).toEqual([grid.ids[0]])
+  const { grid, simulation } = await VolumeFixture.begin({}, 4)
+  expect(catalogReplicasOf(grid)).toEqual([grid.ids[0]])
   grid.machines.get(grid.ids[0]!)!.isLeaving = true
   await simulation.run(3 * 60_000)
-  expect(keepersOf(grid)).toEqual([grid.ids[1]])
+  expect(catalogReplicasOf(grid)).toEqual([grid.ids[1]])
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Collector, Losses, type CatalogQuery, type Health, type Volumes } from '../../../../xfs/protocol/index.ts'
 import { objectHash, openStore, type ObjectStore } from '../../../../xfs/store/index.ts'
-import { KeptCatalog, STORE } from '../catalog/catalog-fixture.ts'
+import { CatalogFixture, STORE } from '../catalog/catalog-fixture.ts'
 
 /** Garbage collection with a real store and a real catalog. Only the network between them is omitted. */
 
@@ -13,12 +13,12 @@ const now = { wallMs: Date.now() + 1_000, nowMs: 0 }
 let directory: string
 let store: ObjectStore
 let health: Health | undefined
-let kept: KeptCatalog
+let fixture: CatalogFixture
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'roost-collector-'))
   store = await openStore({ directory, capacityBytes: 1e9 })
-  kept = new KeptCatalog({ health: () => health })
+  fixture = new CatalogFixture({ health: () => health })
   health = { atMs: now.wallMs, objectsCount: 1, bytes: 1, byCopies: [0, 0, 1], repairedCount: 0, failedCount: 0 }
 })
 afterEach(async () => {
@@ -42,7 +42,7 @@ async function collect(orphanMs: number): Promise<void> {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const volumes = {
     list: async () => ['home'],
-    of: () => ({ ask: async (_type: string, query: CatalogQuery) => kept.ask(query) }),
+    of: () => ({ query: async (_type: string, query: CatalogQuery) => fixture.query(query) }),
   } as unknown as Volumes
   const host = { runtime: now as never, log, sleep: async () => {} }
   await new Collector({ host, store, volumes, losses: new Losses(volumes) }).collect(orphanMs)
@@ -51,7 +51,7 @@ async function collect(orphanMs: number): Promise<void> {
 test('deletes only unreferenced objects, after the grace period', async () => {
   const [wanted, orphan] = [await put('wanted'), await put('orphan')]
   const extents = [{ hash: wanted, bytes: 6, stores: [0] }]
-  kept.tell({ type: 'write', place: { path: '/f' }, mode: 0o644, sizeBytes: 6, stores: [STORE], extents })
+  fixture.execute({ type: 'write', place: { path: '/f' }, mode: 0o644, sizeBytes: 6, stores: [STORE], extents })
   await collect(3_600_000)
   expect(new Set(await namesLeft())).toEqual(new Set([wanted, orphan]))
   await collect(0)
@@ -70,7 +70,7 @@ test('deletes nothing while the volume is under-replicated or its health is unkn
 test('immediately deletes all objects of a removed volume', async () => {
   await put('young')
   health = undefined
-  kept.tell({ type: 'remove-volume', id: volume })
+  fixture.execute({ type: 'remove-volume', id: volume })
   await collect(3_600_000)
   expect(await namesLeft()).toEqual([])
 })

@@ -2,17 +2,22 @@ import { expect, test } from 'vitest'
 import { VOLUME } from '../../../../sim/files/index.ts'
 import { Abort } from '../../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
-import { Story } from './volume-fixture.ts'
+import { VolumeFixture } from './volume-fixture.ts'
 
 /** Writes `count` deterministic chunks. Returns how many the writer consumed, and the error code if any. */
-async function write(story: Story, path: string, count: number, how: Partial<WriteOptions> & { breaks?: true } = {}) {
+async function write(
+  fixture: VolumeFixture,
+  path: string,
+  count: number,
+  how: Partial<WriteOptions> & { breaks?: true } = {},
+) {
   let readCount = 0
-  const pieces = async function* (): AsyncGenerator<Uint8Array> {
+  const chunks = async function* (): AsyncGenerator<Uint8Array> {
     while (readCount < count) yield new Uint8Array(OBJECT_BYTES_MAX).fill(++readCount)
     if (how.breaks) throw new Error('connection lost')
   }
-  const code = await story
-    .do(({ writer, volume }) => writer.write(volume, path, pieces(), { mode: 0o644, signal: new Abort(), ...how }))
+  const code = await fixture
+    .do(({ writer, volume }) => writer.write(volume, path, chunks(), { mode: 0o644, signal: new Abort(), ...how }))
     .then(
       () => undefined,
       (thrown: { code?: string }) => thrown.code ?? 'broken',
@@ -20,71 +25,71 @@ async function write(story: Story, path: string, count: number, how: Partial<Wri
   return { readCount, code }
 }
 
-const sentMib = ({ simulation }: Story): number => simulation.counts.bytesSent / 2 ** 20
+const sentMib = ({ simulation }: VolumeFixture): number => simulation.counts.bytesSent / 2 ** 20
 
 test('rejects a large file that cannot be written before uploading it', async () => {
-  const story = await Story.begin({ quotaBytes: 10 * OBJECT_BYTES_MAX })
-  await story.write('/there')
-  expect(await write(story, '/no/such', 5)).toEqual({ readCount: 1, code: 'ENOENT' })
-  expect(await write(story, '/there', 5, { ifVersion: 0 })).toEqual({ readCount: 1, code: 'EEXIST' })
+  const fixture = await VolumeFixture.begin({ quotaBytes: 10 * OBJECT_BYTES_MAX })
+  await fixture.write('/there')
+  expect(await write(fixture, '/no/such', 5)).toEqual({ readCount: 1, code: 'ENOENT' })
+  expect(await write(fixture, '/there', 5, { ifVersion: 0 })).toEqual({ readCount: 1, code: 'EEXIST' })
   const expectedBytes = 20 * OBJECT_BYTES_MAX
-  expect(await write(story, '/large', 20, { expectedBytes })).toEqual({ readCount: 1, code: 'EDQUOT' })
-  expect(await write(story, '/of-unknown-length', 200)).toEqual({ readCount: 65, code: 'EDQUOT' })
+  expect(await write(fixture, '/large', 20, { expectedBytes })).toEqual({ readCount: 1, code: 'EDQUOT' })
+  expect(await write(fixture, '/of-unknown-length', 200)).toEqual({ readCount: 65, code: 'EDQUOT' })
 })
 
 test('resumes an interrupted write, even after a daemon restart', async () => {
-  const story = await Story.begin()
-  const disks = [...story.grid.machines.values()].map(({ disk }) => disk)
-  expect(await write(story, '/a', 40, { breaks: true })).toMatchObject({ code: 'broken' })
-  await story.simulation.run(5_000)
+  const fixture = await VolumeFixture.begin()
+  const disks = [...fixture.grid.machines.values()].map(({ disk }) => disk)
+  expect(await write(fixture, '/a', 40, { breaks: true })).toMatchObject({ code: 'broken' })
+  await fixture.simulation.run(5_000)
   const copiesCount = disks.reduce((sum, { names }) => sum + names.length, 0)
   expect(copiesCount).toBeGreaterThan(40)
-  story.grid.crash(story.grid.ids[0]!)
-  story.grid.restart(story.grid.ids[0]!)
-  await story.simulation.run(20_000)
+  fixture.grid.crash(fixture.grid.ids[0]!)
+  fixture.grid.restart(fixture.grid.ids[0]!)
+  await fixture.simulation.run(20_000)
 
-  const beforeMib = sentMib(story)
-  expect(await write(story, '/a', 40)).toEqual({ readCount: 40, code: undefined })
-  expect(sentMib(story) - beforeMib).toBeLessThan(80 - copiesCount + 1)
-  expect((await story.storesOf('/a')).map((stores) => stores.length)).toEqual(Array(40).fill(2))
+  const beforeMib = sentMib(fixture)
+  expect(await write(fixture, '/a', 40)).toEqual({ readCount: 40, code: undefined })
+  expect(sentMib(fixture) - beforeMib).toBeLessThan(80 - copiesCount + 1)
+  expect((await fixture.storesOf('/a')).map((stores) => stores.length)).toEqual(Array(40).fill(2))
 })
 
 test('reports ENOSPC for full stores but not for unreachable ones', async () => {
-  const full = await Story.begin()
+  const full = await VolumeFixture.begin()
   for (const { disk } of [...full.grid.machines.values()].slice(1)) disk.isFull = true
   expect(await write(full, '/a', 1)).toMatchObject({ code: 'ENOSPC' })
   await full.simulation.run(20_000)
   expect(await write(full, '/a', 1)).toMatchObject({ code: 'ENOSPC' })
-  const few = await Story.begin({ copiesCount: 4, quorumCount: 4 }, 3)
+  const few = await VolumeFixture.begin({ copiesCount: 4, quorumCount: 4 }, 3)
   expect(await write(few, '/a', 1)).toMatchObject({ code: 'STORES_UNREACHABLE' })
 })
 
 test('rejects a revoked capability within a minute, and renews it automatically for permitted members', async () => {
-  const story = await Story.begin()
-  await story.write('/a')
-  const { stores, extents } = await story.do(({ volume }) =>
-    volume.ask('file', { type: 'open', place: { path: '/a' } }),
+  const fixture = await VolumeFixture.begin()
+  await fixture.write('/a')
+  const { stores, extents } = await fixture.do(({ volume }) =>
+    volume.query('file', { type: 'open', place: { path: '/a' } }),
   )
-  const name = { volume: story.grid.catalog!.volume!.id, hash: extents[0]!.hash }
-  const capability = await story.do(({ volume }) => volume.capability('read'))
-  const show = () => story.do(({ objects }) => objects.get(stores[0]!, name, { capability }))
+  const name = { volume: fixture.grid.catalog!.volume!.id, hash: extents[0]!.hash }
+  const capability = await fixture.do(({ volume }) => volume.capability('read'))
+  const show = () => fixture.do(({ objects }) => objects.get(stores[0]!, name, { capability }))
   await show()
-  await story.do(({ volume }) => volume.tell('done', { type: 'revoke' }))
-  await story.simulation.run(61_000)
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'revoke' }))
+  await fixture.simulation.run(61_000)
   await expect(show()).rejects.toMatchObject({ code: 'DENIED', message: expect.stringContaining('revoked') })
-  const bytes = await story.do(({ volume, objects }) =>
+  const bytes = await fixture.do(({ volume, objects }) =>
     volume.withCapability('read', (other) => objects.get(stores[0]!, name, { capability: other })),
   )
   expect(bytes).toHaveLength(OBJECT_BYTES_MAX)
-  await story.write('/b')
+  await fixture.write('/b')
 })
 
 test('accepts a large file after its pin expired while the catalog was idle', async () => {
-  const story = await Story.begin()
-  await story.write('/f')
-  await story.do(({ volume }) => volume.tell('entry', { type: 'pin', place: { path: '/f' }, forMs: 5_000 }))
+  const fixture = await VolumeFixture.begin()
+  await fixture.write('/f')
+  await fixture.do(({ volume }) => volume.execute('entry', { type: 'pin', place: { path: '/f' }, forMs: 5_000 }))
   const write = (): Promise<unknown> =>
-    story.do(({ writer, volume }) => {
+    fixture.do(({ writer, volume }) => {
       const bytes = new Uint8Array(2 * OBJECT_BYTES_MAX).fill(9)
       return writer.write(volume, '/f', ReadableStream.from([bytes]), {
         mode: 0o644,
@@ -93,13 +98,13 @@ test('accepts a large file after its pin expired while the catalog was idle', as
       })
     })
   await expect(write()).rejects.toMatchObject({ code: 'EBUSY' })
-  await story.simulation.run(6_000)
+  await fixture.simulation.run(6_000)
   await write()
 })
 
 test("does not reuse one member's capability for another, even on a catalog replica", async () => {
-  const story = await Story.begin()
-  await story.do(({ volume }) => volume.capability('read'))
-  const asking = story.do(({ volumes }) => volumes.of(VOLUME).capability('read', story.grid.ids[1]!))
+  const fixture = await VolumeFixture.begin()
+  await fixture.do(({ volume }) => volume.capability('read'))
+  const asking = fixture.do(({ volumes }) => volumes.of(VOLUME).capability('read', fixture.grid.ids[1]!))
   await expect(asking).rejects.toMatchObject({ code: 'SIGNATURE_REQUIRED' })
 })

@@ -51,10 +51,10 @@ test('hedges a late request, takes the first reply, aborts the other and puts it
   await bench.answer(far)
   expect(await answered).toBe('from far')
   expect(bench.asked.get(near)!.signal.aborted).toBe(true)
-  expect(bench.hedging.quickFirst([near, far])).toEqual([far, near])
+  expect(bench.hedging.sortFastestFirst([near, far])).toEqual([far, near])
   expect(bench.failed).toEqual([])
   bench.nowMs += 60_000
-  expect(bench.hedging.quickFirst([near, far])).toEqual([near, far])
+  expect(bench.hedging.sortFastestFirst([near, far])).toEqual([near, far])
 })
 
 test('tries the next store immediately after a failure, and reports the last error if all fail', async () => {
@@ -76,8 +76,8 @@ test('hedges at most 60 of 1,000 late requests', async () => {
     await bench.answer(near)
     await answered
   }
-  expect(bench.hedging.secondsCount).toBeGreaterThan(50)
-  expect(bench.hedging.secondsCount).toBeLessThanOrEqual(60)
+  expect(bench.hedging.hedgedCount).toBeGreaterThan(50)
+  expect(bench.hedging.hedgedCount).toBeLessThanOrEqual(60)
 })
 
 test('cancelling aborts all requests and blames no store', async () => {
@@ -103,9 +103,9 @@ test('ranks a distant store last until its measurement expires, and keeps the or
       bench.nowMs += tookMs
       await bench.answer(store)
     }
-  expect(bench.hedging.quickFirst([far, third, near])).toEqual([third, near, far])
+  expect(bench.hedging.sortFastestFirst([far, third, near])).toEqual([third, near, far])
   bench.nowMs += 600_000
-  expect(bench.hedging.quickFirst([far, third, near])).toEqual([far, third, near])
+  expect(bench.hedging.sortFastestFirst([far, third, near])).toEqual([far, third, near])
 })
 
 test('retries a store that timed out exactly once', async () => {

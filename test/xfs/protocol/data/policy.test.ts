@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Abort } from '../../../../overlay/index.ts'
-import { Story } from './volume-fixture.ts'
+import { VolumeFixture } from './volume-fixture.ts'
 
 const options = { mode: 0o644, signal: new Abort() }
 
@@ -9,18 +9,18 @@ test.each([
   [2, 4],
   [0, 6],
 ])('with a stripe count of %i, two copies of a file use %i stores', async (stripeCount, storesCount) => {
-  const story = await Story.begin({ stripeCount })
-  await story.write('/f', 20)
-  expect(new Set((await story.storesOf('/f')).flat()).size).toBe(storesCount)
+  const fixture = await VolumeFixture.begin({ stripeCount })
+  await fixture.write('/f', 20)
+  expect(new Set((await fixture.storesOf('/f')).flat()).size).toBe(storesCount)
 })
 
 test.each([
   ['strict', 99],
   ['close-to-open', 1],
 ] as const)("in a %s volume, an open handle reads %i after another handle's write", async (consistency, read) => {
-  const story = await Story.begin({ consistency })
-  await story.write('/f')
-  const seen = await story.do(async ({ handles, volume }) => {
+  const fixture = await VolumeFixture.begin({ consistency })
+  await fixture.write('/f')
+  const seen = await fixture.do(async ({ handles, volume }) => {
     const [writing, reading] = [await handles.open(volume, '/f', options), await handles.open(volume, '/f', options)]
     await writing.write(0, Uint8Array.of(99))
     return reading.read(0, 1)
@@ -29,8 +29,8 @@ test.each([
 })
 
 test('a rejected write to a strict volume is not visible, and the next write does not commit it', async () => {
-  const story = await Story.begin({ consistency: 'strict', quotaBytes: 10 })
-  const seen = await story.do(async ({ handles, volume }) => {
+  const fixture = await VolumeFixture.begin({ consistency: 'strict', quotaBytes: 10 })
+  const seen = await fixture.do(async ({ handles, volume }) => {
     const handle = await handles.open(volume, '/f', options)
     await handle.write(0, Uint8Array.of(1, 2))
     await expect(handle.write(1, new Uint8Array(20).fill(9))).rejects.toMatchObject({ code: 'EDQUOT' })
@@ -41,17 +41,17 @@ test('a rejected write to a strict volume is not visible, and the next write doe
 })
 
 test('a file in a sealed volume cannot be overwritten, appended to or truncated, only removed', async () => {
-  const story = await Story.begin({ consistency: 'sealed' })
+  const fixture = await VolumeFixture.begin({ consistency: 'sealed' })
   const [place, refused] = [{ path: '/f' }, { code: 'EROFS' }]
-  await story.write('/f')
-  await expect(story.write('/f')).rejects.toMatchObject(refused)
+  await fixture.write('/f')
+  await expect(fixture.write('/f')).rejects.toMatchObject(refused)
   const more = ReadableStream.from([Uint8Array.of(1)])
-  await expect(story.do(({ handles, volume }) => handles.append(volume, '/f', more, options))).rejects.toMatchObject(
+  await expect(fixture.do(({ handles, volume }) => handles.append(volume, '/f', more, options))).rejects.toMatchObject(
     refused,
   )
   await expect(
-    story.do(({ volume }) => volume.tell('entry', { type: 'set', place, sizeBytes: 0 })),
+    fixture.do(({ volume }) => volume.execute('entry', { type: 'set', place, sizeBytes: 0 })),
   ).rejects.toMatchObject(refused)
-  await story.do(({ volume }) => volume.tell('done', { type: 'remove', place, isDirectory: false }))
-  await story.write('/f')
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'remove', place, isDirectory: false }))
+  await fixture.write('/f')
 })

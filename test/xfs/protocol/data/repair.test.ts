@@ -1,81 +1,83 @@
 import { expect, test } from 'vitest'
 import type { FileDaemon } from '../../../../sim/files/index.ts'
 import type { Health } from '../../../../xfs/protocol/index.ts'
-import { BOUND_MS, Story } from './volume-fixture.ts'
+import { BOUND_MS, VolumeFixture } from './volume-fixture.ts'
 
-async function rebalance(story: Story): Promise<void> {
-  await story.do(({ volume }) => volume.tell('done', { type: 'rebalance' }))
-  expect(await story.simulation.until(() => !story.grid.catalog!.volume!.isUneven, BOUND_MS)).toBe(true)
+async function rebalance(fixture: VolumeFixture): Promise<void> {
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'rebalance' }))
+  expect(await fixture.simulation.until(() => !fixture.grid.catalog!.volume!.isUneven, BOUND_MS)).toBe(true)
 }
 
 test('rebalancing gives new machines their share, skips pinned files and is idempotent', async () => {
-  const story = await Story.begin({}, 3)
-  await story.write('/f', 70)
-  await story.write('/pinned', 8)
-  await story.do(({ volume }) => volume.tell('entry', { type: 'pin', place: { path: '/pinned' }, forMs: BOUND_MS }))
-  const pinned = await story.storesOf('/pinned')
-  const joined = story.grid.ids.slice(3)
-  for (const id of joined) story.grid.restart(id)
-  await story.simulation.run(120_000)
+  const fixture = await VolumeFixture.begin({}, 3)
+  await fixture.write('/f', 70)
+  await fixture.write('/pinned', 8)
+  await fixture.do(({ volume }) =>
+    volume.execute('entry', { type: 'pin', place: { path: '/pinned' }, forMs: BOUND_MS }),
+  )
+  const pinned = await fixture.storesOf('/pinned')
+  const joined = fixture.grid.ids.slice(3)
+  for (const id of joined) fixture.grid.restart(id)
+  await fixture.simulation.run(120_000)
   const share = async (): Promise<number> =>
-    (await story.storesOf('/f')).flat().filter((id) => joined.includes(id)).length / 140
+    (await fixture.storesOf('/f')).flat().filter((id) => joined.includes(id)).length / 140
   expect(await share()).toBe(0)
-  await rebalance(story)
+  await rebalance(fixture)
   expect(Math.abs((await share()) - 0.5)).toBeLessThan(0.1)
-  expect(story.grid.lacking).toBeUndefined()
-  expect(await story.storesOf('/pinned')).toEqual(pinned)
-  const balanced = await story.storesOf('/f')
-  await rebalance(story)
-  expect(await story.storesOf('/f')).toEqual(balanced)
+  expect(fixture.grid.lacking).toBeUndefined()
+  expect(await fixture.storesOf('/pinned')).toEqual(pinned)
+  const balanced = await fixture.storesOf('/f')
+  await rebalance(fixture)
+  expect(await fixture.storesOf('/f')).toEqual(balanced)
 })
 
 test('the health report shows the replaced stores, the remaining replicas and a time estimate', async () => {
-  const story = await Story.begin()
-  const { grid, simulation } = story
-  await story.write('/f', 150)
+  const fixture = await VolumeFixture.begin()
+  const { grid, simulation } = fixture
+  await fixture.write('/f', 150)
   const gone = grid.daemons.find(({ groups }) => groups.list().length === 0)!.self
-  const lostCount = (await story.storesOf('/f')).filter((stores) => stores.includes(gone)).length
+  const lostCount = (await fixture.storesOf('/f')).filter((stores) => stores.includes(gone)).length
   grid.crash(gone)
   const healthWhen = (holds: (health: Health) => boolean): Promise<Health> =>
-    story.do(async ({ volume }) => {
+    fixture.do(async ({ volume }) => {
       for (;;) {
-        const { health } = await volume.ask('health', { type: 'health' })
+        const { health } = await volume.query('health', { type: 'health' })
         if (health && holds(health)) return health
       }
     })
   const { repairing, repairedCount } = await healthWhen((health) => health.repairedCount > lostCount / 3)
   expect(repairing).toMatchObject({ replaced: [gone], leftCount: lostCount - repairedCount })
-  const toldMs = simulation.nowMs
+  const reportedMs = simulation.nowMs
   expect(await healthWhen((health) => !health.repairing)).toMatchObject({ repairedCount: lostCount, failedCount: 0 })
-  expect(repairing!.leftMs! / (simulation.nowMs - toldMs)).toBeCloseTo(1, 0)
+  expect(repairing!.leftMs! / (simulation.nowMs - reportedMs)).toBeCloseTo(1, 0)
 })
 
 test('counts a damaged sole replica again once it has been uploaded again', async () => {
-  const story = await Story.begin({ copiesCount: 1, quorumCount: 1 })
-  const { grid, simulation } = story
-  await story.write('/f')
-  const [store] = (await story.storesOf('/f')).flat()
+  const fixture = await VolumeFixture.begin({ copiesCount: 1, quorumCount: 1 })
+  const { grid, simulation } = fixture
+  await fixture.write('/f')
+  const [store] = (await fixture.storesOf('/f')).flat()
   const { disk, daemon } = grid.machines.get(store!)!
   const name = disk.names[0]!
   const bytes = await daemon!.store.get(name)
   disk.rot(simulation.rng, 1)
-  await story.do(async () => {
+  await fixture.do(async () => {
     daemon!.store.scrub()
     await daemon!.store.put(name, bytes)
   })
   await simulation.run(150_000)
-  const { health } = await story.do(({ volume }) => volume.ask('health', { type: 'health' }))
+  const { health } = await fixture.do(({ volume }) => volume.query('health', { type: 'health' }))
   expect(health!.byCopies.slice(0, 2)).toEqual([0, 1])
 })
 
 test('repairs a damaged replica within minutes even if the leader restarts after the report', async () => {
-  const story = await Story.begin()
-  const { grid, simulation } = story
-  await story.write('/f', 12)
+  const fixture = await VolumeFixture.begin()
+  const { grid, simulation } = fixture
+  await fixture.write('/f', 12)
   await simulation.run(2 * 60_000)
   const isLeader = ({ groups }: FileDaemon): boolean => groups.list().some(({ role }) => role === 'leader')
   const leader = grid.daemons.find(isLeader)!.self
-  const unlucky = (await story.storesOf('/f')).flat().find((store) => store !== leader)!
+  const unlucky = (await fixture.storesOf('/f')).flat().find((store) => store !== leader)!
   const { disk, daemon } = grid.machines.get(unlucky)!
   disk.rot(simulation.rng, 1)
   // Prevent the repair until the leader has crashed.
@@ -92,11 +94,11 @@ test('repairs a damaged replica within minutes even if the leader restarts after
 })
 
 test('repair continues after capabilities are revoked', async () => {
-  const story = await Story.begin()
-  const { grid, simulation } = story
-  await story.write('/f', 12)
+  const fixture = await VolumeFixture.begin()
+  const { grid, simulation } = fixture
+  await fixture.write('/f', 12)
   const damage = async (): Promise<void> => {
-    const { disk, daemon } = grid.machines.get((await story.storesOf('/f')).flat().find((id) => id !== grid.ids[0])!)!
+    const { disk, daemon } = grid.machines.get((await fixture.storesOf('/f')).flat().find((id) => id !== grid.ids[0])!)!
     disk.rot(simulation.rng, 1)
     daemon!.store.scrub()
     expect(grid.lacking).toBeDefined()
@@ -104,7 +106,7 @@ test('repair continues after capabilities are revoked', async () => {
     expect(grid.lacking).toBeUndefined()
   }
   await damage()
-  await story.do(({ volume }) => volume.tell('done', { type: 'revoke' }))
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'revoke' }))
   await simulation.run(61_000)
   await damage()
 })

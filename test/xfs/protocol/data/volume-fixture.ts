@@ -6,18 +6,20 @@ import { OBJECT_BYTES_MAX, type VolumePolicy } from '../../../../xfs/protocol/in
 export const BOUND_MS = 30 * 60_000
 
 /** Six simulated machines with one volume. Operations run as the volume's owner. */
-export class Story {
+export class VolumeFixture {
   readonly simulation = new Simulation({ seed: 1 })
   readonly grid = new FilesGrid(this.simulation, 6)
-  #piecesCount = 0
+  #chunksCount = 0
 
   /** Creates the volume while the last `awayCount` machines are down. */
-  static async begin(policy: Partial<VolumePolicy> = {}, awayCount = 0): Promise<Story> {
-    const story = new Story()
-    for (const id of story.grid.ids.slice(6 - awayCount)) story.grid.crash(id)
-    await story.simulation.run(5_000)
-    await story.do(({ volumes, member }) => volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2, ...policy }))
-    return story
+  static async begin(policy: Partial<VolumePolicy> = {}, awayCount = 0): Promise<VolumeFixture> {
+    const fixture = new VolumeFixture()
+    for (const id of fixture.grid.ids.slice(6 - awayCount)) fixture.grid.crash(id)
+    await fixture.simulation.run(5_000)
+    await fixture.do(({ volumes, member }) =>
+      volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2, ...policy }),
+    )
+    return fixture
   }
 
   do<Result>(act: (daemon: FileDaemon) => Promise<Result>): Promise<Result> {
@@ -26,14 +28,14 @@ export class Story {
 
   /** Writes a file whose chunks are all different. */
   write(path: string, piecesCount = 1): Promise<unknown> {
-    const pieces = Array.from({ length: piecesCount }, () => new Uint8Array(OBJECT_BYTES_MAX).fill(++this.#piecesCount))
+    const chunks = Array.from({ length: piecesCount }, () => new Uint8Array(OBJECT_BYTES_MAX).fill(++this.#chunksCount))
     const options = { mode: 0o644, signal: new Abort() }
-    return this.do(({ writer, volume }) => writer.write(volume, path, ReadableStream.from(pieces), options))
+    return this.do(({ writer, volume }) => writer.write(volume, path, ReadableStream.from(chunks), options))
   }
 
   /** Returns the stores of each chunk of a file. */
   async storesOf(path: string): Promise<PeerId[][]> {
-    const { stores, extents } = await this.do(({ volume }) => volume.ask('file', { type: 'open', place: { path } }))
+    const { stores, extents } = await this.do(({ volume }) => volume.query('file', { type: 'open', place: { path } }))
     return extents.map((extent) => extent.stores.map((at) => stores[at]!).sort())
   }
 }

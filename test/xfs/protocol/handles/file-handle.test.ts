@@ -19,7 +19,7 @@ beforeAll(async () => {
   const [maker] = daemons
   await run(async () => {
     await maker!.volumes.make(VOLUME, maker!.member, { copiesCount: 2, quorumCount: 2 })
-    await maker!.volume.tell('entry', { type: 'set', place: { path: '/' }, mode: 0o777 })
+    await maker!.volume.execute('entry', { type: 'set', place: { path: '/' }, mode: 0o777 })
   })
 })
 
@@ -106,7 +106,7 @@ describe('a handle', () => {
       await handle.write(0, bytesOf('hello'))
       await handle.sync()
       await handle.write(0, bytesOf('J'))
-      await daemons[1]!.volume.tell('done', { type: 'remove', place: { path: '/gone' }, isDirectory: false })
+      await daemons[1]!.volume.execute('done', { type: 'remove', place: { path: '/gone' }, isDirectory: false })
       expect(textOf(await handle.read(0, 9))).toBe('Jello')
       await expect(handle.close()).rejects.toEqual(fails('ESTALE'))
     })

@@ -26,7 +26,7 @@ async function cancelled(home: string, target: string): Promise<void> {
   const copying = attempt(record, {
     files: undefined as never,
     place: async (to) => void Object.assign(record, { to, isPlaced: true }),
-    progress: { size() {}, bytes: (count) => (record.bytes += count), file() {}, pass() {} },
+    progress: { size() {}, bytes: (count) => (record.bytes += count), file() {}, skip() {} },
     signal: ending.signal,
   })
   const failure = expect(copying).rejects.toThrow()

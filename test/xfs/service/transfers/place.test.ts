@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { nameOf, pathOf, schemeOf, toldOf, within } from '../../../../xfs/service/transfers/place.ts'
+import { nameOf, pathOf, schemeOf, formatPlace, within } from '../../../../xfs/service/transfers/place.ts'
 
 test('appends a name with special characters to any kind of location', () => {
   const name = 'a b?#%.csv'
@@ -13,8 +13,8 @@ test('appends a name with special characters to any kind of location', () => {
 })
 
 test('hides passwords and query strings in messages', () => {
-  expect(toldOf({ url: 'https://me:secret@host/x?key=secret#secret' })).toBe('https://me@host/x')
-  expect(toldOf({ url: 'https://[?secret' })).not.toContain('secret')
+  expect(formatPlace({ url: 'https://me:secret@host/x?key=secret#secret' })).toBe('https://me@host/x')
+  expect(formatPlace({ url: 'https://[?secret' })).not.toContain('secret')
 })
 
 test('rejects unsupported and malformed URLs', () => {

@@ -31,10 +31,10 @@ describe.skipIf(!hasSshd)('an SFTP site (needs sshd)', () => {
   })
 
   test('writes, replaces and reads files of any size', async () => {
-    const aside = join(home, '.aside')
+    const temporaryPath = join(home, '.aside')
     for (const length of [0, 1, 32_768, 3_000_001]) {
       const content = randomBytes(length)
-      await site.write(join(home, 'file'), cut(content), { mode: 0o640, aside, signal })
+      await site.write(join(home, 'file'), cut(content), { mode: 0o640, temporaryPath, signal })
       expect(readFileSync(join(home, 'file')).equals(content)).toBe(true)
       const { sizeBytes, bytes } = await site.open(join(home, 'file'))
       expect(sizeBytes).toBe(length)
@@ -52,8 +52,8 @@ describe.skipIf(!hasSshd)('an SFTP site (needs sshd)', () => {
     expect(found).toHaveLength(301)
     expect(found.find(({ name }) => name === 'link')).toMatchObject({ type: 'link' })
     expect(await site.readLink(join(home, 'tree/link'))).toBe('../file')
-    expect(await site.look(join(home, 'tree'))).toEqual({ type: 'directory', mode: 0o750 })
-    expect(await site.look(join(home, 'tree/absent'))).toBeUndefined()
+    expect(await site.lookup(join(home, 'tree'))).toEqual({ type: 'directory', mode: 0o750 })
+    expect(await site.lookup(join(home, 'tree/absent'))).toBeUndefined()
     await site.makeDirectory(join(home, 'tree'), 0o750)
     await site.makeLink(join(home, 'elsewhere'), 'tree')
     await expect(site.makeDirectory(join(home, 'elsewhere'), 0o750)).rejects.toMatchObject({ code: 'TRANSFER_FAILED' })
@@ -65,16 +65,16 @@ describe.skipIf(!hasSshd)('an SFTP site (needs sshd)', () => {
     writeFileSync(join(source, 'a\n\\?#%'), 'odd')
     const expected = { ...readTree(destination), tree: readTree(source) }
     writeFileSync(Buffer.from(join(source, 'café'), 'latin1'), '')
-    const progress = { size() {}, bytes() {}, file() {}, pass() {} }
+    const progress = { size() {}, bytes() {}, file() {}, skip() {} }
     const copying = copy(
-      { site, path: source, told: source },
-      { site, path: join(destination, 'tree'), told: destination },
+      { site, path: source, displayName: source },
+      { site, path: join(destination, 'tree'), displayName: destination },
       {
         isRecursive: true,
         isMove: false,
         isForced: false,
         isNameDerived: true,
-        aside: join(home, '.aside'),
+        temporaryPath: join(home, '.aside'),
         progress,
         signal,
       },
@@ -85,8 +85,8 @@ describe.skipIf(!hasSshd)('an SFTP site (needs sshd)', () => {
 
   test('reports a missing file and a failed login', async () => {
     await expect(site.open(join(home, 'absent'))).rejects.toMatchObject({ code: 'ENOENT' })
-    const stranger = new SftpSite(accountOf(new URL(host.url.replace('//', '//nobody-here-'))))
-    await expect(stranger.look('/')).rejects.toMatchObject({
+    const unknownUser = new SftpSite(accountOf(new URL(host.url.replace('//', '//nobody-here-'))))
+    await expect(unknownUser.lookup('/')).rejects.toMatchObject({
       code: 'HOST_UNREACHABLE',
       message: expect.stringContaining('Permission denied'),
     })

@@ -4,7 +4,7 @@ import type { Attested, CatalogReply, Place } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
 import type { Extent, Inode } from '../rows.ts'
-import type { Spot } from '../tree.ts'
+import type { ResolvedPath } from '../tree.ts'
 import { createInode } from './tree-commands.ts'
 import { lockHolderOf } from './lock-commands.ts'
 import { entryReply } from './replies.ts'
@@ -122,7 +122,7 @@ export function requireReplaceable(
     ifVersion,
   }: { readonly place: Place; readonly sizeBytes: number; readonly ifVersion?: number | undefined },
   by: number,
-): Spot {
+): ResolvedPath {
   const target = requireWritable(state, place, by, sizeBytes)
   const version = target.inode === undefined ? 0 : state.tree.inode(target.inode).version
   if (ifVersion === undefined || ifVersion === version) return target
@@ -130,20 +130,20 @@ export function requireReplaceable(
 }
 
 /** Resolves an existing file or a free name. Throws unless the member may write a file of this size there. */
-function requireWritable(state: CatalogState, place: Place, by: number, sizeBytes: number): Spot {
-  const spot = state.tree.find(place, by)
-  const inode = spot.inode === undefined ? undefined : state.tree.inode(spot.inode)
-  if (inode?.type === 'directory' || wantsDirectory(spot.path)) throw posixError('EISDIR', spot.path)
-  if (spot.inode === undefined) state.tree.requireFree(spot, by)
-  else state.tree.require('write', spot.inode, by, spot.path)
-  requireChangeable(state, spot, sizeBytes, by)
-  return spot
+function requireWritable(state: CatalogState, place: Place, by: number, sizeBytes: number): ResolvedPath {
+  const resolved = state.tree.find(place, by)
+  const inode = resolved.inode === undefined ? undefined : state.tree.inode(resolved.inode)
+  if (inode?.type === 'directory' || wantsDirectory(resolved.path)) throw posixError('EISDIR', resolved.path)
+  if (resolved.inode === undefined) state.tree.requireFree(resolved, by)
+  else state.tree.require('write', resolved.inode, by, resolved.path)
+  requireChangeable(state, resolved, sizeBytes, by)
+  return resolved
 }
 
 /** Throws if a pin, a sealed volume or the quota prevents giving a new or existing file contents of this size. */
 function requireChangeable(
   state: CatalogState,
-  { inode, path }: Pick<Spot, 'inode' | 'path'>,
+  { inode, path }: Pick<ResolvedPath, 'inode' | 'path'>,
   sizeBytes: number,
   by: number,
 ): void {
@@ -165,7 +165,7 @@ function requireStaged(state: CatalogState, map: number, by: number): void {
 /** Replaces the contents of a file, creating the file if necessary. */
 function commitContents(
   state: CatalogState,
-  { inode, directory, name }: Spot,
+  { inode, directory, name }: ResolvedPath,
   bytes: Bytes,
   { mode, by, atMs, groupMs }: Moment & { readonly mode: number; readonly by: number },
 ): CatalogReply {

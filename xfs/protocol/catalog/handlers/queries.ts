@@ -6,7 +6,7 @@ import { LOCK_END } from '../lock-ranges.ts'
 import { HELD_COUNT_MAX, LOCKS_COUNT_MAX, type CatalogQuery, type CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import type { Volume } from '../rows.ts'
-import type { FoundSpot, Tree } from '../tree.ts'
+import type { ExistingPath, Tree } from '../tree.ts'
 import { describeInode, entryReply, entryReplyWithDeadlines, locateExtents, summarizeInode } from './replies.ts'
 import type { CatalogState } from './state.ts'
 
@@ -25,33 +25,33 @@ export function answerPathQuery(
   // An unknown member gets a number that matches no owner.
   const by = state.peers.find(query.by) ?? -1
   const { tree, place } = state.selectTree(query.place)
-  const spot = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
+  const resolved = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
   if (query.type === 'look')
-    return tree === state.tree ? entryReplyWithDeadlines(state, spot) : entryReply(state, spot.inode, tree)
-  tree.require('read', spot.inode, by, spot.path)
-  if (query.type === 'find') return findEntries(state, tree, spot, query, by)
-  if (query.type === 'locks') return listLocks(state, tree, spot)
-  if (query.type === 'names') return listNames(state, tree, spot, query.after)
-  return query.type === 'list' ? listEntries(state, tree, spot, query.after) : openFile(state, tree, spot)
+    return tree === state.tree ? entryReplyWithDeadlines(state, resolved) : entryReply(state, resolved.inode, tree)
+  tree.require('read', resolved.inode, by, resolved.path)
+  if (query.type === 'find') return findEntries(state, tree, resolved, query, by)
+  if (query.type === 'locks') return listLocks(state, tree, resolved)
+  if (query.type === 'names') return listNames(state, tree, resolved, query.after)
+  return query.type === 'list' ? listEntries(state, tree, resolved, query.after) : openFile(state, tree, resolved)
 }
 
-function listEntries(state: CatalogState, tree: Tree, spot: FoundSpot, after: string): CatalogReply {
-  const { items, isWhole } = pageOf(tree, spot, after, (name, inode) => ({
+function listEntries(state: CatalogState, tree: Tree, resolved: ExistingPath, after: string): CatalogReply {
+  const { items, isWhole } = pageOf(tree, resolved, after, (name, inode) => ({
     name,
     entry: summarizeInode(state, inode, tree),
   }))
   return { type: 'entries', entries: items, isWhole }
 }
 
-function listNames(state: CatalogState, tree: Tree, spot: FoundSpot, after: string): CatalogReply {
-  const { items, isWhole } = pageOf(tree, spot, after, (name) => name)
+function listNames(state: CatalogState, tree: Tree, resolved: ExistingPath, after: string): CatalogReply {
+  const { items, isWhole } = pageOf(tree, resolved, after, (name) => name)
   return { type: 'names', names: items, isWhole }
 }
 
 function findEntries(
   state: CatalogState,
   tree: Tree,
-  { inode: directory, path }: FoundSpot,
+  { inode: directory, path }: ExistingPath,
   { where, after }: { where: string; after: string },
   by: number,
 ): CatalogReply {
@@ -72,12 +72,12 @@ function findEntries(
   }
 }
 
-function openFile(state: CatalogState, tree: Tree, { inode, path }: FoundSpot): CatalogReply {
+function openFile(state: CatalogState, tree: Tree, { inode, path }: ExistingPath): CatalogReply {
   const { type, map } = tree.inode(inode)
   if (type === 'directory') throw posixError('EISDIR', path)
   const first = locateExtents(state, map === undefined ? [] : state.maps.block(map, 0))
   // The map of a file that was truncated to zero has no blocks, so there are none to fetch later.
-  const more = map !== undefined && state.maps.isThere(map) && { map: { map, key: state.deriveKey(map) } }
+  const more = map !== undefined && state.maps.exists(map) && { map: { map, key: state.deriveKey(map) } }
   return { type: 'file', entry: describeInode(state, inode, tree), ...more, ...first }
 }
 
@@ -87,13 +87,13 @@ export function readBlock(
 ): CatalogReply {
   if (key.join() !== state.deriveKey(map).join())
     throw posixError('EACCES', `map ${map}`, 'invalid key for this file map')
-  if (!state.maps.isThere(map))
+  if (!state.maps.exists(map))
     throw posixError('ESTALE', `map ${map}`, 'this version of the file has expired; open the file again')
   return { type: 'block', ...locateExtents(state, state.maps.block(map, block)) }
 }
 
 /** Lists the locks on a file. Files in snapshots are immutable and have none. */
-function listLocks(state: CatalogState, tree: Tree, { inode }: FoundSpot): CatalogReply {
+function listLocks(state: CatalogState, tree: Tree, { inode }: ExistingPath): CatalogReply {
   const held = tree === state.tree ? [...state.locks.held(inode, state.atMs)] : []
   const locks = held.slice(0, LOCKS_COUNT_MAX)
   return {

@@ -2,7 +2,7 @@ import type { PeerId } from '../../../../overlay/index.ts'
 import { GROUP, type MemberRights } from '../access.ts'
 import type { CatalogReply, Entry, Located } from '../messages.ts'
 import type { Extent, Volume } from '../rows.ts'
-import type { FoundSpot, Tree } from '../tree.ts'
+import type { ExistingPath, Tree } from '../tree.ts'
 import type { CatalogState } from './state.ts'
 
 /** Converts rows to the form that they have in replies. */
@@ -11,14 +11,14 @@ export function entryReply(state: CatalogState, number: number, tree = state.tre
   return { type: 'entry', entry: describeInode(state, number, tree) }
 }
 
-export function entryReplyWithDeadlines(state: CatalogState, spot: FoundSpot): CatalogReply {
-  const endMs = state.retention.endOf(spot)
-  const pins = state.retention.pins.of(spot.inode, state.atMs).map((pin) => describeDeadline(state, pin))
+export function entryReplyWithDeadlines(state: CatalogState, resolved: ExistingPath): CatalogReply {
+  const endMs = state.retention.endOf(resolved)
+  const pins = state.retention.pins.of(resolved.inode, state.atMs).map((pin) => describeDeadline(state, pin))
   const times = {
     ...(endMs !== undefined && { lifetimeMs: remainingMs(state, endMs) }),
     ...(pins.length > 0 && { pins }),
   }
-  return { type: 'entry', entry: { ...describeInode(state, spot.inode, state.tree), ...times } }
+  return { type: 'entry', entry: { ...describeInode(state, resolved.inode, state.tree), ...times } }
 }
 
 export function describeInode(state: CatalogState, number: number, tree: Tree): Entry {

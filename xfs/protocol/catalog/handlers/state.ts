@@ -3,7 +3,7 @@ import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
 import { FileMaps } from '../file-maps.ts'
 import type { Health } from '../health.ts'
-import { Lending } from '../volume-grants.ts'
+import { VolumeGrants } from '../volume-grants.ts'
 import { Locks } from '../locks.ts'
 import { MemberGroups } from '../member-groups.ts'
 import type { CatalogCommand, Place } from '../messages.ts'
@@ -12,15 +12,15 @@ import { posixError } from '../posix.ts'
 import { Retention } from '../retention.ts'
 import { Rows, type Volume } from '../rows.ts'
 import { Snapshots } from '../snapshots.ts'
-import { policyRequest, type Governed } from '../vo-policy.ts'
-import { Vouching } from '../node-authorizations.ts'
+import { policyRequest, type PolicyResource } from '../vo-policy.ts'
+import { NodeAuthorizations } from '../node-authorizations.ts'
 import { Tree } from '../tree.ts'
 
 /**
  * The node that hosts a catalog replica. It helps to answer queries on the leader, but never affects the replicated
  * state.
  */
-export interface CatalogKeeper {
+export interface CatalogHost {
   readonly runtime: Pick<Runtime, 'self' | 'wallMs' | 'crypto'>
   /** The fingerprint of the grid's authority. */
   readonly vo: string
@@ -32,7 +32,7 @@ export interface CatalogKeeper {
   /** Records a store's report that it has lost an object. */
   damaged(volume: VolumeId, copy: { readonly store: PeerId; readonly hash: string }): void
   /** Starts the next repair round early. */
-  tend(): void
+  requestRepair(): void
 }
 
 /** The time of a command, by the sender's wall clock (`atMs`) and by the group's clock (`groupMs`). */
@@ -54,13 +54,13 @@ export class CatalogState {
   readonly locks = new Locks(this.rows.locks)
   readonly groups = new MemberGroups(this.rows.groups)
   readonly peers = new Peers(this.rows.peers)
-  readonly authorizations = new Vouching(this.rows.vouched)
-  readonly grants = new Lending(this.rows.vouched)
-  readonly host: CatalogKeeper
+  readonly authorizations = new NodeAuthorizations(this.rows.authorizations)
+  readonly grants = new VolumeGrants(this.rows.authorizations)
+  readonly host: CatalogHost
   /** The group time of the command being applied. During a query, the time of the last command. */
   atMs = 0
 
-  constructor(host: CatalogKeeper) {
+  constructor(host: CatalogHost) {
     this.host = host
   }
 
@@ -86,14 +86,14 @@ export class CatalogState {
     this.host.policy.authorize(policyRequest(by, action, this.policyResource()))
   }
 
-  policyResource(): Governed {
+  policyResource(): PolicyResource {
     const volume = this.requireVolume()
     return { ...volume, owner: this.peers.peerOf(volume.owner) }
   }
 
   /** Selects the tree for reading a path: the live tree or that of a snapshot. */
   selectTree(place: Place): { readonly tree: Tree; readonly place: Place } {
-    return this.snapshots.lead(place) ?? { tree: this.tree, place }
+    return this.snapshots.resolve(place) ?? { tree: this.tree, place }
   }
 
   /** Derives the key that allows reading a map's blocks. It is only handed out when the file is opened. */

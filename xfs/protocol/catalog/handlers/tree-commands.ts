@@ -2,7 +2,7 @@ import { inherited } from '../access.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import type { Inode } from '../rows.ts'
-import type { FoundSpot } from '../tree.ts'
+import type { ExistingPath } from '../tree.ts'
 import { entryReply } from './replies.ts'
 import type { CatalogState, CommandOf, Moment } from './state.ts'
 
@@ -14,20 +14,20 @@ export function createEntry(
   by: number,
   made: Pick<Inode, 'type' | 'mode' | 'target'> & Partial<Inode>,
 ): CatalogReply {
-  const spot = state.tree.find(place, by, { isLink: true })
-  const name = state.tree.requireFree(spot, by)
-  if (made.target === '') throw posixError('ENOENT', spot.path, 'the target of a symbolic link cannot be empty')
-  return entryReply(state, createInode(state, spot.directory, name, { ...made, owner: by }, atMs))
+  const resolved = state.tree.find(place, by, { isLink: true })
+  const name = state.tree.requireFree(resolved, by)
+  if (made.target === '') throw posixError('ENOENT', resolved.path, 'the target of a symbolic link cannot be empty')
+  return entryReply(state, createInode(state, resolved.directory, name, { ...made, owner: by }, atMs))
 }
 
 export function linkEntry(state: CatalogState, { from, to, atMs }: CommandOf<'link'>, by: number): CatalogReply {
   const { inode: number, path } = state.tree.findExisting(from, by, { isLink: true })
   const inode = state.tree.inode(number)
   if (inode.type === 'directory') throw posixError('EPERM', path, 'cannot create a hard link to a directory')
-  const spot = state.tree.find(to, by, { isLink: true })
-  const name = state.tree.requireFree(spot, by)
+  const resolved = state.tree.find(to, by, { isLink: true })
+  const name = state.tree.requireFree(resolved, by)
   state.tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1, changedMs: atMs })
-  state.tree.attach(spot.directory, name, number, atMs)
+  state.tree.attach(resolved.directory, name, number, atMs)
   return entryReply(state, number)
 }
 
@@ -70,10 +70,10 @@ export function removeEntry(
   groupMs: number,
 ): CatalogReply {
   state.tree.requireOwnName(place, by)
-  const spot = state.tree.findExisting(place, by, { isLink: true })
-  if (spot.name === undefined) throw posixError('EINVAL', spot.path, 'cannot remove "/", "." or ".."')
-  requireRemovable(state, spot, by, isDirectory)
-  unlink(state, spot, { atMs, groupMs })
+  const resolved = state.tree.findExisting(place, by, { isLink: true })
+  if (resolved.name === undefined) throw posixError('EINVAL', resolved.path, 'cannot remove "/", "." or ".."')
+  requireRemovable(state, resolved, by, isDirectory)
+  unlink(state, resolved, { atMs, groupMs })
   return { type: 'done' }
 }
 
@@ -95,18 +95,18 @@ export function createInode(
 }
 
 /** Throws unless the member may remove the entry and its type matches `isDirectory`. */
-function requireRemovable(state: CatalogState, spot: FoundSpot, by: number, isDirectory: boolean): void {
-  state.tree.requireRemovable(spot, by)
-  const isOne = state.tree.inode(spot.inode).type === 'directory'
-  if (isOne !== isDirectory) throw posixError(isOne ? 'EISDIR' : 'ENOTDIR', spot.path)
-  if (isDirectory && !state.tree.isEmpty(spot.inode)) throw posixError('ENOTEMPTY', spot.path)
-  state.retention.pins.requireNone(spot.inode, state.atMs, spot.path)
+function requireRemovable(state: CatalogState, resolved: ExistingPath, by: number, isDirectory: boolean): void {
+  state.tree.requireRemovable(resolved, by)
+  const isOne = state.tree.inode(resolved.inode).type === 'directory'
+  if (isOne !== isDirectory) throw posixError(isOne ? 'EISDIR' : 'ENOTDIR', resolved.path)
+  if (isDirectory && !state.tree.isEmpty(resolved.inode)) throw posixError('ENOTEMPTY', resolved.path)
+  state.retention.pins.requireNone(resolved.inode, state.atMs, resolved.path)
 }
 
 /** Removes a directory entry, and also the inode if this was its last link. */
-export function unlink(state: CatalogState, spot: FoundSpot, { atMs, groupMs }: Moment): void {
-  const { directory, name, inode: number } = spot
-  state.retention.setEnd(spot, undefined)
+export function unlink(state: CatalogState, resolved: ExistingPath, { atMs, groupMs }: Moment): void {
+  const { directory, name, inode: number } = resolved
+  state.retention.setEnd(resolved, undefined)
   state.tree.detach(directory, name!, atMs)
   const inode = state.tree.inode(number)
   if (inode.type !== 'directory' && inode.linksCount > 1) {

@@ -10,16 +10,16 @@ import type { CatalogState, CommandOf, Moment } from './state.ts'
 /** Commands that apply to a volume as a whole. */
 
 /** Rows removed by one garbage collection command. This blocks other commands for a few milliseconds. */
-const TIDIED_COUNT_MAX = 1_000
+const COLLECTED_COUNT_MAX = 1_000
 
 export function createVolume(
   state: CatalogState,
   { type: _type, by, atMs, word, ...volume }: CommandOf<'found'>,
-  said: Pick<ApplyContext, 'peer' | 'atMs'>,
+  context: Pick<ApplyContext, 'peer' | 'atMs'>,
 ): CatalogReply {
   if (state.volume) throw new RoostError('CONFLICT', 'the volume already exists')
   requireQuorum(volume)
-  state.authorizations.take(word, by, { name: volumeNameOf(volume.id), ...said }, state.host)
+  state.authorizations.take(word, by, { name: volumeNameOf(volume.id), ...context }, state.host)
   const owner = state.peers.numberOf(by)
   state.rows.volume.set('', { ...volume, owner, usedBytes: 0, nextInode: ROOT + 1 })
   const times = { modifiedMs: atMs, changedMs: atMs }
@@ -37,8 +37,10 @@ export function createVolume(
 }
 
 export function collectGarbage(state: CatalogState, moment: Moment): CatalogReply {
-  const hasEnded = state.retention.sweep(moment.groupMs, TIDIED_COUNT_MAX, (spot) => unlink(state, spot, moment))
-  return { type: 'tidied', isAll: hasEnded && state.maps.sweep(moment.groupMs, TIDIED_COUNT_MAX) }
+  const hasEnded = state.retention.sweep(moment.groupMs, COLLECTED_COUNT_MAX, (resolved) =>
+    unlink(state, resolved, moment),
+  )
+  return { type: 'tidied', isAll: hasEnded && state.maps.sweep(moment.groupMs, COLLECTED_COUNT_MAX) }
 }
 
 export function setPolicy(
@@ -81,9 +83,9 @@ export function setGroup(state: CatalogState, { name, given, gone }: CommandOf<'
 export function authorizeNode(
   state: CatalogState,
   { by, word }: CommandOf<'vouch'>,
-  said: Pick<ApplyContext, 'peer' | 'atMs'>,
+  context: Pick<ApplyContext, 'peer' | 'atMs'>,
 ): CatalogReply {
-  state.authorizations.take(word, by, { name: volumeNameOf(state.requireVolume().id), ...said }, state.host)
+  state.authorizations.take(word, by, { name: volumeNameOf(state.requireVolume().id), ...context }, state.host)
   return { type: 'done' }
 }
 

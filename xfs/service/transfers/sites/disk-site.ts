@@ -18,21 +18,21 @@ import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
 import { below, escapeName } from '../../../protocol/index.ts'
-import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
+import type { OpenedFile, Site, SiteEntry, WriteOptions } from './site.ts'
 
 const READ_BYTES = 131_072
 
 /** The local file system, accessed with the permissions of the daemon's user. */
 export class DiskSite implements Site {
   /** Files are written one at a time because they share a temporary path. */
-  readonly atOnceCount = 1
+  readonly concurrency = 1
 
-  async look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
+  async lookup(path: string, { isLink = false } = {}): Promise<SiteEntry | undefined> {
     const found = await (isLink ? lstat : stat)(path).catch(unless('ENOENT', path))
-    return found && thingOf(found)
+    return found && toSiteEntry(found)
   }
 
-  async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
+  async *list(path: string): AsyncGenerator<SiteEntry & { readonly name: string }, void, void> {
     for (const raw of await readdir(path, 'buffer').catch(failed(path))) {
       if (!isUtf8(raw)) {
         yield { name: escapeName(raw), type: 'special', mode: 0, isUndecodable: true }
@@ -41,7 +41,7 @@ export class DiskSite implements Site {
       const name = raw.toString()
       const inner = below(path, name)
       const found = await lstat(inner).catch(unless('ENOENT', inner))
-      if (found) yield { name, ...thingOf(found) }
+      if (found) yield { name, ...toSiteEntry(found) }
     }
   }
 
@@ -50,11 +50,15 @@ export class DiskSite implements Site {
     return { sizeBytes: size, bytes: read(path) }
   }
 
-  async write(path: string, bytes: AsyncIterable<Uint8Array>, { mode, aside, signal }: WriteOptions): Promise<void> {
+  async write(
+    path: string,
+    bytes: AsyncIterable<Uint8Array>,
+    { mode, temporaryPath, signal }: WriteOptions,
+  ): Promise<void> {
     try {
-      await pipeline(bytes, createWriteStream(aside, { mode: 0o600, flush: true }), { signal })
-      await chmod(aside, mode)
-      await rename(aside, path)
+      await pipeline(bytes, createWriteStream(temporaryPath, { mode: 0o600, flush: true }), { signal })
+      await chmod(temporaryPath, mode)
+      await rename(temporaryPath, path)
       await syncName(path)
     } catch (thrown) {
       throw thrown instanceof RoostError || signal.aborted ? thrown : errorOf(path, thrown)
@@ -83,12 +87,12 @@ export class DiskSite implements Site {
     await symlink(target, path).catch(failed(path))
   }
 
-  async remove(path: string, type: Thing['type']): Promise<void> {
+  async remove(path: string, type: SiteEntry['type']): Promise<void> {
     await (type === 'directory' ? rmdir : unlink)(path).catch(failed(path))
   }
 
-  async discard(aside: string): Promise<void> {
-    await rm(aside, { force: true }).catch(failed(aside))
+  async discard(temporaryPath: string): Promise<void> {
+    await rm(temporaryPath, { force: true }).catch(failed(temporaryPath))
   }
 
   close(): void {}
@@ -102,7 +106,7 @@ async function syncName(path: string): Promise<void> {
   await directory?.sync()
 }
 
-function thingOf(found: Stats): Thing {
+function toSiteEntry(found: Stats): SiteEntry {
   const mode = found.mode & 0o777
   if (found.isFile()) return { type: 'file', mode }
   if (found.isDirectory()) return { type: 'directory', mode }

@@ -1,2 +1,2 @@
 export { openSite } from './open-site.ts'
-export type { Site, Thing } from './site.ts'
+export type { Site, SiteEntry } from './site.ts'

@@ -1,7 +1,7 @@
 import type { Destination, DestinationEntry } from '../../../protocol/index.ts'
 
 /** The metadata that a copy needs. The type `special` covers sockets, pipes and devices. */
-export interface Thing extends DestinationEntry {
+export interface SiteEntry extends DestinationEntry {
   /** Set in a listing if the name is not valid UTF-8. The name is then escaped, and only suitable for messages. */
   readonly isUndecodable?: true
   /** The permission bits. */
@@ -18,7 +18,7 @@ export interface WriteOptions {
   readonly mode: number
   readonly sizeBytes?: number | undefined
   /** A hidden path on the same file system, which holds the file until it is complete. */
-  readonly aside: string
+  readonly temporaryPath: string
   readonly signal: AbortSignal
 }
 
@@ -28,15 +28,15 @@ export interface WriteOptions {
  */
 export interface Site extends Destination {
   /** The number of files that can be written concurrently. */
-  readonly atOnceCount: number
+  readonly concurrency: number
   /** Returns undefined if the path does not exist. With `isLink`, does not follow a final symbolic link. */
-  look(path: string, options?: { readonly isLink: boolean }): Promise<Thing | undefined>
+  lookup(path: string, options?: { readonly isLink: boolean }): Promise<SiteEntry | undefined>
   /** Lists a directory without following links. */
-  list(path: string): AsyncIterable<Thing & { readonly name: string }>
+  list(path: string): AsyncIterable<SiteEntry & { readonly name: string }>
   open(path: string, signal: AbortSignal): Promise<OpenedFile>
   /** Creates or replaces a file atomically. */
   write(path: string, bytes: AsyncIterable<Uint8Array>, options: WriteOptions): Promise<void>
   /** Removes the temporary file of an unfinished write. */
-  discard(aside: string): Promise<void>
+  discard(temporaryPath: string): Promise<void>
   close(): void
 }

@@ -1,12 +1,12 @@
 import { asRoostError, RoostError } from '../../../../overlay/index.ts'
 import type { Member } from '../../../protocol/index.ts'
 import type { Files } from '../../files.ts'
-import type { OpenedFile, Site, Thing, WriteOptions } from './site.ts'
+import type { OpenedFile, Site, SiteEntry, WriteOptions } from './site.ts'
 
 /** A volume, accessed on behalf of one member. */
 export class VolumeSite implements Site {
   /** Each concurrent file uses a few MiB of memory and makes its own catalog requests. */
-  readonly atOnceCount = 8
+  readonly concurrency = 8
   readonly #files: Files
   readonly #volume: string
   readonly #member: Member
@@ -17,16 +17,16 @@ export class VolumeSite implements Site {
     this.#member = member
   }
 
-  async look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
+  async lookup(path: string, { isLink = false } = {}): Promise<SiteEntry | undefined> {
     try {
-      return await this.#files.look(this.#volume, path, { member: this.#member, isLink })
+      return await this.#files.lookup(this.#volume, path, { member: this.#member, isLink })
     } catch (thrown) {
       if (asRoostError(thrown).code === 'ENOENT') return undefined
       throw thrown
     }
   }
 
-  async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
+  async *list(path: string): AsyncGenerator<SiteEntry & { readonly name: string }, void, void> {
     for (let after: string | undefined = ''; after !== undefined;) {
       const { entries, isWhole } = await this.#files.list(this.#volume, path, { member: this.#member, after })
       yield* entries
@@ -52,7 +52,7 @@ export class VolumeSite implements Site {
   }
 
   async readLink(path: string): Promise<string> {
-    return (await this.#files.look(this.#volume, path, { member: this.#member, isLink: true })).target!
+    return (await this.#files.lookup(this.#volume, path, { member: this.#member, isLink: true })).target!
   }
 
   async makeLink(path: string, target: string): Promise<void> {
@@ -60,7 +60,7 @@ export class VolumeSite implements Site {
       await this.#files.change(this.#volume, { type: 'make-link', path, target }, this.#member)
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'EEXIST') throw thrown
-      const there = await this.#files.look(this.#volume, path, { member: this.#member, isLink: true })
+      const there = await this.#files.lookup(this.#volume, path, { member: this.#member, isLink: true })
       if (there.target !== target)
         throw new RoostError('EEXIST', `${this.#volume}:${path} already exists and is not a link to ${target}`)
     }
@@ -74,7 +74,7 @@ export class VolumeSite implements Site {
     return (await this.#files.volume(this.#volume)).consistency === 'sealed'
   }
 
-  async remove(path: string, type: Thing['type']): Promise<void> {
+  async remove(path: string, type: SiteEntry['type']): Promise<void> {
     await this.#files.change(this.#volume, { type: 'remove', path, isDirectory: type === 'directory' }, this.#member)
   }
 

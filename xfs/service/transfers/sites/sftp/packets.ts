@@ -82,20 +82,20 @@ export class Fields {
   }
 
   uint8(): number {
-    return this.#bytes.readUInt8(this.#passed(1))
+    return this.#bytes.readUInt8(this.#advance(1))
   }
 
   uint32(): number {
-    return this.#bytes.readUInt32BE(this.#passed(4))
+    return this.#bytes.readUInt32BE(this.#advance(4))
   }
 
   uint64(): number {
-    return Number(this.#bytes.readBigUInt64BE(this.#passed(8)))
+    return Number(this.#bytes.readBigUInt64BE(this.#advance(8)))
   }
 
   bytes(): Buffer {
     const length = this.uint32()
-    const from = this.#passed(length)
+    const from = this.#advance(length)
     if (this.#at > this.#bytes.length) throw new RangeError('a field is longer than its packet')
     return this.#bytes.subarray(from, this.#at)
   }
@@ -107,15 +107,15 @@ export class Fields {
   attributes(): Attributes {
     const flags = this.uint32()
     const sizeBytes = flags & ATTRIBUTE.size ? this.uint64() : undefined
-    if (flags & ATTRIBUTE.owner) this.#passed(8)
+    if (flags & ATTRIBUTE.owner) this.#advance(8)
     const permissions = flags & ATTRIBUTE.permissions ? this.uint32() : 0
-    if (flags & ATTRIBUTE.times) this.#passed(8)
+    if (flags & ATTRIBUTE.times) this.#advance(8)
     if (flags & ATTRIBUTE.extended)
       for (let count = this.uint32(); count > 0; count--) void [this.bytes(), this.bytes()]
     return { sizeBytes, permissions }
   }
 
-  #passed(count: number): number {
+  #advance(count: number): number {
     const from = this.#at
     this.#at += count
     return from
@@ -124,14 +124,14 @@ export class Fields {
 
 /** Splits a byte stream into packets. */
 export async function* packetsOf(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
-  let pieces: Buffer[] = []
+  let parts: Buffer[] = []
   let length = 0
   let wanted = 4
-  for await (const piece of stream) {
-    pieces.push(piece)
-    length += piece.length
+  for await (const part of stream) {
+    parts.push(part)
+    length += part.length
     if (length < wanted) continue
-    let bytes = Buffer.concat(pieces)
+    let bytes = Buffer.concat(parts)
     for (;;) {
       wanted = bytes.length < 4 ? 4 : 4 + bytes.readUInt32BE()
       if (wanted > PACKET_BYTES_MAX) throw new RangeError('the server did not respond with SFTP')
@@ -139,7 +139,7 @@ export async function* packetsOf(stream: AsyncIterable<Buffer>): AsyncGenerator<
       yield bytes.subarray(4, wanted)
       bytes = bytes.subarray(wanted)
     }
-    pieces = [bytes]
+    parts = [bytes]
     length = bytes.length
   }
 }

@@ -1,15 +1,15 @@
 import { isUtf8 } from 'node:buffer'
 import { RoostError } from '../../../../../overlay/index.ts'
 import { escapeName } from '../../../../protocol/index.ts'
-import type { OpenedFile, Site, Thing, WriteOptions } from '../site.ts'
+import type { OpenedFile, Site, SiteEntry, WriteOptions } from '../site.ts'
 import { STATUS, type Attributes } from './packets.ts'
-import { Sftp, SftpRefusal } from './sftp.ts'
+import { Sftp, SftpStatusError } from './sftp.ts'
 import { startSsh, type Account } from './ssh.ts'
 
 /** A remote host accessed over SFTP. `/~/` is the remote user's home directory. */
 export class SftpSite implements Site {
   /** Files are written one at a time because they share a temporary path. */
-  readonly atOnceCount = 1
+  readonly concurrency = 1
   readonly #account: Account
   #sftp: Sftp | undefined
 
@@ -17,59 +17,61 @@ export class SftpSite implements Site {
     this.#account = account
   }
 
-  look(path: string, { isLink = false } = {}): Promise<Thing | undefined> {
-    return this.#on(path, async (sftp, there) => {
-      const found = await (isLink ? sftp.lstat(there) : sftp.stat(there)).catch(unlessAbsent)
-      return found && thingOf(found)
+  lookup(path: string, { isLink = false } = {}): Promise<SiteEntry | undefined> {
+    return this.#on(path, async (sftp, remotePath) => {
+      const found = await (isLink ? sftp.lstat(remotePath) : sftp.stat(remotePath)).catch(unlessAbsent)
+      return found && toSiteEntry(found)
     })
   }
 
-  async *list(path: string): AsyncGenerator<Thing & { readonly name: string }, void, void> {
-    for await (const { name, ...attributes } of this.#told(path, (sftp, there) => sftp.list(there)))
-      if (isUtf8(name)) yield { name: name.toString(), ...thingOf(attributes) }
-      else yield { name: escapeName(name), ...thingOf(attributes), isUndecodable: true }
+  async *list(path: string): AsyncGenerator<SiteEntry & { readonly name: string }, void, void> {
+    for await (const { name, ...attributes } of this.#stream(path, (sftp, remotePath) => sftp.list(remotePath)))
+      if (isUtf8(name)) yield { name: name.toString(), ...toSiteEntry(attributes) }
+      else yield { name: escapeName(name), ...toSiteEntry(attributes), isUndecodable: true }
   }
 
   async open(path: string): Promise<OpenedFile> {
-    const { sizeBytes } = await this.#on(path, (sftp, there) => sftp.stat(there))
-    return { sizeBytes, bytes: this.#told(path, (sftp, there) => sftp.read(there)) }
+    const { sizeBytes } = await this.#on(path, (sftp, remotePath) => sftp.stat(remotePath))
+    return { sizeBytes, bytes: this.#stream(path, (sftp, remotePath) => sftp.read(remotePath)) }
   }
 
-  async write(path: string, bytes: AsyncIterable<Uint8Array>, { mode, aside }: WriteOptions): Promise<void> {
-    await this.#on(path, async (sftp, there) => {
-      await sftp.write(asThere(aside), bytes, mode)
-      await sftp.rename(asThere(aside), there)
+  async write(path: string, bytes: AsyncIterable<Uint8Array>, { mode, temporaryPath }: WriteOptions): Promise<void> {
+    await this.#on(path, async (sftp, remotePath) => {
+      await sftp.write(toRemotePath(temporaryPath), bytes, mode)
+      await sftp.rename(toRemotePath(temporaryPath), remotePath)
     })
   }
 
   async makeDirectory(path: string, mode: number): Promise<void> {
-    await this.#on(path, async (sftp, there) => {
+    await this.#on(path, async (sftp, remotePath) => {
       // Do not accept a link to a directory, which would redirect later writes.
-      const found = await sftp.lstat(there).catch(unlessAbsent)
-      if (!found || thingOf(found).type !== 'directory') await sftp.makeDirectory(there, mode)
+      const found = await sftp.lstat(remotePath).catch(unlessAbsent)
+      if (!found || toSiteEntry(found).type !== 'directory') await sftp.makeDirectory(remotePath, mode)
     })
   }
 
   readLink(path: string): Promise<string | undefined> {
-    return this.#on(path, (sftp, there) => sftp.readLink(there))
+    return this.#on(path, (sftp, remotePath) => sftp.readLink(remotePath))
   }
 
   async makeLink(path: string, target: string): Promise<void> {
-    await this.#on(path, async (sftp, there) => {
-      if ((await sftp.readLink(there).catch(() => undefined)) !== target) await sftp.makeLink(there, target)
+    await this.#on(path, async (sftp, remotePath) => {
+      if ((await sftp.readLink(remotePath).catch(() => undefined)) !== target) await sftp.makeLink(remotePath, target)
     })
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await this.#on(to, (sftp, there) => sftp.rename(asThere(from), there))
+    await this.#on(to, (sftp, remotePath) => sftp.rename(toRemotePath(from), remotePath))
   }
 
-  async remove(path: string, type: Thing['type']): Promise<void> {
-    await this.#on(path, (sftp, there) => (type === 'directory' ? sftp.removeDirectory(there) : sftp.remove(there)))
+  async remove(path: string, type: SiteEntry['type']): Promise<void> {
+    await this.#on(path, (sftp, remotePath) =>
+      type === 'directory' ? sftp.removeDirectory(remotePath) : sftp.remove(remotePath),
+    )
   }
 
-  async discard(aside: string): Promise<void> {
-    await this.#on(aside, async (sftp, there) => sftp.remove(there).catch(unlessAbsent))
+  async discard(temporaryPath: string): Promise<void> {
+    await this.#on(temporaryPath, async (sftp, remotePath) => sftp.remove(remotePath).catch(unlessAbsent))
   }
 
   close(): void {
@@ -77,20 +79,20 @@ export class SftpSite implements Site {
   }
 
   /** Runs an operation on the current connection, reconnecting first if it has closed. */
-  async #on<Result>(path: string, act: (sftp: Sftp, there: string) => Promise<Result>): Promise<Result> {
+  async #on<Result>(path: string, act: (sftp: Sftp, remotePath: string) => Promise<Result>): Promise<Result> {
     try {
-      return await act(this.#connected(), asThere(path))
+      return await act(this.#connected(), toRemotePath(path))
     } catch (thrown) {
       throw this.#errorOf(path, thrown)
     }
   }
 
-  async *#told<Value>(
+  async *#stream<Value>(
     path: string,
-    values: (sftp: Sftp, there: string) => AsyncIterable<Value>,
+    values: (sftp: Sftp, remotePath: string) => AsyncIterable<Value>,
   ): AsyncGenerator<Value, void, void> {
     try {
-      yield* values(this.#connected(), asThere(path))
+      yield* values(this.#connected(), toRemotePath(path))
     } catch (thrown) {
       throw this.#errorOf(path, thrown)
     }
@@ -102,7 +104,7 @@ export class SftpSite implements Site {
   }
 
   #errorOf(path: string, thrown: unknown): unknown {
-    if (!(thrown instanceof SftpRefusal)) return thrown
+    if (!(thrown instanceof SftpStatusError)) return thrown
     const { status, message } = thrown
     const code =
       status === STATUS.noSuchFile ? 'ENOENT' : status === STATUS.permissionDenied ? 'EACCES' : 'TRANSFER_FAILED'
@@ -114,16 +116,16 @@ export class SftpSite implements Site {
 }
 
 function unlessAbsent(thrown: unknown): undefined {
-  if (thrown instanceof SftpRefusal && thrown.status === STATUS.noSuchFile) return undefined
+  if (thrown instanceof SftpStatusError && thrown.status === STATUS.noSuchFile) return undefined
   throw thrown
 }
 
 /** Converts `/~/` to a relative path, which the server resolves from the home directory. */
-function asThere(path: string): string {
+function toRemotePath(path: string): string {
   return path.replace(/^\/~(\/|$)/, './')
 }
 
-function thingOf({ permissions }: Attributes): Thing {
+function toSiteEntry({ permissions }: Attributes): SiteEntry {
   const mode = permissions & 0o777
   switch (permissions & 0o170000) {
     case 0o100000:

@@ -15,10 +15,10 @@ import {
 import type { SshProcess } from './ssh.ts'
 
 /** A request size that every server accepts. With the pipeline depth below, it fills a fast intercontinental link. */
-const PIECE_BYTES = 32_768
-const UNDER_WAY_COUNT_MAX = 64
+const CHUNK_BYTES = 32_768
+const IN_FLIGHT_COUNT_MAX = 64
 /** How much of the end of ssh's stderr is kept. The last line explains a failure. */
-const WORDS_CHARS_MAX = 2_000
+const STDERR_CHARS_MAX = 2_000
 
 const OPEN = { read: 0x1, write: 0x2, create: 0x8, truncate: 0x10 } as const
 
@@ -28,7 +28,7 @@ interface Answer {
 }
 
 /** An error status returned by the server. */
-export class SftpRefusal extends Error {
+export class SftpStatusError extends Error {
   readonly status: number
 
   constructor(status: number, message: string) {
@@ -44,17 +44,17 @@ export class SftpRefusal extends Error {
 export class Sftp {
   readonly #ssh: SshProcess
   readonly #host: string
-  readonly #asked = new Map<number, PromiseWithResolvers<Answer>>()
-  readonly #greeted = Promise.withResolvers<ReadonlySet<string>>()
+  readonly #pending = new Map<number, PromiseWithResolvers<Answer>>()
+  readonly #extensions = Promise.withResolvers<ReadonlySet<string>>()
   #lastNumber = 0
-  #words = ''
+  #stderr = ''
   #ended: RoostError | undefined
 
   constructor(ssh: SshProcess, host: string) {
     this.#ssh = ssh
     this.#host = host
-    this.#greeted.promise.catch(() => {})
-    ssh.stderr.on('data', (words: Buffer) => (this.#words = `${this.#words}${words}`.slice(-WORDS_CHARS_MAX)))
+    this.#extensions.promise.catch(() => {})
+    ssh.stderr.on('data', (stderr: Buffer) => (this.#stderr = `${this.#stderr}${stderr}`.slice(-STDERR_CHARS_MAX)))
     // The failure is reported when the process exits.
     ssh.stdin.on('error', () => {})
     ssh.once('error', (cause) => this.#end(cause))
@@ -68,19 +68,19 @@ export class Sftp {
   }
 
   async stat(path: string): Promise<Attributes> {
-    return (await this.#ask(PACKET.stat, [text(path)])).fields.attributes()
+    return (await this.#request(PACKET.stat, [text(path)])).fields.attributes()
   }
 
   /** Returns a path's attributes without following a final symbolic link. */
   async lstat(path: string): Promise<Attributes> {
-    return (await this.#ask(PACKET.lstat, [text(path)])).fields.attributes()
+    return (await this.#request(PACKET.lstat, [text(path)])).fields.attributes()
   }
 
   async *list(path: string): AsyncGenerator<Attributes & { readonly name: Buffer }, void, void> {
     const handle = await this.#handle(PACKET.opendir, [text(path)])
     try {
       for (;;) {
-        const page = await this.#ask(PACKET.readdir, [text(handle)]).catch(unlessAtEnd)
+        const page = await this.#request(PACKET.readdir, [text(handle)]).catch(unlessAtEnd)
         if (!page) return
         for (let count = page.fields.uint32(); count > 0; count--) {
           const name = page.fields.bytes()
@@ -102,15 +102,15 @@ export class Sftp {
       const ahead: Promise<Uint8Array>[] = []
       let from = 0
       // Most files are small, so the read-ahead starts small and grows.
-      for (let count = 2; ; count = Math.min(2 * count, UNDER_WAY_COUNT_MAX)) {
-        for (; ahead.length < count; from += PIECE_BYTES) {
-          const piece = this.#piece(handle, from)
-          piece.catch(() => {})
-          ahead.push(piece)
+      for (let count = 2; ; count = Math.min(2 * count, IN_FLIGHT_COUNT_MAX)) {
+        for (; ahead.length < count; from += CHUNK_BYTES) {
+          const chunk = this.#readChunk(handle, from)
+          chunk.catch(() => {})
+          ahead.push(chunk)
         }
         const bytes = await ahead.shift()!
         if (bytes.length > 0) yield bytes
-        if (bytes.length < PIECE_BYTES) return
+        if (bytes.length < CHUNK_BYTES) return
       }
     } finally {
       await this.#close(handle)
@@ -122,18 +122,18 @@ export class Sftp {
     const flags = uint32(OPEN.write | OPEN.create | OPEN.truncate)
     const handle = await this.#handle(PACKET.open, [text(path), flags, permissions(mode)])
     try {
-      const underWay: Promise<Answer>[] = []
+      const inFlight: Promise<Answer>[] = []
       let from = 0
       for await (const some of bytes)
-        for (let at = 0; at < some.length; at += PIECE_BYTES) {
-          const piece = some.subarray(at, at + PIECE_BYTES)
-          const written = this.#ask(PACKET.write, [text(handle), uint64(from), text(piece)])
+        for (let at = 0; at < some.length; at += CHUNK_BYTES) {
+          const chunk = some.subarray(at, at + CHUNK_BYTES)
+          const written = this.#request(PACKET.write, [text(handle), uint64(from), text(chunk)])
           written.catch(() => {})
-          underWay.push(written)
-          from += piece.length
-          if (underWay.length === UNDER_WAY_COUNT_MAX) await underWay.shift()
+          inFlight.push(written)
+          from += chunk.length
+          if (inFlight.length === IN_FLIGHT_COUNT_MAX) await inFlight.shift()
         }
-      await Promise.all(underWay)
+      await Promise.all(inFlight)
       if (await this.#can('fsync@openssh.com')) await this.#extended('fsync@openssh.com', [text(handle)])
     } finally {
       await this.#close(handle)
@@ -144,24 +144,24 @@ export class Sftp {
   async rename(from: string, to: string): Promise<void> {
     const names = [text(from), text(to)]
     if (await this.#can('posix-rename@openssh.com')) await this.#extended('posix-rename@openssh.com', names)
-    else await this.#ask(PACKET.rename, names)
+    else await this.#request(PACKET.rename, names)
   }
 
   async remove(path: string): Promise<void> {
-    await this.#ask(PACKET.remove, [text(path)])
+    await this.#request(PACKET.remove, [text(path)])
   }
 
   async removeDirectory(path: string): Promise<void> {
-    await this.#ask(PACKET.rmdir, [text(path)])
+    await this.#request(PACKET.rmdir, [text(path)])
   }
 
   async makeDirectory(path: string, mode: number): Promise<void> {
-    await this.#ask(PACKET.mkdir, [text(path), permissions(mode)])
+    await this.#request(PACKET.mkdir, [text(path), permissions(mode)])
   }
 
   /** Returns the target of a symbolic link, or undefined if the target is not valid UTF-8. */
   async readLink(path: string): Promise<string | undefined> {
-    const { fields } = await this.#ask(PACKET.readlink, [text(path)])
+    const { fields } = await this.#request(PACKET.readlink, [text(path)])
     fields.uint32()
     const target = fields.bytes()
     return isUtf8(target) ? target.toString() : undefined
@@ -169,7 +169,7 @@ export class Sftp {
 
   /** Creates a symbolic link. OpenSSH and later servers take the arguments in the opposite order to the draft. */
   async makeLink(path: string, target: string): Promise<void> {
-    await this.#ask(PACKET.symlink, [text(target), text(path)])
+    await this.#request(PACKET.symlink, [text(target), text(path)])
   }
 
   close(): void {
@@ -178,19 +178,19 @@ export class Sftp {
   }
 
   async #handle(type: number, fields: readonly Uint8Array[]): Promise<Uint8Array> {
-    return (await this.#ask(type, fields)).fields.bytes()
+    return (await this.#request(type, fields)).fields.bytes()
   }
 
   async #close(handle: Uint8Array): Promise<void> {
-    await this.#ask(PACKET.close, [text(handle)]).catch(() => {})
+    await this.#request(PACKET.close, [text(handle)]).catch(() => {})
   }
 
   /** Reads one full chunk, repeating the request after short reads. Returns less only at the end of the file. */
-  async #piece(handle: Uint8Array, from: number): Promise<Uint8Array> {
+  async #readChunk(handle: Uint8Array, from: number): Promise<Uint8Array> {
     const parts: Uint8Array[] = []
-    for (let length = 0; length < PIECE_BYTES;) {
-      const fields = [text(handle), uint64(from + length), uint32(PIECE_BYTES - length)]
-      const answer = await this.#ask(PACKET.read, fields).catch(unlessAtEnd)
+    for (let length = 0; length < CHUNK_BYTES;) {
+      const fields = [text(handle), uint64(from + length), uint32(CHUNK_BYTES - length)]
+      const answer = await this.#request(PACKET.read, fields).catch(unlessAtEnd)
       if (!answer) break
       const bytes = answer.fields.bytes()
       parts.push(bytes)
@@ -200,25 +200,25 @@ export class Sftp {
   }
 
   async #can(extension: string): Promise<boolean> {
-    return (await this.#greeted.promise).has(extension)
+    return (await this.#extensions.promise).has(extension)
   }
 
   #extended(name: string, fields: readonly Uint8Array[]): Promise<Answer> {
-    return this.#ask(PACKET.extended, [text(name), ...fields])
+    return this.#request(PACKET.extended, [text(name), ...fields])
   }
 
-  async #ask(type: number, fields: readonly Uint8Array[]): Promise<Answer> {
-    await this.#greeted.promise
+  async #request(type: number, fields: readonly Uint8Array[]): Promise<Answer> {
+    await this.#extensions.promise
     if (this.#ended) throw this.#ended
     const number = ++this.#lastNumber
     const asked = Promise.withResolvers<Answer>()
-    this.#asked.set(number, asked)
+    this.#pending.set(number, asked)
     this.#ssh.stdin.write(packet(type, [uint32(number), ...fields]))
     const answer = await asked.promise
     if (answer.type !== PACKET.status) return answer
     const status = answer.fields.uint32()
     if (status === STATUS.ok) return answer
-    throw new SftpRefusal(status, answer.fields.isAtEnd ? `status ${status}` : answer.fields.text())
+    throw new SftpStatusError(status, answer.fields.isAtEnd ? `status ${status}` : answer.fields.text())
   }
 
   async #listen(): Promise<void> {
@@ -230,11 +230,11 @@ export class Sftp {
         if (type === PACKET.version) {
           const extensions = new Set<string>()
           for (; !fields.isAtEnd; fields.bytes()) extensions.add(fields.text())
-          this.#greeted.resolve(extensions)
+          this.#extensions.resolve(extensions)
           continue
         }
-        this.#asked.get(number)?.resolve({ type, fields })
-        this.#asked.delete(number)
+        this.#pending.get(number)?.resolve({ type, fields })
+        this.#pending.delete(number)
       }
     } catch (thrown) {
       this.#end(thrown)
@@ -244,20 +244,20 @@ export class Sftp {
 
   #end(cause?: unknown): void {
     if (this.#ended) return
-    this.#ended = unreachable(this.#host, this.#words, cause)
-    this.#greeted.reject(this.#ended)
-    for (const { reject } of this.#asked.values()) reject(this.#ended)
-    this.#asked.clear()
+    this.#ended = unreachable(this.#host, this.#stderr, cause)
+    this.#extensions.reject(this.#ended)
+    for (const { reject } of this.#pending.values()) reject(this.#ended)
+    this.#pending.clear()
   }
 }
 
-function unreachable(host: string, words: string, cause: unknown): RoostError {
+function unreachable(host: string, stderr: string, cause: unknown): RoostError {
   if ((cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT')
     return new RoostError('HOST_UNREACHABLE', `cannot connect to ${host}: \`ssh\` is not installed`, {
       cause,
       hint: "install an OpenSSH client on the daemon's machine",
     })
-  const last = words.trim().split('\n').at(-1) || (cause instanceof Error ? cause.message : 'connection closed')
+  const last = stderr.trim().split('\n').at(-1) || (cause instanceof Error ? cause.message : 'connection closed')
   return new RoostError('HOST_UNREACHABLE', `${host}: ${last.trim()}`, {
     cause,
     hint: `check that the daemon's user can run \`sftp ${host}\` without being prompted`,
@@ -265,6 +265,6 @@ function unreachable(host: string, words: string, cause: unknown): RoostError {
 }
 
 function unlessAtEnd(thrown: unknown): undefined {
-  if (thrown instanceof SftpRefusal && thrown.status === STATUS.endOfFile) return undefined
+  if (thrown instanceof SftpStatusError && thrown.status === STATUS.endOfFile) return undefined
   throw thrown
 }

@@ -8,15 +8,15 @@ import {
   type HttpResponse,
 } from '../../../../../http/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
-import { toldOf } from '../../place.ts'
-import type { OpenedFile, Site, Thing, WriteOptions } from '../site.ts'
+import { formatPlace } from '../../place.ts'
+import type { OpenedFile, Site, SiteEntry, WriteOptions } from '../site.ts'
 
 /** What OpenSSL and Node.js call a certificate that they do not take. */
 const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/
 
 /** Files of web servers: `GET` reads one, `PUT` writes one, `DELETE` removes one (RFC 9110). Paths are URLs, and there are no directories. */
 export class WebSite implements Site {
-  readonly atOnceCount = 1
+  readonly concurrency = 1
   readonly #client = new HttpClient({
     silenceMs: RETRY_OPTIONS.silenceMs,
     // A remote server must not make the daemon copy a local service's data into a volume that others can read.
@@ -28,7 +28,7 @@ export class WebSite implements Site {
   })
 
   /** Nobody is asked: what may be read need not answer `HEAD`. */
-  async look(): Promise<Thing> {
+  async lookup(): Promise<SiteEntry> {
     return { type: 'file', mode: 0o644 }
   }
 
@@ -93,7 +93,7 @@ async function* readBody(
       if (event.type === 'start')
         throw new RoostError(
           'ESTALE',
-          `${toldOf({ url })} changed during the download, or the server cannot resume it`,
+          `${formatPlace({ url })} changed during the download, or the server cannot resume it`,
           { hint: 'run the copy again' },
         )
       yield event.bytes
@@ -113,13 +113,17 @@ function refused(
   { statusCode, headers }: HttpResponse,
   reason = `the server answered ${statusCode}`,
 ): RoostError {
-  const told = toldOf({ url })
+  const displayName = formatPlace({ url })
   const { location } = headers
   if (statusCode >= 300 && statusCode < 400 && typeof location === 'string')
-    return new RoostError('TRANSFER_FAILED', `${told}: the server wants it at ${toldOf({ url: location })}`, {
-      hint: 'name that address',
-    })
-  const words = `${told}: ${reason}`
+    return new RoostError(
+      'TRANSFER_FAILED',
+      `${displayName}: the server wants it at ${formatPlace({ url: location })}`,
+      {
+        hint: 'name that address',
+      },
+    )
+  const words = `${displayName}: ${reason}`
   if (statusCode === 404 || statusCode === 410)
     return new RoostError('ENOENT', words, { hint: 'check the address, in a browser or with `curl`' })
   if (statusCode === 401 || statusCode === 403)
@@ -140,21 +144,21 @@ function failed(url: string, signal?: AbortSignal): (thrown: unknown) => never {
 }
 
 function unreachable(url: string, why: string, cause: unknown): RoostError {
-  return new RoostError('HOST_UNREACHABLE', `${toldOf({ url })}: ${why}`, {
+  return new RoostError('HOST_UNREACHABLE', `${formatPlace({ url })}: ${why}`, {
     cause,
     hint: 'check the address, and whether the machine that copies reaches it',
   })
 }
 
 function untrusted(url: string, why: string, cause: unknown): RoostError {
-  return new RoostError('TRANSFER_FAILED', `${toldOf({ url })}: the server's certificate is not trusted: ${why}`, {
+  return new RoostError('TRANSFER_FAILED', `${formatPlace({ url })}: the server's certificate is not trusted: ${why}`, {
     cause,
     hint: 'check the address; a daemon trusts an authority of your own where NODE_EXTRA_CA_CERTS names its file when it starts',
   })
 }
 
 function noDirectories(url: string): RoostError {
-  return new RoostError('EISDIR', `${toldOf({ url })}: web servers take files, one by one, and no directories`, {
+  return new RoostError('EISDIR', `${formatPlace({ url })}: web servers take files, one by one, and no directories`, {
     hint: 'pack the directory into one file, or copy to sftp: or file:',
   })
 }
