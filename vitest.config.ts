@@ -1,25 +1,38 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
+type ProjectOptions = NonNullable<TestProjectInlineConfiguration['test']>
+
 /** Catches a test that hangs. No test asserts how fast something is; that is what bench/ is for. */
 const HANG_MS = 300_000
 
-/**
- * The tiers, in the order in which they run. They never overlap, so simulations cannot starve daemons that depend on
- * timing. Daemon tests mostly wait, so more of them fit on two cores.
- */
-const TIERS = [
-  { name: 'unit', include: ['test/**/*.test.ts'], exclude: ['**/*.{smoke,e2e,system}.test.ts'], maxWorkers: '100%' },
-  { name: 'smoke', include: ['test/**/*.smoke.test.ts'], maxWorkers: 1 },
-  { name: 'e2e', include: ['test/**/*.e2e.test.ts'], maxWorkers: 3 },
-  { name: 'system', include: ['test/**/*.system.test.ts'], maxWorkers: 3 },
+/** Tests of pure code. They share processes, because loading the modules for each file would take minutes in all. */
+const PURE = ['test/{overlay,fuzz,sim/*,aem/protocol,aem/description,xfs/protocol}/**/*.test.ts']
+const WITH_DAEMONS = '**/*.{smoke,e2e,system}.test.ts'
+
+/** Simulations allocate heavily; a large young generation saves a fifth of their time. */
+const CPU_BOUND: ProjectOptions = {
+  maxWorkers: '100%',
+  execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64', '--no-parallel-scavenge'],
+}
+
+/** Daemon tests mostly wait, so three files fit on two cores. */
+const DAEMON_FILES_COUNT = 3
+
+/** The projects run in this order and never overlap, so simulations cannot starve daemons that depend on timing. */
+const PROJECTS: readonly ProjectOptions[] = [
+  { name: 'pure', include: PURE, exclude: [WITH_DAEMONS], isolate: false, ...CPU_BOUND },
+  { name: 'unit', include: ['test/**/*.test.ts'], exclude: [...PURE, WITH_DAEMONS], ...CPU_BOUND },
+  { name: 'smoke', include: ['test/**/*.smoke.test.ts'] },
+  { name: 'e2e', include: ['test/**/*.e2e.test.ts'], maxWorkers: DAEMON_FILES_COUNT },
+  { name: 'system', include: ['test/**/*.system.test.ts'], maxWorkers: DAEMON_FILES_COUNT },
 ]
 
 export default defineConfig({
   test: {
     reporters: ['default', './test/count-reporter.ts'],
-    projects: TIERS.map((tier, index): TestProjectInlineConfiguration => ({
+    projects: PROJECTS.map((project, index) => ({
       test: {
-        ...tier,
+        ...project,
         sequence: { groupOrder: index + 1 },
         pool: 'forks',
         setupFiles: ['test/setup.ts'],

@@ -36,5 +36,5 @@ export default class CountReporter implements Reporter {
 }
 
 function scriptOf({ project: { name } }: TestModule): string {
-  return sweep(name === 'unit' || name === 'smoke' ? 'test' : `test:${name}`, 'test:seeds')
+  return sweep(name === 'e2e' || name === 'system' ? `test:${name}` : 'test', 'test:seeds')
 }

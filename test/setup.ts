@@ -1,5 +1,14 @@
 // Runs before every test file.
 import fc from 'fast-check'
+import { afterAll, vi } from 'vitest'
 import { SEED } from './support/seed.ts'
 
 fc.configureGlobal({ seed: SEED })
+
+// Tests of pure code share processes, so each file must leave the globals as it found them.
+afterAll(() => {
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+  vi.unstubAllGlobals()
+  vi.useRealTimers()
+})

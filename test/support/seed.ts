@@ -6,3 +6,9 @@ if (!Number.isSafeInteger(SEED)) throw new Error('ROOST_SEED must be an integer'
 export function sweep<T>(short: T, long: T): T {
   return process.env['ROOST_SWEEP'] ? long : short
 }
+
+/** Returns `short` consecutive seeds from `first`. A long sweep gets `long` of them, and `short` fresh ones as well. */
+export function seedsFrom(first: number, short: number, long: number): number[] {
+  const range = (from: number, length: number): number[] => Array.from({ length }, (_, index) => from + index)
+  return sweep(range(first, short), [...range(first, long), ...range(SEED, short)])
+}

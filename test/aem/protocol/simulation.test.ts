@@ -3,9 +3,9 @@ import { EXIT_CODES } from '../../../aem/protocol/model/outcome.ts'
 import { CALM_MS, assertInvariants, faultyGrid, runFaults } from './faults.ts'
 import { JobGrid, type Bugs } from './job-grid.ts'
 import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
-import { SEED } from '../../support/seed.ts'
+import { SEED, seedsFrom } from '../../support/seed.ts'
 
-const FIXED_SEEDS = Array.from({ length: 24 }, (_, index) => 1_000 + index)
+const SWEPT_SEEDS = seedsFrom(1_000, 8, 24)
 /** One, or on demand so many from there on. */
 const SEEDS = Array.from({ length: Number(process.env['ROOST_SEEDS'] ?? 1) }, (_, index) => SEED + index)
 
@@ -13,7 +13,7 @@ describe.each([
   ['on the disk of one node', { isReplicated: false }],
   ['on boards of three nodes', { isReplicated: true }],
 ])('jobs %s under loss, doubling, crashes, power cuts, partitions, pauses and clocks that jump', (_where, options) => {
-  test.each(FIXED_SEEDS)('seed %i keeps every promise', async (seed) => {
+  test.each(SWEPT_SEEDS)('seed %i keeps every promise', async (seed) => {
     const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { peerKey, shuffle, type Attributes, type PeerId } from '../../../overlay/index.ts'
 import { Grid } from './grid.ts'
-import { SEED } from '../../support/seed.ts'
+import { SEED, sweep } from '../../support/seed.ts'
 
 /** Small cells, so that a hundred nodes are as many to each other as a hundred thousand are to large ones. */
 const SELECTION = {
@@ -79,8 +79,8 @@ async function expectAllFound(grid: Grid): Promise<void> {
   }
 }
 
-// With the second seed, half gone, all who are named first for one cell are dead.
-describe.each([[1], [519296986], [SEED]])('a grid of many cells (seed %i)', (seed) => {
+// With seed 519296986, the first contacts for one cell are all dead after half of the grid is lost.
+describe.each([519296986, ...sweep([], [1, SEED])])('a grid of many cells (seed %i)', (seed) => {
   test('answers exactly, keeping a part of it at each node, by a layout that all came to', async () => {
     const grid = await settledGrid(seed)
     const states = grid.up().map((discovery) => discovery.selectionState)

@@ -3,7 +3,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { PROFILES } from './faults.ts'
 import { PLANTED, type PlantedBug } from './planted.ts'
 import { turmoil } from './fault-run.ts'
-import { SEED } from '../../support/seed.ts'
+import { SEED, sweep } from '../../support/seed.ts'
 
 /** About 20 ms of processor time each. `scripts/replica-seeds.ts` runs as many as one likes. */
 const SEEDS_COUNT = 1_200
@@ -11,7 +11,7 @@ const SEEDS_AT_ONCE = 200
 const FRESH_COUNT = 60
 
 describe('a group under loss, doubling, crashes that tear its disks, partitions, pauses, drifting clocks and changes of members', () => {
-  const firsts = Array.from({ length: SEEDS_COUNT / SEEDS_AT_ONCE }, (_, index) => index * SEEDS_AT_ONCE)
+  const firsts = Array.from({ length: sweep(1, SEEDS_COUNT / SEEDS_AT_ONCE) }, (_, index) => index * SEEDS_AT_ONCE)
   test.each(firsts)(
     'is linearizable, safe after every event, and whole again in calm: seeds from %i',
     async (first) => {

@@ -4,6 +4,7 @@ import { ownUnits } from '../../../../aem/protocol/model/size.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
 import { faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
+import { seedsFrom } from '../../../support/seed.ts'
 
 interface RunningJob {
   readonly grid: JobGrid
@@ -191,7 +192,7 @@ const KINDS = [
 
 describe.each(KINDS)('jobs %s that change their size, by owner and programs, in all weather', (_where, options) => {
   const happened = new Set<string>()
-  test.each(Array.from({ length: 24 }, (_, index) => 2_000 + index))('seed %i keeps every promise', async (seed) => {
+  test.each(seedsFrom(2_000, 6, 24))('seed %i keeps every promise', async (seed) => {
     const grid = await faultRun(seed, options)
     for (const id of grid.acknowledged.keys()) for (const { type } of grid.logOf(id)!) happened.add(type)
   })

@@ -3,6 +3,7 @@ import type { JobId } from '../../../../aem/protocol/index.ts'
 import type { Process } from '../../../../sim/jobs/index.ts'
 import { faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
+import { seedsFrom } from '../../../support/seed.ts'
 
 /** Every start of a job's units, in order, and how much of its work each began with. */
 function startsOf(grid: JobGrid, id: JobId): Process[] {
@@ -162,7 +163,7 @@ describe.each([
   ['on the disk of one node', { isReplicated: false }],
   ['on boards of three nodes', { isReplicated: true }],
 ])('jobs %s whose nodes and controllers die at random moments', (_where, options) => {
-  test.each(Array.from({ length: 6 }, (_, index) => 2_000 + index))(
+  test.each(seedsFrom(2_000, 3, 6))(
     'seed %i does nothing twice at once, and nothing again that was saved',
     async (seed) => {
       const grid = await faultRun(seed, options)

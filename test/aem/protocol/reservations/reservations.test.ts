@@ -4,6 +4,7 @@ import type { PeerId } from '../../../../overlay/index.ts'
 import { ALWAYS, FINALLY } from '../../../../sim/jobs/index.ts'
 import { assertInvariants, faultyGrid, TIMELY_FAULT_KINDS, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs, type GridOptions } from '../job-grid.ts'
+import { seedsFrom } from '../../../support/seed.ts'
 
 const MINUTE_MS = 60_000
 
@@ -176,7 +177,7 @@ describe('a reservation', () => {
   })
 })
 
-test.each([1, 2, 3, 4, 5, 6])('seed %i: however busy its nodes are, its jobs begin when it does', async (seed) => {
+test.each(seedsFrom(1, 2, 6))('seed %i: however busy its nodes are, its jobs begin when it does', async (seed) => {
   const grid = await quietGrid({ seed, machineCount: 4, lossShare: 0.05 })
   const { rng } = grid.sim
   const origin = grid.ids[0]!
@@ -203,7 +204,7 @@ describe.each([
   ['on the disk of one node', { isReplicated: false }, 12],
   ['on boards of three nodes', { isReplicated: true }, 6],
 ])('reservations %s under loss, doubling, crashes, power cuts, partitions and pauses', (_where, options, length) => {
-  test.each(Array.from({ length }, (_, index) => 2_000 + index))('seed %i keeps every promise', async (seed) => {
+  test.each(seedsFrom(2_000, length / 3, length))('seed %i keeps every promise', async (seed) => {
     const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
