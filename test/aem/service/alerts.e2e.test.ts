@@ -38,5 +38,5 @@ test('what a program says of itself is seen, and where it passes a threshold a c
   await cancel(terminal.context, [id], {})
   await following
   expect(terminal.lines.filter((line) => line.includes(' sent '))).toEqual([expect.stringContaining('half by unit 0')])
-  expect(terminal.progress.at(-1)).toMatch(/ended with 3$/)
+  expect(terminal.progress.at(-1)).toMatch(/exited with 3$/)
 })

@@ -50,7 +50,7 @@ test('show tells every attempt and every event, by the time since the submission
   const timeline = far.rows.filter((row) => 'event' in row)
   expect(timeline.map(({ event }) => event)).toEqual(types)
   for (const { time } of timeline) expect(time).toMatch(/^\+\d+\.\d{3}s$/)
-  expect(timeline.at(-1)!['what']).toBe('failed, exit status 3: unit 0: exited with 3')
+  expect(timeline.at(-1)!['detail']).toBe('failed, exit status 3: unit 0: exited with 3')
   expect(far.rows.filter((row) => 'attempt' in row)).toMatchObject([{ attempt: 1, detail: 'exited with 3' }])
 })
 

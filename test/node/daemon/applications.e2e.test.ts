@@ -59,14 +59,14 @@ async function leadsTo(from: Member, name: string): Promise<string | undefined> 
     {
       onSpawn: (child) => {
         kill = () => void child.kill('SIGINT')
-        child.stderr!.on('data', (text: string) => void (/leads to/.test(text) && kill()))
+        child.stderr!.on('data', (text: string) => void (/forwarding to/.test(text) && kill()))
       },
     },
     'app',
     'connect',
     name,
   )
-  return /leads to (\S+),/.exec((await running).stderr)?.[1]
+  return /forwarding to (\S+);/.exec((await running).stderr)?.[1]
 }
 
 describe('an application', () => {

@@ -46,7 +46,7 @@ test('two nodes are reserved: others wait, a conflict is told when it would work
   expect(own).toMatchObject({ status: 0 })
   expect(Date.now()).toBeGreaterThan(reserved.fromMs)
   expect((await first.run('why', other)).stdout).toContain(`2 cores reserved until ${untilText} for 12D3KooW`)
-  expect((await first.run('reserve', 'ls')).stdout).toMatch(/course +on +2 /)
+  expect((await first.run('reserve', 'ls')).stdout).toMatch(/course +active +2 /)
 
   expect(await first.run('reserve', 'cancel', 'course')).toMatchObject({ status: 0 })
   expect(await first.run('wait', other)).toMatchObject({ status: 0 })
