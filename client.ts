@@ -8,7 +8,7 @@ import {
   nativeResponse,
   signAsUser,
   socketFetch,
-  type FindNews,
+  type FindEvent,
   type FindQuery,
 } from './node/client/index.ts'
 import { loadSettings } from './node/config/index.ts'
@@ -18,8 +18,11 @@ import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
 import type { Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
-export type { FindNews, FindQuery } from './node/client/index.ts'
+export type { FindEvent, FindQuery } from './node/client/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
+
+/** @deprecated Use `FindEvent`. */
+export type FindNews = FindEvent
 
 export interface ConnectOptions {
   /** The daemon's data directory. This and `userDir` default to the configured directories. */
@@ -42,7 +45,7 @@ export interface RoostClient extends FileBytes {
    * Searches for nodes and yields each as it responds. The last item has type `end`. Leaving the loop cancels the
    * search.
    */
-  find(query: FindQuery, options?: { readonly signal?: AbortSignal }): AsyncIterable<FindNews>
+  find(query: FindQuery, options?: { readonly signal?: AbortSignal }): AsyncIterable<FindEvent>
   /**
    * Signs and submits a job without local input files, or a reservation, in the format of a job file. Resolves once it
    * is stored. `volumes` lists the volumes that the job may use on the user's behalf. It defaults to, and must include,

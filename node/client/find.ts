@@ -4,7 +4,7 @@ import type { FindLine, FindRequest } from '../surface/index.ts'
 import { linesOf } from './lines.ts'
 
 /** An item of a streamed search: a matching node, or the final summary. */
-export type FindNews = Exclude<FindLine, { type: 'error' }>
+export type FindEvent = Exclude<FindLine, { type: 'error' }>
 
 /** A search request. The daemon supplies defaults for omitted fields. */
 export type FindQuery = Pick<FindRequest, 'where'> & Partial<FindRequest>
@@ -17,7 +17,7 @@ export async function* findStream(
   fetch: Fetch,
   query: FindQuery,
   options: { readonly signal?: AbortSignal } = {},
-): AsyncGenerator<FindNews, void, void> {
+): AsyncGenerator<FindEvent, void, void> {
   const response = await fetch('http://roost/find', {
     method: 'POST',
     headers: { 'content-type': 'application/json', accept: 'application/x-ndjson' },

@@ -1,4 +1,4 @@
-export { findStream, type FindNews, type FindQuery } from './find.ts'
+export { findStream, type FindEvent, type FindQuery } from './find.ts'
 export { linesOf } from './lines.ts'
 export { keyringOf } from './keyring.ts'
 export { requestInvite } from './invite.ts'

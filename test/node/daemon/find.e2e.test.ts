@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import { findStream, socketFetch, type FindNews } from '../../../node/client/index.ts'
+import { findStream, socketFetch, type FindEvent } from '../../../node/client/index.ts'
 import { SOCKET_NAME } from '../../../node/data/index.ts'
 import { startGrid, stopGrid, type DevDaemon, type DevGrid, type DevTools } from '../../../node/dev/index.ts'
 import type { Fetch } from '../../../overlay/contract/index.ts'
@@ -74,21 +74,21 @@ async function wakeAll(): Promise<void> {
 
 const from = (first: number, last: number): number[] => Array.from({ length: last - first + 1 }, (_, i) => first + i)
 const namesOf = (numbers: readonly number[]): string[] => numbers.map((number) => daemon(number).name).sort()
-const nodeNames = (news: readonly FindNews[]): string[] =>
+const nodeNames = (news: readonly FindEvent[]): string[] =>
   news.flatMap((line) => (line.type === 'node' ? [line.name] : [])).sort()
 
 /** A search over the socket, with when each thing came, in milliseconds from the beginning. */
 async function searched(
   query: Parameters<typeof findStream>[1],
-): Promise<{ news: FindNews[]; atMs: number[]; end: Extract<FindNews, { type: 'end' }> }> {
+): Promise<{ news: FindEvent[]; atMs: number[]; end: Extract<FindEvent, { type: 'end' }> }> {
   const startedMs = performance.now()
-  const news: FindNews[] = []
+  const news: FindEvent[] = []
   const atMs: number[] = []
   for await (const line of findStream(fetchOf(daemon(1)), query)) {
     news.push(line)
     atMs.push(performance.now() - startedMs)
   }
-  return { news, atMs, end: news.at(-1) as Extract<FindNews, { type: 'end' }> }
+  return { news, atMs, end: news.at(-1) as Extract<FindEvent, { type: 'end' }> }
 }
 
 /** The command line at daemon 1, while it runs. */
@@ -258,7 +258,7 @@ describe('the command', () => {
     const news = lines.stdout
       .split('\n')
       .slice(0, -1)
-      .map((line) => JSON.parse(line) as FindNews)
+      .map((line) => JSON.parse(line) as FindEvent)
     expect(nodeNames(news)).toEqual(namesOf(from(1, 20)))
     expect(news.at(-1)).toMatchObject({ type: 'end', explanation: { complete: true, reason: 'nobody-left' } })
     const document = JSON.parse(whole.stdout)

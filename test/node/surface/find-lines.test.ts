@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Caller, Log } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { findStream, type FindNews } from '../../../node/client/index.ts'
+import { findStream, type FindEvent } from '../../../node/client/index.ts'
 import {
   createSurface,
   type ApplicationSurface,
@@ -122,8 +122,8 @@ describe('POST /find', () => {
 
 describe('the client', () => {
   const fetchOf = (text: string) => async (): Promise<Response> => new Response(text)
-  const read = async (text: string): Promise<FindNews[]> => {
-    const news: FindNews[] = []
+  const read = async (text: string): Promise<FindEvent[]> => {
+    const news: FindEvent[] = []
     for await (const line of findStream(fetchOf(text), { where: 'true' })) news.push(line)
     return news
   }
