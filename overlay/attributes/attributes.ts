@@ -1,8 +1,8 @@
 /**
- * The value of an attribute as it is stored, sent and shown in JSON. Numbers of a known attribute have the kind that the
- * table says; of any other, a whole number is an integer and the rest are reals.
+ * An attribute's value as stored, sent and shown in JSON. A number's type comes from `KNOWN_ATTRIBUTES`; for other
+ * names, a whole number is an integer and any other is a real.
  */
 export type AttributeValue = number | string | boolean | readonly string[]
 
-/** Attributes by name, in the spelling of the table or of who made the label; looked up without regard to case. */
+/** Attributes by name. Names keep their original case, but lookups ignore it. */
 export type Attributes = Readonly<Record<string, AttributeValue>>

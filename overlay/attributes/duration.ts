@@ -7,7 +7,10 @@ const TIME_UNITS_MS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 }
 
-/** `2h`, `90m`, `1h30m`, or a plain number of seconds, in milliseconds; undefined where it is neither, negative, or beyond what a number holds exactly. */
+/**
+ * Parses `2h`, `90m`, `1h30m` or a number of seconds into milliseconds. Returns undefined if the value is invalid,
+ * negative or not a safe integer.
+ */
 export function parseDurationMs(value: unknown): number | undefined {
   if (typeof value === 'number') return whole(Math.round(value * 1_000))
   if (typeof value !== 'string' || value.length > DURATION_CHARS_MAX) return undefined

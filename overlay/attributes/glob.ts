@@ -1,8 +1,8 @@
 type Accepts = (character: string) => boolean
 
 /**
- * Whether a name fits a pattern of a shell: `*` is anything, `?` any character, `[a-z]` one of these, `[!a-z]` any other, and a backslash has the next
- * character mean itself. Hidden names are meant only by patterns that begin with a dot. It takes no longer than name times pattern.
+ * Matches a name against a shell pattern with `*`, `?`, `[a-z]`, `[!a-z]` and backslash escapes. Hidden names match
+ * only patterns that start with a dot. Runs in O(name length × pattern length).
  */
 export function matchesGlob(name: string, pattern: string): boolean {
   if (name.startsWith('.') && !pattern.startsWith('.')) return false
@@ -13,14 +13,14 @@ export function matchesGlob(name: string, pattern: string): boolean {
     const wanted = parts[part]
     if (wanted === '*') star = { part: part++, at }
     else if (wanted?.(letters[at]!)) [at, part] = [at + 1, part + 1]
-    // The last star takes one more; those before it have what they need.
+    // Backtrack by letting the last star consume one more character. Earlier stars never need to change.
     else if (star) [at, part] = [++star.at, star.part + 1]
     else return false
   }
   return parts.slice(part).every((left) => left === '*')
 }
 
-/** Whether it is a pattern, or may have a backslash before what would make it one. */
+/** Returns whether the text contains a wildcard or an escape. */
 export function isGlob(text: string): boolean {
   return /[*?[\\]/.test(text)
 }

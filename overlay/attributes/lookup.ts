@@ -1,10 +1,10 @@
 import type { Attributes, AttributeValue } from './attributes.ts'
 import { attributeAlias } from './table.ts'
 
-/** One index for each attribute table that was ever asked, gone with the table. */
+/** A cached case-insensitive index for each attribute table. */
 const indexes = new WeakMap<Attributes, ReadonlyMap<string, AttributeValue>>()
 
-/** The value of a name in any case; a GLUE or JSDL name gives the value in that standard's unit. */
+/** Looks up an attribute, ignoring case. A GLUE or JSDL name returns the value in that standard's unit. */
 export function attributeOf(attributes: Attributes, name: string): AttributeValue | undefined {
   const index = indexOf(attributes)
   const own = index.get(name.toLowerCase())
@@ -15,7 +15,7 @@ export function attributeOf(attributes: Attributes, name: string): AttributeValu
   return value === undefined || alias.convert === undefined ? value : alias.convert(value)
 }
 
-/** Labels that begin with this name and a dot, by what follows it, in lower case: `gpu` finds `gpu.driver` as `driver`. */
+/** Returns the labels under a dotted prefix, with lower-case relative names: `gpu` finds `gpu.driver` as `driver`. */
 export function attributesUnder(attributes: Attributes, prefix: string): [rest: string, value: AttributeValue][] {
   const start = `${prefix.toLowerCase()}.`
   return [...indexOf(attributes)].flatMap(([key, value]) =>
@@ -23,7 +23,7 @@ export function attributesUnder(attributes: Attributes, prefix: string): [rest: 
   )
 }
 
-/** Whether both tables say the same, whatever their order. */
+/** Compares two attribute tables, ignoring key order. */
 export function equalAttributes(one: Attributes, other: Attributes): boolean {
   if (one === other) return true
   const names = Object.keys(one)

@@ -3,13 +3,13 @@ import { shape } from '../env/index.ts'
 import type { Attributes, AttributeValue } from './attributes.ts'
 import { knownAttribute, type AttributeKind } from './table.ts'
 
-/** Attributes of one node, its labels included. */
+/** The maximum number of attributes per node, including labels. */
 export const ATTRIBUTE_COUNT_MAX = 96
 export const ATTRIBUTE_NAME_CHARS_MAX = 64
-/** A text, a version, or one member of a set. */
+/** The maximum length of a string, a version or a set member. */
 export const ATTRIBUTE_TEXT_CHARS_MAX = 256
 export const ATTRIBUTE_SET_COUNT_MAX = 128
-/** All names and texts of one node together: what its descriptor costs everyone who keeps it. */
+/** The maximum total length of a node's names and values, which bounds the cost of storing its descriptor. */
 export const ATTRIBUTES_CHARS_MAX = 6_144
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z0-9_]+)*$/
@@ -26,14 +26,14 @@ const value: shape.Shape<AttributeValue> = (entry, path) => {
   if (typeof entry === 'boolean') return entry
   if (typeof entry === 'string') return text(entry, path)
   if (Array.isArray(entry)) return set(entry, path)
-  throw shape.malformed(path, 'a number, a text, true or false, or a list of texts')
+  throw shape.malformed(path, 'a number, a string, a boolean or a list of strings')
 }
 
 const table = shape.table(value, { countMax: ATTRIBUTE_COUNT_MAX, keyCharsMax: ATTRIBUTE_NAME_CHARS_MAX })
 
 /**
- * Attributes from a message: names, counts and lengths within their bounds, known names with values of their kind, no name
- * twice in different spelling.
+ * Validates attributes from a message: size limits, the types of known attributes, and no names that differ only in
+ * case.
  */
 export const readAttributes: shape.Shape<Attributes> = (entries, path) => {
   const attributes = table(entries, path)
@@ -43,17 +43,17 @@ export const readAttributes: shape.Shape<Attributes> = (entries, path) => {
     const place = `${path}.${name}`
     if (!isAttributeName(name)) throw shape.malformed(place, 'a name of letters, digits, `_` and `.`')
     const key = name.toLowerCase()
-    if (keys.has(key)) throw shape.malformed(place, 'each name once')
+    if (keys.has(key)) throw shape.malformed(place, 'a unique name, ignoring case')
     keys.add(key)
     const kind = knownAttribute(name)?.kind
     if (kind !== undefined && !isOfKind(entry, kind)) throw shape.malformed(place, `a value of kind ${kind}`)
     chars += name.length + charCount(entry)
-    if (chars > ATTRIBUTES_CHARS_MAX) throw shape.malformed(path, `at most ${ATTRIBUTES_CHARS_MAX} characters together`)
+    if (chars > ATTRIBUTES_CHARS_MAX) throw shape.malformed(path, `at most ${ATTRIBUTES_CHARS_MAX} characters in total`)
   }
   return attributes
 }
 
-/** The same check for what an operator or a plugin of this node gives: `ATTRIBUTE_INVALID` says what is wrong with it. */
+/** Validates attributes from the operator or a plugin. Throws `ATTRIBUTE_INVALID`. */
 export function checkAttributes(entries: unknown): Attributes {
   try {
     return readAttributes(entries, 'attributes')

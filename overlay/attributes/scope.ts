@@ -3,16 +3,15 @@ import type { Attributes, AttributeValue } from './attributes.ts'
 import { attributeOf, attributesUnder } from './lookup.ts'
 import { knownAttribute, resolvedName } from './table.ts'
 
-/** One scope for each attribute table that was ever asked, gone with the table. */
+/** A cached scope for each attribute table. */
 const scopes = new WeakMap<Attributes, Scope>()
 
 /**
- * Attributes as a ClassAd expression sees them. Numbers of known integer attributes are integers and of known real ones
- * reals; of labels, whole numbers are integers. A set is a list of text. GLUE and JSDL names give values in their own units.
+ * Exposes attributes to ClassAd expressions. Known attributes have their declared numeric type, and a label that is a
+ * whole number is an integer. A set becomes a list of strings. GLUE and JSDL names use their own units.
  *
- * A label with dots is read plainly, `gpu.driver >= 550`, or as one quoted name, `'gpu.driver' >= 550`. For the first, `gpu` is
- * an ad of all labels that begin with `gpu.`; an attribute that is itself called `gpu` hides it, and then only the quoted
- * name works.
+ * A dotted label can be written as `gpu.driver` or quoted as `'gpu.driver'`. In the first form, `gpu` is an ad of all
+ * labels under `gpu.`. An attribute named `gpu` shadows that ad, and then only the quoted form works.
  */
 export function scopeOf(attributes: Attributes): Scope {
   let scope = scopes.get(attributes)
@@ -32,7 +31,7 @@ export function scopeOf(attributes: Attributes): Scope {
   return scope
 }
 
-/** Names that a scope remembers the values of, absent ones too; expressions of peers name what they like. */
+/** The size of a scope's lookup cache, which includes misses. Peers' expressions can use arbitrary names. */
 const NAME_COUNT_MAX = 256
 
 function find(attributes: Attributes, name: string): Value {
@@ -40,7 +39,7 @@ function find(attributes: Attributes, name: string): Value {
   return value === undefined ? adUnder(attributes, name) : toValue(name, value)
 }
 
-/** The ad of all labels that begin with `prefix.`; undefined where there are none. */
+/** Returns an ad of all labels under `prefix.`, or undefined if there are none. */
 function adUnder(attributes: Attributes, prefix: string): Ad | undefined {
   const entries = new Map<string, Expression>()
   for (const [rest, value] of attributesUnder(attributes, prefix)) {

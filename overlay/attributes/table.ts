@@ -1,19 +1,19 @@
 import type { AttributeValue } from './attributes.ts'
 
-/** What kind of value a name has. A version is text that is compared part by part; a set is a list of text without order. */
+/** An attribute's type. A version is a string compared by component; a set is an unordered list of strings. */
 export type AttributeKind = 'integer' | 'real' | 'text' | 'version' | 'set' | 'boolean'
 
-/** A name that every node understands the same way. */
+/** A built-in attribute, which has the same meaning on every node. */
 export interface KnownAttribute {
   readonly name: string
   readonly kind: AttributeKind
-  /** The unit of a number, for people. */
+  /** The unit shown to users. */
   readonly unit?: string
-  /** Dynamic ones are measured when they are asked for, and stand in no descriptor. */
+  /** Whether the value is measured at query time instead of being published in the descriptor. */
   readonly dynamic: boolean
 }
 
-/** Another standard's name for an attribute, with the way from our unit to theirs. */
+/** Another standard's name for an attribute, with a conversion to that standard's unit. */
 export interface AttributeAlias {
   readonly alias: string
   readonly name: string
@@ -26,39 +26,38 @@ function known(dynamic: boolean, kind: AttributeKind, unit: string | undefined, 
   return names.map((name) => ({ name, kind, dynamic, ...(unit !== undefined && { unit }) }))
 }
 
-/** The attributes of every grid. Other names are labels: any kind, said by the value itself. */
+/** The built-in attributes. Any other name is a label, whose type follows from its value. */
 export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'integer', 'logical CPUs', 'Cores'),
   ...known(false, 'real', 'MHz', 'CpuSpeed'),
   ...known(false, 'text', undefined, 'Name', 'CpuModel', 'Arch', 'GpuModel', 'Os', 'Site', 'Country', 'Zone'),
-  // Why a node takes no work; of one that does there is none.
+  // The reason why the node accepts no work. Absent if it does accept work.
   ...known(false, 'text', undefined, 'Maintenance'),
   ...known(false, 'integer', 'bytes', 'Memory', 'VirtualMemory', 'Disk', 'GpuMemory'),
   ...known(false, 'integer', undefined, 'Gpus'),
   ...known(false, 'version', undefined, 'OsVersion', 'Kernel'),
   ...known(false, 'set', undefined, 'Software'),
-  // What it can do for the units of jobs, and the images that it has for their containers.
+  // The features available to jobs, and the container images on the node.
   ...known(false, 'boolean', undefined, 'Isolation', 'Containers', 'UserIds', 'Volumes'),
   ...known(false, 'set', undefined, 'Images', 'Checkpointers'),
-  // Of a node that stands for a cluster.
+  // Set on a node that represents a batch cluster.
   ...known(false, 'text', undefined, 'BatchSystem', 'Partition'),
   ...known(false, 'real', 'bit/s', 'Bandwidth'),
-  // The names of the labels that this node answers live, so that nobody takes their absence from its descriptor for an answer.
+  // The names of the node's dynamic labels, so that queries do not treat them as undefined.
   ...known(false, 'set', undefined, 'Dynamic'),
   ...known(true, 'integer', undefined, 'FreeCores', 'RunningJobs', 'QueuedJobs', 'PreemptsAbove'),
   ...known(true, 'integer', 'bytes', 'FreeMemory', 'FreeDisk'),
-  // How long what starts now may run; without it for as long as it likes.
+  // How long a job that starts now may run. Absent if there is no limit.
   ...known(true, 'integer', 's', 'FreeTime'),
-  // How long a unit of one core would wait there; absent where nobody can tell.
+  // The expected wait for a one-core unit. Absent if unknown.
   ...known(true, 'integer', 's', 'WaitTime'),
   ...known(true, 'real', undefined, 'Load'),
   ...known(true, 'boolean', undefined, 'Production'),
 ]
 
 /**
- * The names of GLUE 1.3 (OGF GFD.84; memory in MiB there) and JSDL 1.0 (GFD.136, section 6.4; speed in Hz there).
- * GLUE's state of a computing element is text; nodes that take no new work are "Draining". Every node is a computing element by itself, so
- * that its name is that one's, too.
+ * The names from GLUE 1.3 (OGF GFD.84; memory in MiB) and JSDL 1.0 (GFD.136, section 6.4; speed in Hz). Each node is
+ * its own GLUE computing element with the same name. Its status is "Draining" if it accepts no new work.
  */
 export const ATTRIBUTE_ALIASES: readonly AttributeAlias[] = [
   { alias: 'GlueHostArchitectureSMPSize', name: 'Cores' },
@@ -108,17 +107,17 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 const knownByKey = new Map(KNOWN_ATTRIBUTES.map((attribute) => [attribute.name.toLowerCase(), attribute]))
 const aliasByKey = new Map(ATTRIBUTE_ALIASES.map((alias) => [alias.alias.toLowerCase(), alias]))
 
-/** The known attribute of this name, in any case; aliases are not followed. */
+/** Looks up a built-in attribute, ignoring case. Does not resolve aliases. */
 export function knownAttribute(name: string): KnownAttribute | undefined {
   return knownByKey.get(name.toLowerCase())
 }
 
-/** The alias of this name, in any case. */
+/** Looks up an alias, ignoring case. */
 export function attributeAlias(name: string): AttributeAlias | undefined {
   return aliasByKey.get(name.toLowerCase())
 }
 
-/** The name itself, or the one that it is an alias of. */
+/** Resolves an alias, and returns any other name unchanged. */
 export function resolvedName(name: string): string {
   return attributeAlias(name)?.name ?? name
 }

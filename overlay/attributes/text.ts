@@ -3,8 +3,8 @@ import type { AttributeValue } from './attributes.ts'
 const NUMBER_PATTERN = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/u
 
 /**
- * What people write as the value of an attribute: a number, `true` or `false`, `[a, b]` as a list of text, all else as text; double quotes keep text that
- * looks like one of the others.
+ * Parses a user-supplied attribute value: a number, `true`, `false`, a list such as `[a, b]`, or else a string. Double
+ * quotes force a string.
  */
 export function attributeFromText(text: string): AttributeValue {
   if (NUMBER_PATTERN.test(text)) return Number(text)

@@ -2,30 +2,29 @@ import type { PeerId, Runtime } from '../env/index.ts'
 import { checkDescriptor, equalDescriptors, timeFault, type Descriptor, type DescriptorFault } from './descriptor.ts'
 import { HeldDescriptor } from './held.ts'
 
-/** How many nodes' newest descriptors are remembered as verified; beyond it the one verified longest ago is forgotten. */
+/** The size of the verification cache, in nodes. The oldest entry is evicted first. */
 export const VERIFIED_COUNT_MAX = 8_192
 
-/** `conflict`: its owner signed two different descriptors under one sequence number; the first one stands. */
+/** `conflict` means that the node signed two descriptors with the same sequence number. The first one is kept. */
 export type CheckResult =
   | { readonly ok: true; readonly descriptor: Descriptor }
   | { readonly ok: false; readonly fault: DescriptorFault | 'conflict' }
 
 /**
- * Checks descriptors, each of them once. Gossip brings the same bytes again and again, and to compare them with what was
- * verified is a hundred times cheaper than an ed25519 verification. What was verified is also handed back in place of each
- * equal copy, so that a node holds every descriptor once, however many tables it stands in. In place of an older one it hands
- * back the newest, unread: replays cost nothing.
+ * Verifies descriptors and caches the result. Gossip delivers many duplicates, and a comparison is 100 times cheaper
+ * than an ed25519 verification. A duplicate is replaced by the cached object, so all tables share one copy. An older
+ * descriptor is replaced by the newest without being verified, which makes replays cheap.
  */
 export class DescriptorChecker {
   readonly #countMax: number
-  /** The newest verified one of each peer, in the order of verification. */
+  /** Each peer's newest verified descriptor, in order of verification. */
   readonly #verified = new Map<PeerId, HeldDescriptor>()
 
   constructor(options: { readonly countMax?: number } = {}) {
     this.#countMax = options.countMax ?? VERIFIED_COUNT_MAX
   }
 
-  /** Whether this very object is what `check` would give back for it: true is certain, and costs next to nothing. */
+  /** A fast path: returns true only if `check` would return this same object. */
   hasChecked(descriptor: Descriptor, wallMs: number): boolean {
     return HeldDescriptor.isCheckedBy(descriptor, this) && timeFault(descriptor, wallMs) === undefined
   }

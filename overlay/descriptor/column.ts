@@ -1,28 +1,28 @@
 import type { Descriptor } from './descriptor.ts'
 
-/** The descriptors of a table, by row, each with a whole number that the table notes of it. A row may be empty; so is all that lies beyond `length`. */
+/** An array of descriptors, each with an integer note. Rows can be empty, and rows past `length` read as empty. */
 export interface Column {
   readonly length: number
   at(row: number): Descriptor | undefined
-  /** `row` is below `length`. */
+  /** Sets or clears a row, which must be below `length`. */
   set(row: number, descriptor: Descriptor | undefined): void
-  /** `row` is below `length`. A note is 0 until it is set, and stays whoever comes to stand in its row. */
+  /** Returns the note of a row below `length`. A note starts at 0 and is not affected by `set`. */
   noteAt(row: number): number
-  /** `note` has no sign, and fits the bytes that the column was made with. */
+  /** Sets a note, which must be unsigned and fit the column's note size. */
   setNote(row: number, note: number): void
-  /** Has so many rows from now on, and takes no room for more. Those that come are empty. */
+  /** Resizes the column without spare capacity. New rows are empty. */
   resize(length: number): void
 }
 
-/** How long a column's notes are; 0 where it has none. */
+/** The size of a column's notes, or 0 if it has none. */
 export type NoteBytes = 0 | 2 | 4
 
-/** Where a node's tables get their columns, without rows at first. A simulation has its own, which take about half the room. */
+/** Creates an empty column. The simulator injects an implementation that uses about half the memory. */
 export type Columns = (noteBytes: NoteBytes) => Column
 
 export const plainColumns: Columns = () => new PlainColumn()
 
-/** Those that stand from `start` to before `end`, in their order. */
+/** Returns the descriptors in rows [start, end), skipping empty rows. */
 export function descriptorsIn(column: Column, start = 0, end = column.length): Descriptor[] {
   const descriptors: Descriptor[] = []
   for (let row = start; row < end; row++) {

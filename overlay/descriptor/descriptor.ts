@@ -3,56 +3,51 @@ import { shape, type PeerId, type Plain, type Runtime } from '../env/index.ts'
 import { HeldDescriptor } from './held.ts'
 
 /**
- * A descriptor is what a node says of itself to everyone: where it is reached and what it is. Only the node itself can
- * make one, since it stands under the node's own signature; whoever passes it on can neither change it nor make up another.
- * Of two, the one with the higher sequence number is the node's word. The same number twice with different content is
- * something an honest node never signs.
+ * A node's signed description of its addresses and attributes. Peers can forward it but cannot change or forge it. The
+ * higher sequence number wins; an honest node never signs two different descriptors with the same number.
  */
 export interface Descriptor {
   readonly peer: PeerId
-  /** What people call the node. It is not unique and proves nothing. */
+  /** The display name. It is neither unique nor proof of identity. */
   readonly name: string
-  /** Grows with each new descriptor of this node, over restarts too. */
+  /** Increases with each new descriptor of this node, including across restarts. */
   readonly sequence: number
-  /** Unix time in milliseconds from which nobody offers it any more. */
+  /** The Unix time at which the descriptor expires. */
   readonly expiresMs: number
   /** Multiaddr texts, best first. */
   readonly addresses: readonly string[]
   /** Static attributes. */
   readonly attributes: Attributes
-  /** Over all of the above, under the context `descriptor`. */
+  /** Covers all other fields, under the context `descriptor`. */
   readonly signature: Uint8Array
 }
 
-/** What its owner decides; the rest of a descriptor follows from who mints it and when. */
+/** The fields that the node chooses. The others come from its identity and clock. */
 export type DescriptorFields = Pick<Descriptor, 'name' | 'sequence' | 'addresses' | 'attributes'>
 
 /**
- * How long a descriptor is good. It only cleans up after nodes that vanished while nobody looked, membership finds the
- * rest; a day keeps nodes with a badly set clock in the grid.
+ * The lifetime of a descriptor. Expiry only removes nodes whose failure membership missed, so it can be long enough to
+ * tolerate a badly set clock.
  */
 export const DESCRIPTOR_LIFE_MS = 24 * 3_600_000
-/**
- * How far two nodes' clocks may disagree about an expiry. Generous, since nothing but tidiness hangs on it: a wrong time zone does not
- * cost a node the grid.
- */
+/** The clock skew tolerated for expiry. It only affects clean-up, so it is large enough for a wrong time zone. */
 export const DESCRIPTOR_CLOCK_TOLERANCE_MS = DESCRIPTOR_LIFE_MS / 2
 
 export const DESCRIPTOR_NAME_CHARS_MAX = 64
 export const ADDRESS_COUNT_MAX = 8
 export const ADDRESS_CHARS_MAX = 256
-/** Above every encoding of a descriptor within the bounds: its characters at three bytes each, and what frames them. */
+/** An upper bound on the encoded size of a valid descriptor, at three bytes per character plus framing. */
 export const DESCRIPTOR_BYTES_MAX = 32_768
 
 const SIGNATURE_BYTES_MAX = 64
 const CONTEXT = 'descriptor'
 
-/** The addresses of a node, as messages and files carry them. */
+/** Validates a node's addresses in a message or file. */
 export const readAddresses = shape.list(shape.text(ADDRESS_CHARS_MAX), ADDRESS_COUNT_MAX)
 
 const readName = shape.text(DESCRIPTOR_NAME_CHARS_MAX)
 
-/** A descriptor in a message: well formed and within bounds. Whether its owner signed it, `DescriptorChecker` says. */
+/** Validates a descriptor's structure and size. `DescriptorChecker` verifies the signature. */
 export const readDescriptor: shape.Shape<Descriptor> = shape.record({
   peer: shape.peerId,
   name: readName,
@@ -63,7 +58,7 @@ export const readDescriptor: shape.Shape<Descriptor> = shape.record({
   signature: shape.bytes(SIGNATURE_BYTES_MAX),
 })
 
-/** A new descriptor of this node. The fields are bounded: `MESSAGE_MALFORMED` where they are not. */
+/** Signs a new descriptor for this node. Throws `MESSAGE_MALFORMED` if a field exceeds its limit. */
 export function mintDescriptor(fields: DescriptorFields, runtime: Runtime): Descriptor {
   const unsigned = {
     peer: runtime.self,
@@ -76,10 +71,10 @@ export function mintDescriptor(fields: DescriptorFields, runtime: Runtime): Desc
   return new HeldDescriptor({ ...unsigned, signature: runtime.crypto.sign(CONTEXT, unsigned as Plain) })
 }
 
-/** Why a descriptor is not taken. */
+/** The reason for rejecting a descriptor. */
 export type DescriptorFault = 'expired' | 'lives-too-long' | 'forged'
 
-/** The fault of a descriptor, or undefined where there is none. It checks the signature each time; see `DescriptorChecker`. */
+/** Returns why a descriptor is invalid, or undefined if it is valid. `DescriptorChecker` adds caching. */
 export function checkDescriptor(descriptor: Descriptor, runtime: Runtime): DescriptorFault | undefined {
   const untimely = timeFault(descriptor, runtime.wallMs)
   if (untimely !== undefined) return untimely
@@ -87,19 +82,19 @@ export function checkDescriptor(descriptor: Descriptor, runtime: Runtime): Descr
   return runtime.crypto.verify(descriptor.peer, CONTEXT, unsigned as Plain, signature) ? undefined : 'forged'
 }
 
-/** What the clock has against it. */
+/** Checks a descriptor's expiry time against the clock. */
 export function timeFault(descriptor: Descriptor, wallMs: number): DescriptorFault | undefined {
   if (descriptor.expiresMs + DESCRIPTOR_CLOCK_TOLERANCE_MS <= wallMs) return 'expired'
   if (descriptor.expiresMs - DESCRIPTOR_CLOCK_TOLERANCE_MS > wallMs + DESCRIPTOR_LIFE_MS) return 'lives-too-long'
   return undefined
 }
 
-/** Whether the first is a later word of the same node than the second, or the only one there is. */
+/** Returns whether a descriptor is newer than another of the same node, or there is no other. */
 export function isNewer(descriptor: Descriptor, than: Descriptor | undefined): boolean {
   return than === undefined || (descriptor !== than && descriptor.sequence > than.sequence)
 }
 
-/** Whether two descriptors say the same under the same signature. */
+/** Compares all fields of two descriptors, including the signatures. */
 export function equalDescriptors(one: Descriptor, other: Descriptor): boolean {
   return (
     one === other ||

@@ -3,16 +3,16 @@ import type { PeerId } from '../env/index.ts'
 import type { Descriptor } from './descriptor.ts'
 
 /**
- * A descriptor as a node holds it, once for all of its tables: what its owner said, and beside it, out of sight of whatever
- * encodes, compares or copies it, what has been worked out of that.
+ * A descriptor with cached derived values, shared by all of a node's tables. The caches are private fields, so
+ * encoding, comparing and copying ignore them.
  */
 export class HeldDescriptor implements Descriptor {
-  // What tables ask for stands first, as in one line of memory.
+  // The fields that tables read most come first, to share a cache line.
   readonly #key: number
   readonly #hash: number
-  /** Whoever verified it, for as long as it is the newest that they know of its node. */
+  /** The checker that verified this descriptor, until it sees a newer one. */
   #checkedBy: object | undefined
-  /** What the latest asked for, and who that was. */
+  /** The key of the most recent `derivedFrom` result. */
   #by: object | undefined
   #derived: unknown
   readonly peer: PeerId
@@ -22,7 +22,7 @@ export class HeldDescriptor implements Descriptor {
   readonly addresses: readonly string[]
   readonly attributes: Attributes
   readonly signature: Uint8Array
-  /** The same of the one before. */
+  /** The key of the previous `derivedFrom` result. */
   #byBefore: object | undefined
   #derivedBefore: unknown
 
@@ -75,24 +75,24 @@ export class HeldDescriptor implements Descriptor {
   }
 }
 
-/** `peerKey` of the descriptor's peer, worked out once where the descriptor was minted or checked here. */
+/** Returns the `peerKey` of a descriptor's node. Cached if the descriptor was signed or verified here. */
 export function keyOf(descriptor: Descriptor): number {
   return HeldDescriptor.key(descriptor)
 }
 
-/** `wordHash` of the descriptor, worked out as seldom. */
+/** Returns a descriptor's `versionHash`. Cached if the descriptor was signed or verified here. */
 export function hashOf(descriptor: Descriptor): number {
   return HeldDescriptor.hash(descriptor)
 }
 
-/** Whether both are words of one node. Keys first: of most the names need not be fetched from memory. */
+/** Returns whether two descriptors belong to one node. Compares keys first, to avoid loading the id strings. */
 export function isSameNode(one: Descriptor, other: Descriptor): boolean {
   return one === other || (keyOf(one) === keyOf(other) && one.peer === other.peer)
 }
 
 /**
- * What `derive` makes of a descriptor, worked out once for each of the two latest `by`: a descriptor stands in many tables, and in a
- * simulation on many nodes, that all need the same of it.
+ * Memoises `derive` on the descriptor for the two most recent values of `by`. Many tables, and in a simulation many
+ * nodes, need the same result.
  */
 export function derivedFrom<By extends object, Value>(
   descriptor: Descriptor,
@@ -103,8 +103,8 @@ export function derivedFrom<By extends object, Value>(
 }
 
 /**
- * 32 bits of a peer id, from -2^31 to 2^31 - 1, each as likely: FNV-1a (Fowler, Noll and Vo) over its characters, finished by the
- * mixing step of MurmurHash3. It spreads; it does not protect. Two peers of a million share one with probability 1/4000 each.
+ * Hashes a peer id to a uniform signed 32-bit key, using FNV-1a (Fowler, Noll and Vo) and the MurmurHash3 finaliser. It
+ * is not cryptographic. Among a million peers, a given one collides with probability 1/4,000.
  */
 export function peerKey(peer: PeerId): number {
   let hash = 0x811c9dc5
@@ -114,7 +114,10 @@ export function peerKey(peer: PeerId): number {
   return hash ^ (hash >>> 16)
 }
 
-/** Stands for a word of a node where two compare what they hold: its key and the sequence number in 32 bits, with sign. Two that differ look alike once in 2^32. */
+/**
+ * Hashes a node's key and sequence number to a signed 32-bit value for anti-entropy. Two versions collide with
+ * probability 2^-32.
+ */
 export function wordHash(key: number, sequence: number): number {
   return mix(mix(key ^ 0x5bd1e995, sequence | 0), Math.floor(sequence / 0x1_0000_0000) | 0)
 }

@@ -9,12 +9,12 @@ import {
   type DescriptorFields,
 } from './descriptor.ts'
 
-/** Half of a descriptor's life: one that is passed on is good for as long again. */
+/** Renewing at half the lifetime leaves every descriptor that is sent valid for at least as long again. */
 const RENEW_MS = DESCRIPTOR_LIFE_MS / 2
 
 /**
- * A node's own descriptor. It is minted anew when what it says changes, when half of its life is over, and when this node
- * must contradict what others say of it: always under a higher sequence number.
+ * Maintains this node's descriptor. Signs a new one with a higher sequence number when a field changes, when half the
+ * lifetime has passed, or to refute a claim.
  */
 export class DescriptorOwner {
   readonly #runtime: Runtime
@@ -22,7 +22,7 @@ export class DescriptorOwner {
   #current: Descriptor
   #mintedAtMs: number
 
-  /** `startSequence` is above each that this node has ever used; `onMinted` hears of every later descriptor, not of the first. */
+  /** `startSequence` must exceed all numbers used before. `onMinted` is called for every descriptor but the first. */
   constructor(
     dependencies: { readonly runtime: Runtime; readonly onMinted: (descriptor: Descriptor) => void },
     options: Omit<DescriptorFields, 'sequence'> & { readonly startSequence: number },
@@ -33,18 +33,18 @@ export class DescriptorOwner {
     this.#mintedAtMs = this.#runtime.nowMs
   }
 
-  /** The one to give to others now. */
+  /** Returns the current descriptor, renewing it if due. */
   current(): Descriptor {
     if (this.#runtime.nowMs - this.#mintedAtMs >= RENEW_MS) this.renewAbove(this.#current.sequence)
     return this.#current
   }
 
-  /** Says something else from now on. */
+  /** Signs a new descriptor with changed fields. */
   update(fields: Partial<Omit<DescriptorFields, 'sequence'>>): Descriptor {
     return this.#mint({ ...fitting({ ...this.#current, ...fields }), sequence: this.#current.sequence + 1 })
   }
 
-  /** A new descriptor with a sequence number above this one, and above all of its own. */
+  /** Signs a new descriptor whose sequence number exceeds both `sequence` and the current one. */
   renewAbove(sequence: number): Descriptor {
     return this.#mint({ ...this.#current, sequence: Math.max(sequence, this.#current.sequence) + 1 })
   }
@@ -57,7 +57,7 @@ export class DescriptorOwner {
   }
 }
 
-/** A machine's name may be long and its addresses many: what does not fit is cut off. Attributes are for their owner to mend. */
+/** Truncates the name and the address list to their limits. Oversized attributes are an error instead. */
 function fitting({
   name,
   addresses,

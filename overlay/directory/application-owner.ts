@@ -1,15 +1,15 @@
 import { RoostError } from '../error/index.ts'
 
-/** Stands in place of an owner's id where whoever publishes a name will do. */
+/** The wildcard that matches any owner. */
 export const ANY_OWNER = 'any'
 
-/** Owners that an error names. */
+/** The maximum number of owners listed in an error. */
 const OWNERS_TOLD_COUNT_MAX = 10
 
-/** A name without its owner says too little: taking one of them would let anybody come in between. */
+/** Returns the error for an ambiguous name. Picking an owner arbitrarily would let any member hijack the name. */
 export function severalOwners(name: string, owners: readonly string[]): RoostError {
-  return new RoostError('ID_AMBIGUOUS', `${owners.length} owners publish a ${name}`, {
+  return new RoostError('ID_AMBIGUOUS', `${owners.length} owners publish an application named ${name}`, {
     data: { owners: owners.slice(0, OWNERS_TOLD_COUNT_MAX) },
-    hint: `say whose: \`${owners[0]}/${name}\`, or \`${ANY_OWNER}/${name}\`; \`roost app find\` shows the owners`,
+    hint: `specify the owner, as in \`${owners[0]}/${name}\` or \`${ANY_OWNER}/${name}\`; \`roost app find\` lists the owners`,
   })
 }

@@ -13,41 +13,41 @@ import type {
 } from './application-record.ts'
 
 /**
- * What this node publishes, and the work of keeping it published. There is one rule: each holder of a record's shard is to have
- * taken the record's newest sequence; whoever has not is sent it. A renewal is a newer sequence, a removal one without endpoints, and a
- * node that became a holder simply has taken nothing yet.
+ * Keeps this node's records published with one rule: send each record to every replica of its shard that has not
+ * acknowledged the newest version. That covers renewals (a higher sequence number), withdrawals (no endpoints) and new
+ * replicas (nothing acknowledged yet).
  */
 
-/** Publications of this node; beyond it new ones are refused with `BUSY`. Of those taken back as many are remembered, the latest. */
+/** The limit on this node's publications; further ones fail with `BUSY`. As many recent withdrawals are kept. */
 export const PUBLICATIONS_COUNT_MAX = 1_000
 /**
- * How long it is remembered at most, here and by holders, that something was taken back: long enough for a holder that did not hear of it
- * to be told, or to be known as gone.
+ * The maximum lifetime of a withdrawal: enough to reach a replica that missed it, or to detect that the replica is
+ * down.
  */
 const TAKEN_BACK_MS_MAX = 600_000
-/** Renewals in a record's time to live: two may fail before it ends. */
+/** The number of renewals per time to live, so that a failed renewal can be retried before the record expires. */
 const RENEWALS_COUNT = 3
-/** How often it is looked whether somebody is to be sent something. */
+/** How often to check for records that need sending. */
 const ROUND_MS = 1_000
-/** A holder that did not answer is tried again after this long, then twice as long, and so on. */
+/** The range of the exponential backoff for a replica that does not respond. */
 const RETRY_MS_MIN = 1_000
 const RETRY_MS_MAX = 16_000
 
 export interface PublishOptions {
   readonly job?: string
-  /** The member's words, which must say what is published. */
+  /** The member's signed request, which must match the record. */
   readonly statement?: MemberStatement
 }
 
-/** What tells a publication of this node, and whose it was. */
+/** The fields that identify a local publication and its owner. */
 export type Publication = Pick<ApplicationRecordFields, 'name' | 'instance' | 'ttlMs' | 'job' | 'member'>
 
 export interface Own {
   readonly signed: SignedApplicationRecord
   readonly renewAtMs: number
-  /** When a record that takes back is no longer needed: what it took back is past its time everywhere. */
+  /** When a withdrawal can be dropped, because its time to live has passed. */
   readonly endsMs: number
-  /** Nodes that have taken this very record. */
+  /** The replicas that have acknowledged this version. */
   readonly takenBy: Set<PeerId>
 }
 
@@ -61,22 +61,22 @@ export class ApplicationPublisher {
   #isRunning = false
   #isStopped = false
 
-  /** `putHere` keeps a record on this node's own shelf. */
+  /** `putHere` writes a record to this node's own store. */
   constructor(ports: ApplicationPorts, env: ApplicationEnv, putHere: (signed: SignedApplicationRecord) => void) {
     this.#ports = ports
     this.#env = env
     this.#putHere = putHere
   }
 
-  /** Own records, those that take back included. */
+  /** Returns this node's records, including withdrawals. */
   list(): readonly SignedApplicationRecord[] {
     return [...this.#own.values()].map(({ signed }) => signed)
   }
 
   /**
-   * Resolves when the holders have been told, and goes on telling those that did not answer; what this node had under the same name and
-   * instance is over, whosever it was. Rejects with `RECORD_REFUSED` where no node took it, which leaves it published as far as
-   * possible; with `BUSY`, or as `checkApplicationRecord` throws, nothing is.
+   * Publishes a record, replacing any with the same name and instance regardless of owner. Resolves after one attempt
+   * per replica and retries failures in the background. If no replica accepts it, throws `RECORD_REFUSED` but keeps
+   * retrying. After `BUSY` or an error from `checkApplicationRecord`, nothing is published.
    */
   async publish(fields: PublicationFields, { job, statement }: PublishOptions): Promise<SignedApplicationRecord> {
     const { vo } = this.#ports
@@ -95,16 +95,19 @@ export class ApplicationPublisher {
     const replaced = this.#living(fields).filter((other) => identityOf(other) !== identity)
     const isAnother = replaced.length === 0 && !this.#own.has(identity)
     if (isAnother && this.#identities({ takenBack: false }).length >= PUBLICATIONS_COUNT_MAX)
-      throw new RoostError('BUSY', `this node publishes ${PUBLICATIONS_COUNT_MAX} applications already`)
+      throw new RoostError(
+        'BUSY',
+        `this node has reached its limit of ${PUBLICATIONS_COUNT_MAX} published applications`,
+      )
     const over = replaced.map((other) => this.#setTakenBack(other))
     await this.#set(identity, signed, over)
     return signed
   }
 
-  /** Takes a publication back, also one of an earlier life. What cannot be told of it now is told later. */
+  /** Withdraws a publication, possibly from a previous run. Unreachable replicas are retried later. */
   async takeBack(publication: Publication): Promise<void> {
     const given = this.#setTakenBack(publication)
-    // Under another owner where its member's certificate has ended meanwhile.
+    // The record has a different owner if the member's certificate expired in the meantime.
     const others = this.#living(publication).map((other) => this.#setTakenBack(other))
     this.#run()
     await this.#tell([given, ...others], { isNews: true })
@@ -114,7 +117,7 @@ export class ApplicationPublisher {
     this.#isStopped = true
   }
 
-  /** What is published under this name and instance: one, unless it has changed its owner. */
+  /** Returns the active records with this name and instance. There is one, unless the owner has changed. */
   #living({ name, instance }: Pick<Publication, 'name' | 'instance'>): ApplicationRecordFields[] {
     return this.list()
       .map(({ record }) => record)
@@ -141,7 +144,7 @@ export class ApplicationPublisher {
     this.#run()
     const lastTold = await this.#tell([own, ...over], { isNews: true })
     if (own.takenBy.size === 0 && this.#own.get(identity) === own)
-      throw new RoostError('RECORD_REFUSED', `no node took the record of ${signed.record.name}`, {
+      throw new RoostError('RECORD_REFUSED', `no node accepted the record of ${signed.record.name}`, {
         cause: lastTold,
         certain: false,
       })
@@ -159,7 +162,9 @@ export class ApplicationPublisher {
     return { signed, renewAtMs: nowMs + ttlMs / RENEWALS_COUNT, endsMs: nowMs + ttlMs, takenBy: new Set() }
   }
 
-  /** After a restart the last number is not known here any more; the clock is beyond it unless it was set back. */
+  /**
+   * Returns the next sequence number. It follows the clock, so it increases across restarts unless that is set back.
+   */
   #now(): { readonly sequence: number; readonly atMs: number } {
     const atMs = Math.floor(this.#env.wallMs)
     this.#lastSequence = Math.max(this.#lastSequence + 1, atMs)
@@ -176,7 +181,7 @@ export class ApplicationPublisher {
         await this.#tell([...this.#own.values()], { isNews: false })
       }
     }
-    // Sleeping fails when the host stops, and nothing else may end the rounds.
+    // `sleep` rejects when the host stops, which is the only expected error here.
     rounds()
       .catch(() => {})
       .finally(() => (this.#isRunning = false))
@@ -194,7 +199,7 @@ export class ApplicationPublisher {
     }
   }
 
-  /** A member's words hold as long as the member's certificate; after that it is the node alone that goes on saying it, as its own. */
+  /** Renews a record. Once the member's certificate has expired, the node publishes it without the member. */
   #renewed({ record, statement }: SignedApplicationRecord): SignedApplicationRecord {
     const { crypto } = this.#env
     const renewed = signApplicationRecord({ ...record, ...this.#now() }, crypto, statement)
@@ -212,7 +217,7 @@ export class ApplicationPublisher {
     checkApplicationRecord(signed, { runtime: this.#env, vo, checkMember })
   }
 
-  /** Sends each holder what it has not taken; with news nobody is passed over for having been silent. Gives what went wrong last. */
+  /** Sends each replica the records it lacks and returns the last error. `isNew` bypasses the backoff. */
   async #tell(publications: readonly Own[], { isNews }: { readonly isNews: boolean }): Promise<unknown> {
     const wanting = new Map<PeerId, Own[]>()
     for (const [shard, ofShard] of Map.groupBy(publications, ({ signed: { record } }) => this.#shardOf(record.name))) {
@@ -252,7 +257,7 @@ export class ApplicationPublisher {
         for (const [at, own] of some.entries()) if (refusals[at] === '') own.takenBy.add(holder)
       }
       if (records.some((own) => !own.takenBy.has(holder)))
-        throw new RoostError('RECORD_REFUSED', `${holder} has not taken every record`)
+        throw new RoostError('RECORD_REFUSED', `node ${holder} rejected some of the records`)
       this.#retries.delete(holder)
     } catch (thrown) {
       const delayMs = Math.min(2 * (this.#retries.get(holder)?.delayMs ?? RETRY_MS_MIN / 2), RETRY_MS_MAX)
@@ -284,5 +289,5 @@ export class ApplicationPublisher {
   }
 }
 
-/** Holders that did not answer, remembered; there are only so many shards with so many holders each. */
+/** The limit on tracked backoffs, well above the number of shards times replicas. */
 const RETRIES_COUNT_MAX = 512

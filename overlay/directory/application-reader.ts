@@ -19,13 +19,13 @@ import type { SignedApplicationRecord } from './application-record.ts'
 import type { Page, PageRequest } from './application-shelf.ts'
 
 /**
- * Asks holders for records, believes none of them, and puts together what several said: a holder may have come a moment ago, or have
- * missed a word, or lie. Three that answer for a shard are enough, and where they know nothing of a name the others are asked too. A node
- * that keeps several shards is asked for all of them at once: of a small grid three nodes know everything.
+ * The number of replicas read per shard. Their records are verified and merged, because a replica may be new, stale or
+ * malicious. If none of them has a name, the remaining replicas are asked too. One request covers all shards on a node,
+ * so three requests suffice in a small grid.
  */
 
 const ANSWERS_COUNT = 3
-/** Pages that are taken of one holder: 64,000 records, more than it keeps. */
+/** The limit on pages read from one replica: 64,000 records, more than it can store. */
 const PAGES_COUNT_MAX = 1_000
 
 export interface ResolveApplications {
@@ -35,7 +35,7 @@ export interface ResolveApplications {
 
 export interface FindApplications {
   readonly where: Expression
-  /** The same as text, for others. */
+  /** The source text of `where`, which is sent to replicas. */
   readonly text: string
   readonly count: number
   readonly timeoutMs: number
@@ -44,15 +44,15 @@ export interface FindApplications {
 
 export interface FoundApplications {
   readonly records: readonly SignedApplicationRecord[]
-  /** Whether there are no more: every shard was read to its end at some holder. */
+  /** Whether these are all matches: every shard was read completely from at least one replica. */
   readonly isComplete: boolean
 }
 
-/** What this node knows without asking. */
+/** The records available locally. */
 export interface OwnKnowledge {
-  /** Reads its own shelf. */
+  /** Reads this node's store. */
   read(request: PageRequest): Page
-  /** What it publishes itself, or has taken back. */
+  /** Returns this node's own publications and withdrawals. */
   published(): readonly SignedApplicationRecord[]
 }
 
@@ -60,20 +60,20 @@ type Read = Pick<Extract<ApplicationRequest, { type: 'read' }>, 'name' | 'owner'
 
 interface Asking {
   readonly take: (signed: SignedApplicationRecord, from: PeerId) => void
-  /** How many answers each shard is to have, as far as one sees by now. */
+  /** Returns the number of replies currently wanted per shard. */
   readonly wantedCount: () => number
-  /** Monotonic time at which to stop, and whether to stop before. */
+  /** The deadline in monotonic time. `isEnough` can end the read earlier. */
   readonly endsMs: number
   readonly isEnough?: () => boolean
-  /** What `where` of the read means, for this node's own shelf. */
+  /** The parsed `where`, for reading the local store. */
   readonly expression?: Expression
 }
 
-/** What is known of a shard while it is read. */
+/** The progress of reading one shard. */
 interface Reading {
-  /** Who keeps it and was not asked for it yet. */
+  /** The replicas not asked yet. */
   readonly holders: Set<PeerId>
-  /** Holders that were read to their end. */
+  /** The number of replicas read completely. */
   answersCount: number
 }
 
@@ -88,7 +88,7 @@ export class ApplicationReader {
     this.#here = here
   }
 
-  /** Records of one name that count, of one owner or of all, as far as they were found in time. */
+  /** Returns the valid records of a name found before the timeout, optionally for one owner. */
   async resolve(name: string, { timeoutMs, owner }: ResolveApplications): Promise<readonly SignedApplicationRecord[]> {
     const { vo } = this.#ports
     const isAskedFor = (record: SignedApplicationRecord['record']): boolean =>
@@ -107,7 +107,7 @@ export class ApplicationReader {
     return newest.living()
   }
 
-  /** Records that an expression is true of, at most `count`; which ones, where there are more, is chance. */
+  /** Returns the records that match an expression, or a random `count` of them if there are more. */
   async find({ where, text, count, timeoutMs, signal }: FindApplications): Promise<FoundApplications> {
     const newest = new Newest(this.#env, this.#ports, (record) => matches(where, queriedAttributes(record), this.#env))
     newest.seed(this.#here.published())
@@ -126,12 +126,12 @@ export class ApplicationReader {
         expression: where,
       },
     )
-    if (signal?.aborted) throw new RoostError('CANCELLED', 'the search was given up')
+    if (signal?.aborted) throw new RoostError('CANCELLED', 'the search was cancelled')
     const records = newest.living()
     return { records: records.slice(0, count), isComplete: isComplete && records.length <= count }
   }
 
-  /** Asks holders, in rounds, until each shard has enough answers; gives whether each has one at least. */
+  /** Queries replicas in rounds until each shard has enough replies. Returns whether each has at least one. */
   async #ask(shards: readonly number[], read: Read, how: Asking): Promise<boolean> {
     const { vo, closest } = this.#ports
     const readings = new Map<number, Reading>()
@@ -141,7 +141,7 @@ export class ApplicationReader {
         answersCount: 0,
       })
     const silent = new Set<PeerId>()
-    // Three at first: what they say tells whether more are wanted.
+    // The first round's results decide whether more replicas are needed.
     for (let wantedCount = ANSWERS_COUNT; !this.#isOver(how); wantedCount = how.wantedCount()) {
       const round = planRound(readings, { silent, wantedCount })
       if (round.size === 0) break
@@ -186,7 +186,7 @@ export class ApplicationReader {
     }
     const timeoutMs = Math.min(CALL_MS, endsMs - this.#env.nowMs)
     const reply = await this.#env.call(holder, { type: 'read', ...read }, { timeoutMs })
-    if (reply.type !== 'page') throw new RoostError('MESSAGE_MALFORMED', 'not an answer to a read')
+    if (reply.type !== 'page') throw new RoostError('MESSAGE_MALFORMED', 'unexpected reply to a directory read')
     return reply
   }
 
@@ -196,8 +196,8 @@ export class ApplicationReader {
 }
 
 /**
- * Whom to ask for which shards, so that each will have as many answers as are wanted: again and again the node that helps with most
- * shards, and of equals the one that is nearer. Who did not answer is not asked again.
+ * Assigns shards to replicas so that each shard gets `wantedCount` replies. Greedily picks the node that covers the
+ * most shards, preferring the closer one on a tie. Unresponsive nodes are skipped.
  */
 function planRound(
   readings: ReadonlyMap<number, Reading>,
@@ -219,19 +219,19 @@ function planRound(
   }
 }
 
-/** Pages go on in order, or reading them would not end. */
+/** Returns whether a cursor has advanced, which guarantees that pagination ends. */
 function isBehind(place: Place, before: Place, shards: readonly number[]): boolean {
   const [index, beforeIndex] = [shards.indexOf(place.shard), shards.indexOf(before.shard)]
   return index > beforeIndex || (index === beforeIndex && place.identity > before.identity)
 }
 
-/** What several holders said: by identity the newest of it, as far as it is asked for and its publisher is there. */
+/** Merges replies, keeping the newest matching record per identity from publishers that are not down. */
 class Newest {
   readonly #env: ApplicationEnv
   readonly #ports: ApplicationPorts
   readonly #isAskedFor: (record: SignedApplicationRecord['record']) => boolean
   readonly #records = new Map<string, SignedApplicationRecord>()
-  /** What this node has taken back counts here before others have heard of it. */
+  /** This node's withdrawals, which apply locally before the replicas have received them. */
   readonly #takenBackHere = new Map<string, number>()
 
   constructor(
@@ -270,7 +270,7 @@ class Newest {
     if (this.#isAskedFor(record)) this.#records.set(identity, signed)
   }
 
-  /** In random order, so that nobody is always the first. */
+  /** Returns the active records in random order, to spread the load. */
   living(): readonly SignedApplicationRecord[] {
     return shuffle(
       [...this.#records.values()].filter(({ record }) => !isTakenBack(record)),

@@ -6,43 +6,42 @@ import { RoostError, asRoostError } from '../error/index.ts'
 import { CLOCK_TOLERANCE_MS, parseSignedStatement } from '../vo/index.ts'
 
 /**
- * Where an application is to be had: `name -> endpoints, attributes`, as one node says it for a short time and signs it. Whoever
- * publishes a name has a record of its own, so that the records of one name are a set, and nobody replaces what another has
- * said. A record's identity is its name, its owner, its publisher and an instance that the publisher chooses; of two with one
- * identity the higher sequence counts. One without endpoints takes back those before it.
+ * An application record maps a name to endpoints and attributes. It is signed by the publishing node and is
+ * short-lived. Its identity is the name, owner, publisher and instance, so publishers cannot overwrite each other. For
+ * one identity the higher sequence number wins, and a record without endpoints withdraws the earlier ones.
  *
- * Where a member asked for it, the member's own signed words come along, and must say what the record says. They hold for one
- * node, so that another cannot publish with them.
+ * A record published for a member includes the member's signed request. That request must match the record and names
+ * the node, so another node cannot reuse it.
  *
- * A name belongs to its owner, and one name of two owners is two names: the member who signed, else the job whose unit asked for
- * it, else the node. That of a member and of a node nobody else can take; that of a job rests on the word of the node.
+ * Each owner has a separate namespace. The owner is the signing member, else the requesting job, else the node. Member
+ * and node names cannot be forged, but a job's name relies on the publishing node being honest.
  */
 
 export const APPLICATION_RECORD_CONTEXT = 'application-record'
-/** The action of a member's statement; its body is `publicationBody`. */
+/** The action of a member's signed publish request. Its body is `publicationBody`. */
 export const PUBLISH_ACTION = 'app.publish'
 
 export const APPLICATION_NAME_CHARS_MAX = 64
 export const INSTANCE_CHARS_MAX = 64
-/** The instance of whoever needs only one. */
+/** The default instance name. */
 export const INSTANCE_DEFAULT = 'main'
 export const ENDPOINTS_COUNT_MAX = 8
 export const ENDPOINT_CHARS_MAX = 128
 export const APPLICATION_ATTRIBUTE_COUNT_MAX = 32
-/** Names and texts of a record's attributes together. With all else, a record stays below 16 KB whatever is in it. */
+/** The maximum total length of attribute names and values, which keeps any record below 16 KB. */
 export const APPLICATION_ATTRIBUTES_CHARS_MAX = 1_024
 /**
- * How long a record counts after its publisher's last word. Shorter makes a dead publisher vanish sooner, and costs every
- * publication a round of puts each third of it.
+ * How long a record is valid after a renewal. A shorter time removes a dead publisher sooner, but each record is sent
+ * again three times per period.
  */
 export const APPLICATION_TTL_MS_DEFAULT = 60_000
 export const APPLICATION_TTL_MS_MIN = 10_000
 export const APPLICATION_TTL_MS_MAX = 24 * 3_600_000
 
-/** What a name looks like, beside its length. */
+/** The syntax of an application name. The length is checked separately. */
 export const APPLICATION_NAME_PATTERN = /^[a-z0-9]([a-z0-9._-]*[a-z0-9])?$/
 const INSTANCE = /^[0-9A-Za-z][0-9A-Za-z_.-]*$/
-/** A scheme, a host and a port, and perhaps a path: what `new URL` and a person understand alike. */
+/** A scheme, host, port and optional path, restricted to forms that `new URL` reads unambiguously. */
 const ENDPOINT = /^[a-z][a-z0-9+.-]*:\/\/(\[[0-9a-f:.]+\]|[0-9A-Za-z_.-]+):([1-9][0-9]{0,4})(\/[!-~]*)?$/
 
 const attributesShape: Shape<Attributes> = (value, path) => {
@@ -51,7 +50,7 @@ const attributesShape: Shape<Attributes> = (value, path) => {
   if (count > APPLICATION_ATTRIBUTE_COUNT_MAX || charsOfAll(attributes) > APPLICATION_ATTRIBUTES_CHARS_MAX)
     throw shape.malformed(
       path,
-      `at most ${APPLICATION_ATTRIBUTE_COUNT_MAX} attributes of ${APPLICATION_ATTRIBUTES_CHARS_MAX} characters together`,
+      `at most ${APPLICATION_ATTRIBUTE_COUNT_MAX} attributes with ${APPLICATION_ATTRIBUTES_CHARS_MAX} characters in total`,
     )
   return attributes
 }
@@ -60,12 +59,15 @@ const attributesShape: Shape<Attributes> = (value, path) => {
 export const applicationName: Shape<string> = (value, path) => {
   if (typeof value === 'string' && value.length <= APPLICATION_NAME_CHARS_MAX && APPLICATION_NAME_PATTERN.test(value))
     return value
-  throw shape.malformed(path, `a name of at most ${APPLICATION_NAME_CHARS_MAX} of a-z, 0-9, ".", "_" and "-"`)
+  throw shape.malformed(
+    path,
+    `a name of at most ${APPLICATION_NAME_CHARS_MAX} characters from a-z, 0-9, ".", "_" and "-"`,
+  )
 }
 
 const instanceShape: Shape<string> = (value, path) => {
   if (typeof value === 'string' && value.length <= INSTANCE_CHARS_MAX && INSTANCE.test(value)) return value
-  throw shape.malformed(path, `an instance of at most ${INSTANCE_CHARS_MAX} of letters, digits, ".", "_" and "-"`)
+  throw shape.malformed(path, `an instance name of at most ${INSTANCE_CHARS_MAX} letters, digits, ".", "_" and "-"`)
 }
 
 const endpointShape: Shape<string> = (value, path) => {
@@ -85,7 +87,7 @@ const publication = {
 
 const publicationShape = shape.record(publication)
 
-/** Long enough for the id of a member, of a job and of a node. */
+/** Fits a member, job or node id. */
 export const OWNER_CHARS_MAX = 64
 
 const recordShape = shape.record({
@@ -96,31 +98,31 @@ const recordShape = shape.record({
   sequence: shape.integer(),
   /** Unix time in milliseconds at which it was signed, by the publisher's clock. */
   atMs: shape.integer(),
-  /** The job whose unit asked for it, and the id of the member who signed for it. */
+  /** The job that published the record. `member` is the id of the member who signed it. */
   job: shape.optional(shape.text(OWNER_CHARS_MAX)),
   member: shape.optional(shape.peerId),
 })
 
-/** What is published; no endpoints: it is taken back. */
+/** The published fields. An empty endpoint list is a withdrawal. */
 export type PublicationFields = ShapeOf<typeof publicationShape>
 export type ApplicationRecordFields = ShapeOf<typeof recordShape>
 export type MemberStatement = ReturnType<typeof parseSignedStatement>
 
-/** `statement` stands exactly where the record names a member, but for one that takes back: that is the publisher's alone. */
+/** A signed record. `statement` is present if it names a member, except in a withdrawal, which only the node signs. */
 export interface SignedApplicationRecord {
   readonly record: ApplicationRecordFields
   readonly signature: Uint8Array
   readonly statement?: MemberStatement
 }
 
-/** The way in for a record from a peer: well formed and within bounds. Whether it is true `checkApplicationRecord` says. */
+/** Validates the structure and size of a peer's record. `checkApplicationRecord` verifies it. */
 export const signedApplicationRecord: Shape<SignedApplicationRecord> = shape.record({
   record: recordShape,
   signature: shape.bytes(64),
   statement: shape.optional(parseSignedStatement),
 })
 
-/** What somebody wants to publish, before anything is signed. `APPLICATION_INVALID` says what is wrong with it. */
+/** Validates a publication before it is signed. Throws `APPLICATION_INVALID`. */
 export function checkPublication(value: unknown): PublicationFields {
   try {
     return publicationShape(value, 'application')
@@ -130,13 +132,13 @@ export function checkPublication(value: unknown): PublicationFields {
   }
 }
 
-/** What a member signs under `PUBLISH_ACTION`, for this node to publish. */
+/** Returns the `PUBLISH_ACTION` body that a member signs to let `publisher` publish these fields. */
 export function publicationBody(publisher: PeerId, fields: PublicationFields): Plain {
   const { name, instance, endpoints, attributes, ttlMs } = fields
   return { publisher, name, instance, endpoints, attributes, ttlMs }
 }
 
-/** Signs as the publisher, whose `crypto` it is. */
+/** Signs a record. `crypto` must hold the publisher's key. */
 export function signApplicationRecord(
   record: ApplicationRecordFields,
   crypto: Crypto,
@@ -146,17 +148,17 @@ export function signApplicationRecord(
   return { record, signature, ...(statement !== undefined && { statement }) }
 }
 
-/** What a record is held against. */
+/** The context needed to verify a record. */
 export interface RecordJudge {
   readonly runtime: Pick<Runtime, 'crypto' | 'wallMs'>
   readonly vo: string
-  /** The member who made this statement of `PUBLISH_ACTION`; throws where nobody did. */
+  /** Verifies a signed `PUBLISH_ACTION` request and returns the signer. Throws if it is invalid. */
   readonly checkMember: (statement: MemberStatement) => { readonly id: PeerId }
 }
 
 /**
- * Throws where a record is not to be believed: `DENIED` (another VO's), `RECORD_STALE` (its time is over, or has not begun),
- * `SIGNATURE_INVALID` (not its publisher's word, or not the member's), or what `checkMember` throws.
+ * Verifies a record. Throws `DENIED` (another VO), `RECORD_STALE` (expired or dated in the future), `SIGNATURE_INVALID`
+ * (the publisher's or member's signature) or the error from `checkMember`.
  */
 export function checkApplicationRecord(
   { record, signature, statement }: SignedApplicationRecord,
@@ -164,22 +166,22 @@ export function checkApplicationRecord(
 ): void {
   const { crypto, wallMs } = judge.runtime
   const about = `the record of ${record.name}`
-  if (record.vo !== judge.vo) throw new RoostError('DENIED', `${about} is another grid's`)
-  if (remainingMs(record, wallMs) <= 0) throw new RoostError('RECORD_STALE', `${about} is past its time`)
-  if (record.atMs > wallMs + CLOCK_TOLERANCE_MS) throw new RoostError('RECORD_STALE', `${about} is of a time to come`)
+  if (record.vo !== judge.vo) throw new RoostError('DENIED', `${about} belongs to another grid`)
+  if (remainingMs(record, wallMs) <= 0) throw new RoostError('RECORD_STALE', `${about} has expired`)
+  if (record.atMs > wallMs + CLOCK_TOLERANCE_MS) throw new RoostError('RECORD_STALE', `${about} is dated in the future`)
   if (!crypto.verify(record.publisher, APPLICATION_RECORD_CONTEXT, plain(record), signature))
     throw new RoostError('SIGNATURE_INVALID', `${about} was not signed by ${record.publisher}`)
   checkStatement(record, statement, judge)
 }
 
-/** What a refused record counts as against who sent it. A member's certificate may have ended on the way: that forges nothing. */
+/** Maps a verification error to a peer-scoring reason. A certificate that expired in transit is not a forgery. */
 export function refusalOf(thrown: unknown): 'forged' | 'stale' | 'foreign' {
   const { code } = asRoostError(thrown)
   if (code === 'SIGNATURE_INVALID') return 'forged'
   return code === 'DENIED' ? 'foreign' : 'stale'
 }
 
-/** How much longer a record counts by this machine's clock, which may differ from the publisher's by what honest clocks do. */
+/** Returns a record's remaining lifetime by this machine's clock, allowing for clock skew. */
 export function remainingMs({ atMs, ttlMs }: ApplicationRecordFields, wallMs: number): number {
   return Math.min(ttlMs, atMs + ttlMs + CLOCK_TOLERANCE_MS - wallMs)
 }
@@ -188,7 +190,7 @@ export function isTakenBack({ endpoints }: ApplicationRecordFields): boolean {
   return endpoints.length === 0
 }
 
-/** Whose name it is: the id of a member, of a job or of a node, which are never alike. */
+/** Returns the record's owner: a member, job or node id. These never collide. */
 export function ownerOf({
   member,
   job,
@@ -197,17 +199,17 @@ export function ownerOf({
   return member ?? job ?? publisher
 }
 
-/** What tells records apart: of two with one identity the higher sequence counts. Sorts by name, then by owner. */
+/** Returns the key under which versions of a record replace each other. Keys sort by name, then owner. */
 export function identityOf(record: ApplicationRecordFields): string {
   return `${identityPrefix(record.name, ownerOf(record))}${record.publisher}\n${record.instance}`
 }
 
-/** With this begin the identities of a name, or of one owner's name, and no others. */
+/** Returns the prefix shared by exactly the identities with this name and, if given, this owner. */
 export function identityPrefix(name: string, owner?: string): string {
   return owner === undefined ? `${name}\n` : `${name}\n${owner}\n`
 }
 
-/** Attributes as a query sees them: the published ones, with `Name`, `Owner`, `Node` (the publisher), `Job` and `Member` over them. */
+/** Returns the attributes that queries see: the published ones plus `Name`, `Owner`, `Node`, `Job` and `Member`. */
 export function queriedAttributes(record: ApplicationRecordFields): Attributes {
   const { attributes, name, publisher, job, member } = record
   const known = { ...(job !== undefined && { job }), ...(member !== undefined && { member }) }
@@ -216,7 +218,7 @@ export function queriedAttributes(record: ApplicationRecordFields): Attributes {
   return { ...Object.fromEntries(free), ...own }
 }
 
-/** Names that say who published: nobody publishes others under them. */
+/** These attributes identify the publisher, so published values cannot override them. */
 const RESERVED: ReadonlySet<string> = new Set(['name', 'owner', 'node', 'job', 'member'])
 
 function checkStatement(
@@ -227,14 +229,14 @@ function checkStatement(
   if (statement === undefined && (record.member === undefined || isTakenBack(record))) return
   const invalid = (why: string): RoostError =>
     new RoostError('SIGNATURE_INVALID', `the record of ${record.name} ${why}`)
-  if (statement === undefined || statement.signer !== record.member) throw invalid('lacks the words of its member')
+  if (statement === undefined || statement.signer !== record.member) throw invalid("lacks its member's signature")
   const body = publicationBody(record.publisher, record)
   if (!sameBytes(crypto.hash(body), crypto.hash(statement.statement.body)))
-    throw invalid('is not what its member signed')
-  if (checkMember(statement).id !== record.member) throw invalid('is not of the member that it names')
+    throw invalid('does not match the request that its member signed')
+  if (checkMember(statement).id !== record.member) throw invalid('was signed by a different member')
 }
 
-/** At least as many bytes as the record has when it is sent. */
+/** Returns an upper bound on a record's encoded size. */
 export function recordBytesMax({ record, statement }: SignedApplicationRecord): number {
   const { name, instance, endpoints, attributes } = record
   const ascii = [name, instance, ...endpoints].reduce((sum, text) => sum + text.length, 0)
@@ -242,11 +244,11 @@ export function recordBytesMax({ record, statement }: SignedApplicationRecord): 
   return FIXED_BYTES + said + (statement === undefined ? 0 : FIXED_BYTES + said + statement.certificate.length)
 }
 
-/** Of a UTF-16 unit. */
+/** The most UTF-8 bytes per UTF-16 unit. */
 const UTF8_BYTES_MAX = 3
-/** Heads of its name, its value and some texts in it, and a number. */
+/** Covers the CBOR headers of an attribute's name, value and a few list items, or a number. */
 const BYTES_PER_ATTRIBUTE = 32
-/** Names of fields, ids, a fingerprint, numbers, a signature. */
+/** Covers field names, ids, a fingerprint, numbers and a signature. */
 const FIXED_BYTES = 640
 
 function plain(record: ApplicationRecordFields): Plain {
@@ -257,7 +259,7 @@ function charsOfAll(attributes: Attributes): number {
   return Object.entries(attributes).reduce((sum, [name, value]) => sum + name.length + charsOf(value), 0)
 }
 
-/** Each text of a list counts a little, so that an empty one is not for nothing. */
+/** Returns a value's length. Each list item adds 1, so that empty strings count too. */
 function charsOf(value: Attributes[string]): number {
   if (typeof value === 'string') return value.length
   return typeof value === 'object' ? value.reduce((sum, entry) => sum + entry.length + 1, 0) : 8

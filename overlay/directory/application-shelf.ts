@@ -17,29 +17,28 @@ import {
 import type { SignedApplicationRecord } from './application-record.ts'
 
 /**
- * The records that a node keeps for others, in memory: they are short-lived, and after a restart their publishers' next renewal
- * brings them back. What is full takes no new identities and still renews those that it has, so that a flood keeps newcomers out and
- * nobody else, and no publisher has more than its share of it.
+ * The limits of a replica's record store. The store is in memory, since publishers' renewals refill it after a restart.
+ * At a limit it rejects new identities but still accepts renewals, so a flood cannot evict existing records.
  */
 export interface ShelfLimits {
   readonly countMax: number
   readonly perPublisherCountMax: number
-  /** Publications of one owner's name: no stranger's of the same name are among them. */
+  /** The limit per name and owner. Other owners' records with that name do not count. */
   readonly perNameCountMax: number
 }
 
-/** A record takes 1 to 2 KB, so that a full shelf is some 30 MB; a publisher that is at its bound has a twentieth of it. */
+/** At 1 to 2 KB per record, a full store takes about 30 MB. One publisher can use 5% of it. */
 export const SHELF_LIMITS: ShelfLimits = { countMax: 20_000, perPublisherCountMax: 1_000, perNameCountMax: 1_024 }
 
-/** After which time a page is over; most expressions take microseconds for a record, and a hostile one 10 ms. */
+/** The time budget for a page. Most expressions take microseconds per record, but a hostile one can take 10 ms. */
 const PAGE_MS_MAX = 5
-/** How often what is past its time is cleared away; until then it is only not told of. */
+/** How often expired records are deleted. Reads skip them in the meantime. */
 const SWEEP_MS = 5_000
 
 interface Held {
   readonly signed: SignedApplicationRecord
   readonly attributes: Attributes
-  /** By our own monotonic clock, from its arrival: nobody else's clock makes it stay. */
+  /** The expiry on the local monotonic clock, so that a publisher's clock cannot extend it. */
   readonly endsMs: number
 }
 
@@ -92,12 +91,12 @@ export class ApplicationShelf {
     this.#sweptMs = world.nowMs
   }
 
-  /** Records, those that take back included. */
+  /** The number of records, including withdrawals. */
   get count(): number {
     return this.#count
   }
 
-  /** Keeps a record that was checked. `RECORD_STALE` where a newer one is here, `BUSY` where there is no room for another. */
+  /** Stores a verified record. Throws `RECORD_STALE` if a newer one exists, and `BUSY` at a limit. */
   put(signed: SignedApplicationRecord): void {
     this.#sweepNowAndThen()
     const { record } = signed
@@ -112,7 +111,7 @@ export class ApplicationShelf {
     shard.set(identity, { signed, attributes: queriedAttributes(record), endsMs })
   }
 
-  /** What is here of a name, or what an expression is true of, from where the last page ended. */
+  /** Returns the next page of records that match a name or expression. */
   page(request: PageRequest): Page {
     this.#sweepNowAndThen()
     const { shards, name, owner, after } = request
@@ -156,7 +155,7 @@ export class ApplicationShelf {
     const ofPublisher = this.#publisherCounts.get(publisher) ?? 0
     const ofName = this.#nameCounts.get(name) ?? 0
     if (this.#count >= countMax || ofPublisher >= perPublisherCountMax || ofName >= perNameCountMax)
-      throw new RoostError('BUSY', `there is no room for another record of ${record.name}`)
+      throw new RoostError('BUSY', `cannot store another record of ${record.name}: the directory's limit is reached`)
     this.#count++
     this.#publisherCounts.set(publisher, ofPublisher + 1)
     this.#nameCounts.set(name, ofName + 1)

@@ -14,15 +14,15 @@ import { ApplicationShelf, SHELF_LIMITS } from './application-shelf.ts'
 import type { ShelfLimits } from './application-shelf.ts'
 
 /**
- * The directory of applications: who publishes what, under the VO, for a time. A record is signed by its publisher and lies with a few
- * nodes, those nearest to the shard of its name; the DHT says who they are and no more. They take it from nobody but its
- * publisher, keep it no longer than it says, and answer questions for a name or an expression. So a record lives as long as
- * its publisher speaks for it, and ends at once where it is taken back, or its publisher is known to be gone.
+ * The VO's application directory. A signed record is stored on the nodes closest to its shard; the DHT is used only to
+ * find them. They accept a record only from its publisher, keep it for its time to live, and answer queries by name or
+ * expression. A record therefore lasts as long as its publisher renews it. It disappears immediately if it is withdrawn
+ * or the publisher is known to be down.
  */
 
 /**
- * Requests of one peer: so many at once, then one each so many milliseconds; more is `BUSY`. One takes some 15 ms at worst; to read
- * 10,000 applications takes some 160 of them.
+ * The per-peer rate limit; excess requests get `BUSY`. A request takes at most about 15 ms, and reading 10,000
+ * applications takes about 160 requests.
  */
 const REQUEST_BURST_COUNT = 400
 const REQUEST_MS = 20
@@ -42,7 +42,7 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
     this.#shelf = new ApplicationShelf(runtime, limits)
   }
 
-  /** `env` is what serving this gave. */
+  /** Starts the directory with the environment that `serve` returned for it. */
   start(env: ApplicationEnv): void {
     const publisher = new ApplicationPublisher(this.#ports, env, (signed) => this.#shelf.put(signed))
     this.#publisher = publisher
@@ -56,33 +56,34 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
     this.#publisher?.stop()
   }
 
-  /** Records kept here for others and for this node. */
+  /** The number of records stored on this node. */
   get heldCount(): number {
     return this.#shelf.count
   }
 
-  /** What this node publishes now. */
+  /** Returns this node's active publications. */
   published(): readonly SignedApplicationRecord[] {
     return (this.#publisher?.list() ?? []).filter(({ record }) => !isTakenBack(record))
   }
 
-  /** Publishes, or replaces what has the same name and instance. Rejects as `ApplicationPublisher.publish` does. */
+  /** Publishes or replaces a record. See `ApplicationPublisher.publish` for the errors. */
   async publish(fields: PublicationFields, options: PublishOptions = {}): Promise<SignedApplicationRecord> {
-    if (fields.endpoints.length === 0) throw new RoostError('APPLICATION_INVALID', 'an application has an endpoint')
+    if (fields.endpoints.length === 0)
+      throw new RoostError('APPLICATION_INVALID', 'an application needs at least one endpoint')
     return await this.#started(this.#publisher).publish(fields, options)
   }
 
-  /** Takes back what this node published under this name and instance, in this life or an earlier one. */
+  /** Withdraws a record that this node published in this run or an earlier one. */
   async takeBack(publication: Publication): Promise<void> {
     await this.#started(this.#publisher).takeBack(publication)
   }
 
-  /** What is published under a name, of one owner or of all, by living publishers, in random order; none is no error. */
+  /** Returns the records that live publishers have under a name, in random order. The list may be empty. */
   async resolve(name: string, options: ResolveApplications): Promise<readonly SignedApplicationRecord[]> {
     return await this.#started(this.#reader).resolve(name, options)
   }
 
-  /** Applications that an expression over their attributes is true of. `EXPRESSION_MALFORMED` where it is none. */
+  /** Returns the applications that match an expression. Throws `EXPRESSION_MALFORMED` on a syntax error. */
   async find(
     where: string,
     options: Omit<Parameters<ApplicationReader['find']>[0], 'where' | 'text'>,
@@ -100,12 +101,13 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
     return { type: 'page', ...this.#shelf.page({ ...rest, ...(expression !== undefined && { where: expression }) }) }
   }
 
-  /** An empty text, or the code of why it is not kept. */
+  /** Verifies and stores a record. Returns an error code, or the empty string on success. */
   #take(from: PeerId, signed: SignedApplicationRecord): string {
     const { vo, checkMember, onRefused } = this.#ports
     try {
-      // Nobody puts another's record: neither an older one again, nor one that was taken back.
-      if (signed.record.publisher !== from) throw new RoostError('SIGNATURE_INVALID', "another node's record")
+      // Only the publisher may put a record, so that others cannot replay an old or withdrawn one.
+      if (signed.record.publisher !== from)
+        throw new RoostError('SIGNATURE_INVALID', 'the record was not sent by its publisher')
       checkApplicationRecord(signed, { runtime: this.#runtime, vo, checkMember })
     } catch (thrown) {
       onRefused(from, refusalOf(thrown))

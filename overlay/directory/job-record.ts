@@ -3,18 +3,17 @@ import type { Crypto, PeerId, Plain, ShapeOf } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 
 /**
- * Who controls a job: one small record in the DHT, signed by the job's leading controller. Records of one job are totally
- * ordered, so that every node that has seen the same records keeps the same one, in whatever order they came: the higher epoch wins
- * (a takeover has a higher one), then the higher sequence (a leader's later word), and between two words that are equal in
- * both, which only a faulty leader or two nodes that believe to lead can make, the greater signature.
+ * A job record in the DHT names a job's controllers and is signed by their leader. Records are totally ordered, so
+ * nodes converge regardless of arrival order. The higher epoch wins (a failover), then the higher sequence number. A
+ * tie, which needs a faulty leader or two leaders, goes to the greater signature.
  *
- * A signature says who wrote a record, not whether they may: that is checked where the record is used, against the job's own log
- * at its controllers. The directory is a pointer, and a false one costs a round trip.
+ * The signature proves authorship, not authority. Readers check that against the job's log at its controllers, so a
+ * false record costs only a round trip.
  */
 
 export const JOB_RECORD_CONTEXT = 'job-record'
 
-/** A replica group has at most five members; two more while it changes. */
+/** A job log group has at most five members, plus two during a membership change. */
 export const CONTROLLERS_COUNT_MAX = 7
 export const JOB_ID_CHARS_MAX = 64
 /** The signed record as CBOR: seven peer ids, a job id, an owner, a fingerprint and a signature are about 800 bytes. */
@@ -37,17 +36,17 @@ const recordShape = shape.record({
 
 const signedShape = shape.record({ record: recordShape, signature: shape.bytes(64) })
 
-/** The record's fields, as the contract for plugins names them. */
+/** The record's fields, which match `JobRecord` in the plugin API. */
 export type JobRecordFields = ShapeOf<typeof recordShape>
 export type SignedJobRecord = ShapeOf<typeof signedShape>
 
-/** Signs as the first controller; `crypto` must be that node's. Throws `MESSAGE_MALFORMED` where a field is out of bounds. */
+/** Signs a record with the first controller's key. Throws `MESSAGE_MALFORMED` if a field exceeds its limit. */
 export function signJobRecord(record: JobRecordFields, crypto: Crypto): SignedJobRecord {
   const checked = withLeader(recordShape(record, 'job record'))
   return { record: checked, signature: crypto.sign(JOB_RECORD_CONTEXT, plain(checked)) }
 }
 
-/** A record whose signature holds. Throws `MESSAGE_MALFORMED` or `SIGNATURE_INVALID`. */
+/** Validates a record and verifies its signature. Throws `MESSAGE_MALFORMED` or `SIGNATURE_INVALID`. */
 export function parseJobRecord(value: unknown, crypto: Crypto): SignedJobRecord {
   const signed = signedShape(value, 'job record')
   const leader = leaderOf(withLeader(signed.record))
@@ -56,7 +55,7 @@ export function parseJobRecord(value: unknown, crypto: Crypto): SignedJobRecord 
   return signed
 }
 
-/** Negative where `left` is older, 0 where both are one record, positive where it is newer. A total order. */
+/** Orders records from oldest to newest. Returns 0 only for identical records. */
 export function compareJobRecords(left: SignedJobRecord, right: SignedJobRecord): number {
   return (
     left.record.epoch - right.record.epoch ||

@@ -9,11 +9,11 @@ import {
 } from './application-record.ts'
 import type { SignedApplicationRecord } from './application-record.ts'
 
-/** What opens a tunnel: one endpoint of one publication of the node that is asked, by its place in the record. */
+/** Asks a publisher for a tunnel to one of its endpoints, identified by its index in the record. */
 const tunnelRequest = shape.record({
   name: shape.text(APPLICATION_NAME_CHARS_MAX),
   instance: shape.text(INSTANCE_CHARS_MAX),
-  /** Whose name it is; the publisher may have another's under it by now. */
+  /** The expected owner, in case the node has since published the name for another. */
   owner: shape.optional(shape.text(OWNER_CHARS_MAX)),
   endpoint: shape.integer(0, ENDPOINTS_COUNT_MAX - 1),
 })
@@ -24,13 +24,13 @@ export function parseTunnelRequest(value: unknown): TunnelRequest {
   return tunnelRequest(value, 'tunnel request')
 }
 
-/** One place to which a connection may go. */
+/** A possible destination for a tunnel. */
 export interface TunnelTarget {
   readonly publisher: PeerId
   readonly request: TunnelRequest
 }
 
-/** Every endpoint of these records. */
+/** Returns a target for every endpoint of these records. */
 export function tunnelTargets(records: readonly SignedApplicationRecord[]): TunnelTarget[] {
   return records.flatMap(({ record }) => {
     const { name, publisher, instance, endpoints } = record

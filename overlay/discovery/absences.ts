@@ -1,12 +1,12 @@
 import type { PeerId, Runtime } from '../env/index.ts'
 import type { Nodes } from './nodes.ts'
 
-/** Beyond it the first begins to count anew. */
+/** The limit on tracked unknown nodes. The oldest is evicted, which resets its timer. */
 const UNKNOWN_COUNT_MAX = 1_024
 
 /**
- * For how long nodes have been away that this one depends on. Membership knows nothing of one that died before this node started, or is in another cell by now,
- * where nobody would tell of its death: such a one is away since that was first noticed.
+ * Tracks how long nodes have been down. Membership does not know a node that died before this one started or that is
+ * now in another cell, so such a node counts as down from the first time it is looked up.
  */
 export class Absences {
   readonly #nodes: Pick<Nodes, 'get'>
@@ -18,7 +18,7 @@ export class Absences {
     this.#runtime = runtime
   }
 
-  /** 0 of one that is there, or only suspected. */
+  /** Returns how long a node has been down, or 0 if it is alive or suspect. */
   awayMs(peer: PeerId): number {
     const { nowMs } = this.#runtime
     const node = this.#nodes.get(peer)

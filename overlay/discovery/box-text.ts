@@ -4,10 +4,10 @@ import type { Box } from '../placement/index.ts'
 type Interval = NonNullable<ReturnType<Box['get']>>[number]
 type End = Interval['high']
 
-/** The longest text of one box; what is longer is cut. */
+/** A longer description is truncated. */
 const BOX_CHARS_MAX = 400
 
-/** A box for people: `Cores >= 8, Os = "linux"`. One that holds every node is an empty text. */
+/** Describes a box, as in `Cores >= 8, Os = "linux"`. A box that contains every node gives the empty string. */
 export function boxText(box: Box): string {
   const conditions = [...box].map(([name, intervals]) => {
     const known = knownAttribute(name)?.name ?? name
@@ -19,7 +19,7 @@ export function boxText(box: Box): string {
   return text.length <= BOX_CHARS_MAX ? text : `${text.slice(0, BOX_CHARS_MAX)}...`
 }
 
-/** To a comparison a truth value is 0 or 1. Beside numbers that is what nobody means, and is not said. */
+/** Hides the boolean intervals that a numeric comparison adds by treating booleans as 0 and 1. */
 function understood(intervals: readonly Interval[]): readonly Interval[] {
   const others = intervals.filter(({ low, high }) => typeof low !== 'boolean' || (high !== true && high !== -Infinity))
   return others.length === 0 ? intervals : others
@@ -28,15 +28,15 @@ function understood(intervals: readonly Interval[]): readonly Interval[] {
 function intervalText({ low, high }: Interval): string {
   const from = boundText(low, { at: '>=', beyond: '>' })
   const to = boundText(high, { at: '<', beyond: '<=' })
-  // From a value to all that is not beyond it is that value.
+  // Print `>= x and <= x` as `= x`.
   if (from?.startsWith('>= ') && to === `<= ${from.slice(3)}`) return `= ${from.slice(3)}`
   if (from !== undefined && to !== undefined) return `${from} and ${to}`
   return from ?? to ?? kindText(low, high)
 }
 
 /**
- * A bound by a number or a text. What begins just above a value, by the last bit of a number or the least longer text, is said as `beyond` that
- * value. Undefined where a kind of value begins or ends there.
+ * Describes a numeric or string bound. A bound at a value's immediate successor is printed as that value with the
+ * `beyond` operator. Returns undefined for a boundary between types.
  */
 function boundText(end: End, words: { readonly at: string; readonly beyond: string }): string | undefined {
   if (typeof end === 'number' && Number.isFinite(end)) {

@@ -30,18 +30,18 @@ export interface CellSourceDependencies {
   readonly densityOf: (cell: CellGossip) => Density
   readonly checker: DescriptorChecker
   readonly callEnv: CallEnv<Question, Answer>
-  /** Makes addresses known to whoever dials, before that peer is asked. */
+  /** Passes a peer's addresses to the driver before it is queried. */
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
-  /** Told of each node that was asked and did not answer. */
+  /** Called for each queried node that does not respond. */
   readonly onSilent: (peer: PeerId) => void
-  /** Told of what a node said that is not so. */
+  /** Called when a node's reply is invalid or dishonest. */
   readonly onRefused: (peer: PeerId, reason: string) => void
 }
 
-/** Candidates from what this node holds, then from the other cells that the query touches, as long as more are wanted. */
+/** Finds candidates in the local tables first, then in the other cells that the query overlaps, on demand. */
 export class CellSource implements CandidateSource {
   readonly #dependencies: CellSourceDependencies
-  /** Made when it is needed: a simulation has a hundred thousand sources. */
+  /** Created lazily, because a simulation has 100,000 sources. */
   #distrust: Distrust | undefined
 
   constructor(dependencies: CellSourceDependencies) {
@@ -54,8 +54,8 @@ export class CellSource implements CandidateSource {
 }
 
 /**
- * Asks one member of each cell that the query touches, several at once: those who promise most (`Prospects`), and as many as are likely to bring
- * what is missing (`Forecast`). Each answer names contacts for what it does not cover.
+ * Queries one member of each overlapping cell, several in parallel. `YieldEstimator` orders them, and `Forecast`
+ * decides how many are needed. Each reply names contacts for the regions that it does not cover.
  */
 class CellSeeking implements Seeking {
   readonly #dependencies: CellSourceDependencies
@@ -63,17 +63,17 @@ class CellSeeking implements Seeking {
   readonly #plan: Plan
   readonly #options: SeekOptions
   readonly #where: string
-  /** Made when the search begins, where there are other cells. */
+  /** Created when the search starts, if there are other cells. */
   #prospects: Prospects | undefined
   #forecast: Forecast | undefined
   #shortcuts: Shortcuts | undefined
   readonly #errands = new Errands()
   readonly #given = new Set<PeerId>()
-  /** Whom others gave or named: these may know of their neighbourhood what nobody here does. */
+  /** Nodes learned from replies, used as fallback contacts for regions near them. */
   readonly #heardOf: Descriptor[] = []
-  /** Who did not answer, was not ready to, or is not believed. */
+  /** Nodes that were unresponsive, not ready or distrusted. */
   readonly #unable: Set<PeerId>
-  /** Held here, and not yet given. */
+  /** Local matches not yet returned. */
   #spare: Descriptor[] = []
   #hasBegun = false
   #target = 0
@@ -84,7 +84,7 @@ class CellSeeking implements Seeking {
   #estimatedCells = 1
   #contactCount = 0
   #stepCount = 0
-  /** The step of what is asked because of the answers so far. */
+  /** The round-trip number for subqueries triggered by the replies so far. */
   #nextStep = 1
   #failedCount = 0
   #resume: () => void = () => {}
@@ -127,7 +127,7 @@ class CellSeeking implements Seeking {
     this.#options.signal.removeEventListener('abort', stop)
   }
 
-  /** This node's own, in the grouping that is searched. */
+  /** This node's cell in the grouping being searched. */
   get #cell(): CellGossip {
     return this.#prospects?.way.cell ?? this.#dependencies.selection.cells.home
   }
@@ -136,12 +136,12 @@ class CellSeeking implements Seeking {
     return this.#given.size >= this.#target || this.isExhausted || this.#options.signal.aborted
   }
 
-  /** Asked for beyond what is wanted: some will turn out to be gone, and to ask again for these would take another step. */
+  /** Extra candidates to request, since some will be down and replacing them would cost another round trip. */
   get #reserveCount(): number {
     return Math.min(RESERVE_COUNT_MAX, Math.ceil(this.#target * RESERVE_SHARE))
   }
 
-  /** What this node holds, and the way to the rest. */
+  /** Collects the local matches and plans the first subqueries. */
   #begin(): void {
     this.#hasBegun = true
     const { selection, callEnv, densityOf } = this.#dependencies
@@ -169,7 +169,7 @@ class CellSeeking implements Seeking {
     this.#add(referrals, 1)
   }
 
-  /** The matches that it holds and the members of all its cells, of whose deaths a node hears; who promises most first. */
+  /** Returns the local matches and the members of this node's cells, whose failures it hears of, best yield first. */
   #neighbours(): Descriptor[] {
     const { selection, callEnv } = this.#dependencies
     const known = [...new Set([...this.#spare, ...shuffle(selection.cells.members(), callEnv.rng)])]
@@ -182,7 +182,7 @@ class CellSeeking implements Seeking {
     )
   }
 
-  /** Who is to be asked for what this node does not know. Where it has just joined that is everything: others of its cell know better. */
+  /** Returns referrals for the regions not known locally. A node that has just joined delegates all to its cell. */
   #elsewhere(density: Density): readonly Referral[] {
     const { selection, callEnv } = this.#dependencies
     const { grouping } = this.#cell
@@ -207,12 +207,12 @@ class CellSeeking implements Seeking {
     if (descriptors.length > 0) this.#options.onFound(descriptors)
   }
 
-  /** Of every answer, the one that came second too: it may name the only one who lives. */
+  /** Records the contacts in a reply. Even a redundant reply may name a region's only live node. */
   #noteNamed(referrals: readonly Referral[]): void {
     for (const { contacts } of referrals) this.#heardOf.push(...contacts)
   }
 
-  /** What an errand brought, or this node knows itself. */
+  /** Queues subqueries for referrals from a reply or from the local tables. */
   #add(referrals: readonly Referral[], step: number, from?: Errand): void {
     const errands = referrals.flatMap((referral) => {
       const whole = { ...referral, except: from?.except ?? [] }
@@ -228,7 +228,7 @@ class CellSeeking implements Seeking {
     return { promise: this.#prospects!.promiseOf(contact), readiness: readinessOf(contact, this.#dependencies.callEnv) }
   }
 
-  /** Sends out as many as are likely to bring what is missing; the further the search has gone, the more generously. */
+  /** Starts enough subqueries to find the missing matches, overshooting more in later round trips. */
   #askOn(step: number): void {
     const generosity = GENEROSITY[Math.min(step, GENEROSITY.length - 1)]!
     const atOnceCount = Math.min(PARALLEL_COUNT_MAX, PARALLEL_COUNT + 2 * this.#answeredCount)
@@ -241,7 +241,7 @@ class CellSeeking implements Seeking {
     const foundCount = this.#given.size
     const missingCount = this.#target - foundCount
     if (missingCount <= 0 || this.#options.signal.aborted) return 0
-    // Room in an answer costs bytes, and here the reserve costs contacts.
+    // Use only half the reserve here: it costs extra contacts, whereas in a reply it costs only bytes.
     const reserveCount = this.#reserveCount / 2
     return this.#forecast?.lackingEffort({ foundCount, missingCount, reserveCount }) ?? 0
   }
@@ -266,7 +266,7 @@ class CellSeeking implements Seeking {
     this.#askOn(lastStep)
   }
 
-  /** An answer of those who are next for an errand, and are added to `tried`. Late in a search two are asked, since one may be silent. */
+  /** Asks the next contact for a subquery and adds it to `tried`. Late in a search, hedges by asking two. */
   async #askSome(errand: Errand, tried: PeerId[], step: number): Promise<AnswerOf | 'nobody' | undefined> {
     const asking: Promise<AnswerOf | undefined>[] = []
     while (asking.length < (step >= HEDGED_STEP ? 2 : 1)) {
@@ -278,13 +278,13 @@ class CellSeeking implements Seeking {
     return asking.length === 0 ? 'nobody' : bestAnswer(asking)
   }
 
-  /** Nobody speaks for a region. Whoever was named for it may match all the same. */
+  /** Abandons a region for which no node answered. Its contacts may still be matches themselves. */
   #giveUp({ contacts }: Referral): void {
     this.#failedCount++
     if (!this.#options.signal.aborted) for (const contact of contacts) this.#give(contact.peer, [contact])
   }
 
-  /** Who may speak for a region: a contact that was named for it, else whoever is nearest to it, and has contacts of its own there. */
+  /** Returns an untried contact for a region: a referred one, or else the closest known node. */
   #contactFor({ key, contacts }: Errand, tried: readonly PeerId[]): Descriptor | undefined {
     if (tried.length >= TRIED_COUNT_MAX) return undefined
     const { self, rng } = this.#dependencies.callEnv
@@ -315,7 +315,7 @@ class CellSeeking implements Seeking {
     try {
       const limits = { timeoutMs: Math.min(leftMs, SILENT_MS), signal: this.#options.signal }
       const answer = await callEnv.call(peer, question, limits)
-      // Who cannot speak for its cell yet is there all the same, and may be all of it.
+      // A node that cannot answer for its cell yet is still a candidate, and may be its only member.
       if (answer.type === 'not-ready') this.#give(peer, [contact])
       else if (!isSignedAnswer(peer, question, answer, callEnv)) onRefused(peer, 'forged')
       else if (isShort({ question, answer }) && !isFull(answer.descriptors)) this.#blameOmission(peer)
@@ -346,7 +346,7 @@ class CellSeeking implements Seeking {
     if (this.#dependencies.callEnv.rng.below(oneOf) === 0) void this.#audit(errand, answered)
   }
 
-  /** What a cell has did not fit into one answer. */
+  /** Splits a subquery in two because the cell's matches did not fit in one reply. */
   #askForHalves(errand: Errand, { contact, answer }: AnswerOf, step: number): void {
     const depth = Math.max(errand.depth, answer.depth) + 1
     if (depth > KEY_BITS) return void this.#failedCount++
@@ -361,7 +361,7 @@ class CellSeeking implements Seeking {
     this.#errands.add(errands, this.#dependencies.callEnv.rng)
   }
 
-  /** Once, though a node may have been asked about several regions at a time. */
+  /** Penalises a node for omitting matches, only once even if it was asked about several regions. */
   #blameOmission(peer: PeerId): void {
     const { callEnv, onRefused } = this.#dependencies
     if (!this.#distrust.at(callEnv.nowMs).includes(peer)) onRefused(peer, 'omission')
@@ -369,7 +369,7 @@ class CellSeeking implements Seeking {
     this.#unable.add(peer)
   }
 
-  /** Checked, each node once, and only what the query admits. */
+  /** Verifies and deduplicates descriptors, and reports those that the query admits. */
   #give(from: PeerId, descriptors: readonly Descriptor[]): void {
     const { checker, callEnv, onRefused } = this.#dependencies
     const found: Descriptor[] = []
@@ -387,8 +387,8 @@ class CellSeeking implements Seeking {
   }
 
   /**
-   * Now and then another member of the same cell is asked the same: what the first one left out, though everyone there has known of it
-   * for long, is held against it; and the search has it after all, as it has the parts of the region that the first one named nobody for.
+   * Repeats a subquery at a second member of the cell. The first is penalised if it omitted long-established members.
+   * The search also gains the omitted matches and referrals.
    */
   async #audit(errand: Errand, { contact: first, question, answer }: AnswerOf): Promise<void> {
     const { grouping } = this.#cell
@@ -396,7 +396,7 @@ class CellSeeking implements Seeking {
     const isNear = (descriptor: Descriptor): boolean =>
       commonPrefix(grouping.keyOf(descriptor), grouping.keyOf(first)) >= answer.depth
     const isOther = ({ peer }: Descriptor): boolean => !errand.tried.includes(peer) && !this.#unable.has(peer)
-    // Who calls its cell finer than it is has nobody near it.
+    // A node that overstates its cell's depth has no neighbours at that depth, so fall back to any contact.
     const second =
       [...answer.descriptors, ...errand.contacts].filter(isOther).find(isNear) ?? errand.contacts.find(isOther)
     if (second === undefined) return
@@ -422,7 +422,7 @@ class CellSeeking implements Seeking {
   }
 }
 
-/** Whether it gives fewer than are wanted and than it says that there are. */
+/** Returns whether a reply has fewer descriptors than were both requested and reported to match. */
 function isShort({ question, answer }: Pick<AnswerOf, 'question' | 'answer'>): boolean {
   return answer.descriptors.length < Math.min(answer.matchCount, question.wanted)
 }
@@ -437,22 +437,22 @@ interface AnswerOf {
   readonly answer: Answer & { readonly type: 'answer' }
 }
 
-/** Regions asked about at once: so many at first, and two more with each answer, which shows that connections are made in time. */
+/** The initial limit on parallel subqueries. Each reply shows that dialling keeps up, and raises it by two. */
 const PARALLEL_COUNT = 64
 const PARALLEL_COUNT_MAX = 256
-/** From this step on a silent node is not waited for alone. */
+/** Requests are hedged from this round trip onwards. */
 const HEDGED_STEP = 3
 const RESERVE_SHARE = 0.15
 const RESERVE_COUNT_MAX = 32
-/** A node that has not answered by then is taken for silent, and another is asked. */
+/** The timeout after which another contact is tried. */
 const SILENT_MS = 1_000
-/** Nodes asked about one region until one answers for it. When half of a grid has just gone, every second one is dead, and as many only know the way. */
+/** The limit on contacts tried per region. After losing half the grid, half are dead and as many can only refer. */
 const TRIED_COUNT_MAX = 24
-/** How many times what is missing is asked for, in the first steps of a search and in later ones. */
+/** The factor by which to overshoot the forecast, by round trip. */
 const GENEROSITY = [1, 1, 2, 12]
-/** One of so many answers is compared with another's; of those that give nobody, more. */
+/** One in this many replies is audited. Empty replies are audited more often. */
 const AUDIT_ONE_OF = 32
 const AUDIT_EMPTY_ONE_OF = 8
-/** A descriptor older than this is known to everyone in its cell; and so many of them left out are no accident. */
+/** A descriptor of this age is known to its whole cell, so omitting `OMITTED_COUNT_MIN` of them is deliberate. */
 const SETTLED_MS = 60_000
 const OMITTED_COUNT_MIN = 2

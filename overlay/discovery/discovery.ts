@@ -59,9 +59,9 @@ import type { SearchOptions } from './search.ts'
 
 export interface DiscoveryDependencies {
   readonly host: ProtocolHost
-  /** Makes addresses known to whoever dials; called before anything is sent to that peer, and often with what is known. */
+  /** Passes a peer's addresses to the driver before anything is sent to it. Often repeats known addresses. */
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
-  /** Asks for this to be kept on disk, and given back as `kept` at the next start. At most every few seconds. */
+  /** Persists state, to be passed as `kept` at the next start. Called at most every few seconds. */
   readonly store?: (kept: Plain) => void
   /** For logs and counters. */
   readonly onEvent?: (event: DiscoveryEvent) => void
@@ -75,9 +75,9 @@ export interface DiscoveryOptions {
   readonly attributes: Attributes
   /** Nodes to join. */
   readonly seeds?: readonly Contact[]
-  /** What was stored in an earlier life. */
+  /** The state stored by a previous run. */
   readonly kept?: unknown
-  /** Sequence numbers begin at the highest of this, wall time and what was kept. */
+  /** Sequence numbers start at the maximum of this, the wall clock and the stored number. */
   readonly startSequence?: number
   readonly sampling?: Partial<SamplingOptions>
   readonly membership?: Partial<MembershipOptions>
@@ -96,66 +96,67 @@ export interface DiscoveryOptions {
 }
 
 export type DiscoveryEvent =
-  /** Something that a peer sent was not taken. */
+  /** A peer's message was rejected. */
   | { readonly type: 'refused'; readonly protocol: string; readonly peer: PeerId; readonly reason: string }
   /** A source of dynamic attributes failed. */
   | { readonly type: 'offer-failed'; readonly source: string; readonly cause: unknown }
-  /** What was kept on disk cannot be read; the node starts without it. */
+  /** The stored state is unreadable, so the node starts without it. */
   | { readonly type: 'kept-damaged'; readonly cause: unknown }
 
 export interface Discovery extends Nodes {
   /** This node's newest descriptor. */
   own(): Descriptor
-  /** Says something else of this node from now on, to everyone at once. `ATTRIBUTE_INVALID` where it is out of bounds. */
+  /** Changes this node's descriptor and announces it immediately. Throws `ATTRIBUTE_INVALID`. */
   update(fields: { name?: string; addresses?: readonly string[]; attributes?: Attributes }): void
-  /** More nodes to join. */
+  /** Adds bootstrap contacts. */
   seed(contacts: readonly Contact[]): void
   /**
-   * Begins in the midst of a grid, as if it had long been there: for simulations, which so are spared the growing of a large one. Who are guests in
-   * whose cell follows from `visitsDue` of all nodes.
+   * Starts in a converged state, so that a simulation can skip growing a large grid. `registrations` is built from
+   * `registrationsDue` of all nodes.
    */
   settle(known: KnownGrid, guests: GuestBook): void
   visitsDue(): readonly HeldVisit[]
-  /** Somebody lost the connection to this node or got no answer: it is probed at once. */
+  /** Has a peer probed immediately, after a lost connection or a failed request. */
   doubt(peer: PeerId): void
-  /** Random nodes that nobody could choose; until there are such, those of the sampling view. */
+  /** Returns the secure sample, or the Cyclon view until there is one. */
   sampled(): readonly Descriptor[]
-  /** Random nodes as sampling has them: quick to know the living, and easily won by nodes that name only each other. */
+  /** Returns the Cyclon view, which adapts quickly to failures but can be captured by colluding nodes. */
   shuffled(): readonly Descriptor[]
-  /** How large this node's part in selection is. */
+  /** Statistics about this node's selection tables. */
   readonly selectionState: SelectionState
   readonly guestState: GuestsState
-  /** Says goodbye to everyone. Give it a moment before the connections go. */
+  /** Announces a graceful leave. Wait briefly before closing the connections. */
   leave(): void
-  /** What the next life needs, as of now. */
+  /** Returns the state to persist for the next run. */
   kept(): Plain
 }
 
 export interface SelectionState {
-  /** Nodes of the grid, judged by the home cell. */
+  /** The grid's size, estimated from the home cell. */
   readonly nodeCount: number
-  /** Descriptors of others that this node keeps, one counted in each table where it stands. */
+  /** The number of descriptor entries, summed over all tables. */
   readonly descriptorCount: number
-  /** Questions of others that it answered. */
+  /** The number of queries answered for other nodes. */
   readonly answeredCount: number
-  /** Names the newest layout; 0 where there is none. */
+  /** The id of the newest layout, or 0 if there is none. */
   readonly layout: number
-  /** Whether queries go by a layout: while the first one fills they ask home cells. */
+  /** Whether queries use a layout. While the first one fills, they use home cells. */
   readonly isLayoutUsed: boolean
   /** The epoch of the newest layout, and its groupings as lists of attributes. */
   readonly epoch: number
   readonly groupings: readonly (readonly string[])[]
 }
 
-/** Mounts sampling, membership, selection, guests and the live directory on a host, and ties them together. */
+/** Mounts and connects peer sampling, secure sampling, membership, selection and live queries. */
 export function createDiscovery(dependencies: DiscoveryDependencies, options: DiscoveryOptions): Discovery {
   return new MountedDiscovery(dependencies, options)
 }
 
 /**
- * Membership watches the home cell. A descriptor that belongs there, whichever protocol brought it, is first learned by membership, which knows
- * who is dead; what it takes goes to selection, which passes on what is news; what it buries is taken out of selection and of the view.
- * Other descriptors go to selection directly. Who draws random nodes draws from guests, once there are some.
+ * Membership watches the home cell. A descriptor in that cell goes to membership first, whichever protocol delivered
+ * it, because membership holds the tombstones. If accepted it goes on to selection, which spreads updates. Dead members
+ * are removed from selection and the views. Other descriptors go directly to selection. Random nodes come from secure
+ * sampling once it is available.
  */
 class MountedDiscovery implements Discovery {
   readonly #runtime: Runtime
@@ -172,22 +173,22 @@ class MountedDiscovery implements Discovery {
   readonly #membershipEnv: Env<MembershipMessage, MembershipTimer, MembershipEvent>
   readonly #selectionEnv: Env<SelectionMessage, SelectionTimer, SelectionEvent>
   readonly #guestsEnv: Env<GuestsMessage, GuestsTimer, GuestsEvent>
-  /** Made for the first query: most nodes of a simulation never have one. */
+  /** Created lazily, because most simulated nodes never run a query. */
   #finder: Finder | undefined
   readonly #createFinder: () => Finder
   #listeners: Set<(node: NodeInfo) => void> | undefined
   readonly #startedAtMs: number
   #seeds: readonly Contact[]
-  /** Peers of an earlier life. */
+  /** The peers stored by a previous run. */
   readonly #past: readonly Contact[]
-  /** As given, without what is announced of dynamic names. */
+  /** The configured attributes, without those derived from dynamic sources. */
   #attributes: Attributes
-  /** The dynamic ones, when it was last looked whether there is something to announce of them. */
+  /** The dynamic attributes when they were last compared with the descriptor. */
   #measured: Attributes | undefined
 
   constructor(dependencies: DiscoveryDependencies, options: DiscoveryOptions) {
     const { host } = dependencies
-    // Views and reserves name a node as it was when it was last heard of; where a living one is now, membership knows best.
+    // Addresses in the sampling views can be stale, so prefer membership's for a live node.
     const onAddress = (peer: PeerId, addresses: readonly string[]): void =>
       dependencies.onAddress(peer, this.#livingAt(peer) ?? addresses)
     this.#runtime = host.runtime
@@ -330,7 +331,7 @@ class MountedDiscovery implements Discovery {
     return this.#guests.visitsDue(this.#guestsEnv)
   }
 
-  /** Who watches a node finds out: this one, or those of its own home cell. */
+  /** Probes a peer if this node watches it, and otherwise asks the peer's home cell to do so. */
   doubt(peer: PeerId): void {
     if (this.#membership.isWatched(peer)) this.#membership.doubt(peer, this.#membershipEnv)
     else this.#selection.doubt(peer, this.#selectionEnv)
@@ -372,7 +373,7 @@ class MountedDiscovery implements Discovery {
   }
 
   watch(listener: (node: NodeInfo) => void): () => void {
-    // One function given twice is two listeners, each with its own way to stop.
+    // Wrap the listener so that registering it twice gives two independent subscriptions.
     const own = (node: NodeInfo): void => listener(node)
     const listeners = (this.#listeners ??= new Set()).add(own)
     return () => void listeners.delete(own)
@@ -388,7 +389,7 @@ class MountedDiscovery implements Discovery {
     return (this.#finder ??= this.#createFinder()).find(query, options)
   }
 
-  /** What this node is now. Names that nobody expects to be dynamic are announced in the descriptor. */
+  /** Measures this node's attributes, and updates the descriptor if the set of dynamic labels has changed. */
   #measure(): { static: Attributes; dynamic: Attributes } {
     const dynamic = this.#offers.measure()
     if (dynamic !== this.#measured) {
@@ -434,9 +435,10 @@ class MountedDiscovery implements Discovery {
   }
 
   /**
-   * Shuffles bring whom a peer chose to name. Once guests come, whom nobody chooses, these are what is known of other cells; of the shuffled only
-   * neighbours are still of interest, through whom halves of a grid find each other. But views hold the dead for minutes: a neighbour that a whole
-   * cell does not have is not taken on their word, or the cell would hand a dead one round to all who came after its death.
+   * Handles descriptors from a shuffle, which the sender was free to choose. Once secure sampling supplies contacts in
+   * other cells, only home cell members matter here, because they heal partitions. Views keep dead nodes for minutes,
+   * so an unknown member must introduce itself first. Otherwise the cell would spread a dead node to all members that
+   * joined after its death.
    */
   #onShuffled(descriptors: readonly Descriptor[]): void {
     const { cells } = this.#selection
@@ -459,8 +461,8 @@ class MountedDiscovery implements Discovery {
   }
 
   /**
-   * Somebody was named who may be a neighbour. Of others whom somebody names there are enough, and nobody knows why they are named. But who has no
-   * fair choice may have been told of a cell that there is not, and its true neighbours lie outside of that.
+   * Handles a node named in a referral. Only home cell members are accepted, since the choice may be biased. Without a
+   * fair sample all are accepted, because this node may have been lured into a fake cell.
    */
   #onMet(descriptor: Descriptor): void {
     if (this.#selection.cells.isHome(descriptor) || !this.guestState.isFair) this.#hear(descriptor)
@@ -475,13 +477,13 @@ class MountedDiscovery implements Discovery {
     else if (event.type === 'refused') this.#onEvent({ ...event, protocol: 'selection' })
   }
 
-  /** What concerns the home cell goes to membership first, which knows who of it is gone, and comes to selection from there. */
+  /** Routes a descriptor to membership if it is in the home cell, and otherwise to selection. */
   #hear(descriptor: Descriptor): void {
     if (this.#selection.cells.isHome(descriptor)) this.#membership.learn(descriptor, this.#membershipEnv)
     else this.#selection.learn(descriptor, this.#selectionEnv)
   }
 
-  /** Somebody doubts that a node of the home cell lives. */
+  /** Handles another node's request to check a home cell member. */
   #onDoubted(peer: PeerId): void {
     const member = this.#membership.get(peer)
     if (member === undefined) return
@@ -516,13 +518,13 @@ class MountedDiscovery implements Discovery {
     return this.#membership.get(peer)?.descriptor ?? this.#selection.cells.get(peer)
   }
 
-  /** Where a node of the home cell is that is not gone. */
+  /** Returns the addresses of a live home cell member. */
   #livingAt(peer: PeerId): readonly string[] | undefined {
     const member = this.#membership.get(peer)
     return member === undefined || isGone(member.state) ? undefined : member.descriptor.addresses
   }
 
-  /** This node says something new of itself. */
+  /** Spreads this node's new descriptor and notifies the listeners. */
   #announce(descriptor: Descriptor): void {
     this.#selection.announce(descriptor, this.#selectionEnv)
     this.#tellListeners(this.#ownInfo())
@@ -538,7 +540,7 @@ class MountedDiscovery implements Discovery {
   }
 }
 
-/** Seeds beyond these make the oldest ones go. */
+/** The maximum number of seeds. The oldest are dropped first. */
 const SEED_COUNT_MAX = 64
 
 function infoOf({ peer, state, sinceMs, descriptor }: Member): NodeInfo {

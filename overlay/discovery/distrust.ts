@@ -1,11 +1,11 @@
 import type { PeerId } from '../env/index.ts'
 
-/** Long enough to be of use, since few answers are audited; short enough for one whose cell had just changed. */
+/** A longer penalty makes the rare audits more effective, but hurts an honest node whose cell had just changed. */
 const DISTRUST_MS = 600_000
-/** Beyond it the first is forgotten. */
+/** The maximum number of distrusted nodes. The oldest is evicted first. */
 const DISTRUSTED_COUNT_MAX = 256
 
-/** Nodes that were found to leave others out of their answers: they are not asked for a while. */
+/** Nodes that were caught omitting matches and are temporarily not queried. */
 export class Distrust {
   readonly #untilMs = new Map<PeerId, number>()
 

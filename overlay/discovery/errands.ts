@@ -1,23 +1,23 @@
 import { shuffle, type PeerId, type Rng } from '../env/index.ts'
 import type { Assignment } from '../selection/index.ts'
 
-/** A part of the grid that is still to be asked, and in which step of the search it was heard of. */
+/** A region that remains to be queried. `step` is the round trip in which it became known. */
 export interface Errand extends Assignment {
   readonly step: number
   /** The share of all matches that the first contact is likely to hold. */
   readonly promise: number
-  /** How far that one has got in learning its cells (`readinessOf`). It counts for the order alone. */
+  /** How well the first contact knows its cells (`readinessOf`). Affects only the order. */
   readonly readiness: number
-  /** Who was asked for just this part already, and knew only whom to ask. */
+  /** The nodes already asked about this exact region, which returned only referrals. */
   readonly tried: readonly PeerId[]
 }
 
 /**
- * In which order the parts of a search are asked. Where some will do, those go first that promise most, and equal ones by chance, so that
- * nobody is always found. Where all are needed the widest do: they have most steps before them, and the search ends with the last.
+ * Orders the pending subqueries. If only some are needed, the highest yield goes first, with random ties to spread the
+ * load. If all are needed, the widest go first, because they take the most round trips.
  */
 export class Errands {
-  /** The next one last. */
+  /** Sorted with the next subquery last. */
   readonly #waiting: Errand[] = []
 
   get count(): number {
@@ -30,7 +30,7 @@ export class Errands {
     this.#waiting.sort((one, other) => one.promise * one.readiness - other.promise * other.readiness)
   }
 
-  /** As many as promise `effort` together, and as there is room for now. */
+  /** Removes subqueries whose yields add up to `effort`, but at most `freeCount` of them. */
   take({ effort, roomCount }: { readonly effort: number; readonly roomCount: number }): Errand[] {
     let neededCount = 0
     for (let promised = 0; promised < effort && neededCount < this.count; neededCount++)

@@ -17,32 +17,32 @@ import type { Candidate, FindOptions, FindResult, Query } from './nodes.ts'
 import { Search, SEARCH_DEFAULTS, type Match, type SearchOptions } from './search.ts'
 import type { CandidateSource } from './source.ts'
 
-/** The most that one query may ask for: more than any grid that was simulated has nodes. */
+/** The maximum number of nodes per query, more than any simulated grid has. */
 const WANTED_COUNT_MAX = 1_000_000
 
 export interface FinderDependencies {
-  /** Answers for this node, which is a candidate like any other, without the network. */
+  /** Evaluates the query on this node without using the network. */
   readonly live: Live
   readonly expressions: ExpressionCache
   readonly callEnv: CallEnv<LiveRequest, LiveReply>
   readonly source: CandidateSource
-  /** What is held of one node, which may be this one. */
+  /** Returns the locally known descriptor of a node, which may be this one. */
   readonly descriptorOf: (peer: PeerId) => Descriptor | undefined
-  /** Makes addresses known to whoever dials, before that peer is asked. */
+  /** Passes a peer's addresses to the driver before it is queried. */
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   readonly onSilent: (peer: PeerId) => void
-  /** Told of each query: what is asked for often is worth being found easily. */
+  /** Called for each query, so that layouts can favour popular attributes. */
   readonly onAsked: (plan: Plan) => void
 }
 
 /**
- * Finds nodes in two steps: those whose descriptors do not rule them out, in random order so that nobody is always first, are
- * asked what they are at this moment, while others are still being looked for; who does not answer is not returned.
+ * Finds nodes in two pipelined steps. It collects candidates whose descriptors may match, then asks them, in random
+ * order, to evaluate the query on their current attributes. Unresponsive nodes are not returned.
  */
 export class Finder {
   readonly #dependencies: FinderDependencies
   readonly #options: SearchOptions
-  /** Of all searches together: who asks a node more than it answers is cut off there in the end. */
+  /** Paces all searches together, because exceeding a peer's rate limit eventually leads to a ban. */
   readonly #pace = new RateLimit(LIVE_PACE)
 
   constructor(dependencies: FinderDependencies, options: Partial<SearchOptions> = {}) {
@@ -73,7 +73,7 @@ export class Finder {
       {
         where: query.where,
         plan,
-        // The best are known only when all have been asked; of very many, a sample has to do.
+        // Ranking needs every candidate's reply, so rank only a sample if there are very many.
         goal: isRanked ? { asked: Math.max(query.count, this.#options.rankedCountMax) } : { matches: query.count },
         timeoutMs: options.timeoutMs,
         except: options.except ?? new Set(),
@@ -87,13 +87,16 @@ export class Finder {
     return { candidates: best, rejections, explanation }
   }
 
-  /** Refuses here what every node would refuse. */
+  /** Validates a query locally and plans it. */
   #readQuery({ where, rank, count }: Query): Plan {
     if (!Number.isInteger(count) || count < 1 || count > WANTED_COUNT_MAX)
-      throw new RoostError('USAGE', `the number of nodes wanted must be from 1 to ${WANTED_COUNT_MAX}`)
+      throw new RoostError('USAGE', `the number of nodes must be from 1 to ${WANTED_COUNT_MAX}`)
     for (const expression of [where, rank ?? ''])
       if (expression.length > LIVE_EXPRESSION_CHARS_MAX)
-        throw new RoostError('EXPRESSION_TOO_LARGE', `a query has at most ${LIVE_EXPRESSION_CHARS_MAX} characters`)
+        throw new RoostError(
+          'EXPRESSION_TOO_LARGE',
+          `the query exceeds the limit of ${LIVE_EXPRESSION_CHARS_MAX} characters`,
+        )
     const { expressions } = this.#dependencies
     if (rank !== undefined) expressions.parse(rank)
     return planQuery(expressions.parse(where))

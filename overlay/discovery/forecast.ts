@@ -1,36 +1,37 @@
 /**
- * How much more a search has to ask, by the removal method of fisheries (DeLury 1947, "On the estimation of biological populations"): each node
- * that is asked holds a share of all matches, its *effort*, some of them found before. After efforts that sum to E a share of 1 - e^-E
- * is found. That tells how many there are, and so what effort those take that are missing.
+ * Estimates how much more a search must query, using the removal method (DeLury 1947, "On the estimation of biological
+ * populations"). A node's *effort* is the fraction of all matches that it holds, some of them already found. A total
+ * effort of E finds a fraction 1 - e^-E of the matches. This gives the total number of matches, and hence the effort
+ * needed for the missing ones.
  *
- * A handful of finds says little, and a guess from elsewhere steadies the count. It is dropped when the finds speak against it.
+ * A prior stabilises the estimate while there are few results. It is dropped if the results contradict it.
  */
 export class Forecast {
   readonly #guessedCount: number
   #spentEffort: number
   #openEffort = 0
 
-  /** `ownEffort` is the share that the asker holds itself; `guessedCount` how many are thought to match. */
+  /** `ownEffort` is the fraction of matches held locally, and `guessedCount` is the prior for their total. */
   constructor({ guessedCount, ownEffort }: { readonly guessedCount: number; readonly ownEffort: number }) {
     this.#guessedCount = guessedCount
     this.#spentEffort = ownEffort
   }
 
-  /** Somebody is asked, of whom so much is hoped. */
+  /** Records a request in flight, with its expected effort. */
   open(effort: number): void {
     this.#openEffort += effort
   }
 
-  /** That is over, and it was somebody with `spentEffort` who answered; 0 for nobody. */
+  /** Records a finished request. `spentEffort` is that of the node that replied, or 0 if none did. */
   close({ effort, spentEffort }: { readonly effort: number; readonly spentEffort: number }): void {
     this.#openEffort -= effort
     this.#spentEffort += spentEffort
   }
 
   /**
-   * The effort that is lacking beside what is under way, to find the missing and a reserve: infinite where there are not so many, and 0
-   * where those who are being asked may well bring the missing. The more of all answers are still to come, the more luck is allowed for:
-   * the count is made anew with each answer, and what was asked because of its lowest moment cannot be taken back.
+   * Returns the additional effort needed to find the missing matches and a reserve: Infinity if there are too few, and
+   * 0 if the requests in flight may be enough. It is more optimistic while many replies are pending, because the
+   * estimate fluctuates and requests sent at a low point cannot be recalled.
    */
   lackingEffort({ foundCount, missingCount, reserveCount }: Progress): number {
     const leftCount = this.#matchCount(foundCount) * Math.exp(-this.#spentEffort)
@@ -49,16 +50,19 @@ export class Forecast {
   }
 }
 
-/** Of one search, in matches. */
+/** A search's progress, in matches. */
 export interface Progress {
   readonly foundCount: number
   readonly missingCount: number
   readonly reserveCount: number
 }
 
-/** The guess counts as so many finds. More steadies the first step, and holds on longer to a guess that is a little off. */
+/** The prior's weight, in matches. A higher one stabilises the first round but corrects a poor prior more slowly. */
 const GUESS_WEIGHT = 8
-/** Finds that are further from the guess, in standard deviations, have it dropped. More, and a query that nothing matches begins too timidly. */
+/** The prior is dropped beyond this many standard deviations. A higher limit slows queries that match nothing. */
 const DEVIATION_COUNT_MAX = 3
-/** While all answers are still to come, they may bring so many times the forecast on top of it. More saves contacts, and begins the next step later. */
+/**
+ * How far pending replies are assumed to exceed the forecast, as a multiple of it. A higher value contacts fewer nodes
+ * but starts the next round later.
+ */
 const LUCK = 2

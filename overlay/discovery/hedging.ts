@@ -3,8 +3,8 @@ interface Answered {
 }
 
 /**
- * Of several who are asked about one region, the first that speaks for members of it. One who only knows the way there costs another step,
- * and counts when all have answered or stayed silent (`undefined`).
+ * Returns the first hedged reply that covers members of the region. A reply with only referrals costs another round
+ * trip, so it is used only after all requests have finished or failed.
  */
 export function bestAnswer<One extends Answered>(
   asking: readonly Promise<One | undefined>[],

@@ -3,7 +3,7 @@ import type { Rng } from '../env/index.ts'
 import type { HomeCell } from '../guests/index.ts'
 import type { CellGossip } from '../selection/index.ts'
 
-/** The home cell of selection, as those who are guests there and elsewhere need to know it. */
+/** Adapts selection's home cell to the interface that secure sampling needs. */
 export class Home implements HomeCell {
   readonly #cell: CellGossip
 

@@ -1,16 +1,16 @@
 import { shape, type Plain } from '../env/index.ts'
 
-/** What a node keeps on disk between two lives. */
+/** The discovery state that survives a restart. */
 export interface Kept {
-  /** The highest sequence number that it used. */
+  /** The highest sequence number used. */
   readonly sequence: number
-  /** The reserve of past peers, as sampling stores it. */
+  /** Peer sampling's passive view, called `reserve` on disk. */
   readonly reserve: Plain
 }
 
 const read = shape.record({ sequence: shape.integer(), reserve: (value: unknown) => value as Plain })
 
-/** `MESSAGE_MALFORMED` where it is not what was stored. */
+/** Validates stored state. Throws `MESSAGE_MALFORMED`. */
 export function readKept(value: unknown): Kept {
   return read(value, 'kept') as Kept
 }

@@ -3,7 +3,7 @@ import type { Runtime } from '../env/index.ts'
 import type { Plan } from '../placement/index.ts'
 import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
 
-/** Candidates from descriptors that are at hand: nobody is asked. */
+/** Provides candidates from a fixed list of descriptors, without using the network. */
 export class LocalSource implements CandidateSource {
   readonly #descriptors: readonly Descriptor[]
   readonly #runtime: Runtime
@@ -18,7 +18,7 @@ export class LocalSource implements CandidateSource {
   }
 }
 
-/** Draws one after another, so that a query for a few does not look at all, and nobody is always first. */
+/** Draws descriptors lazily in random order, so that a small query stops early and the load is spread. */
 class LocalSeeking implements Seeking {
   readonly #left: Descriptor[]
   readonly #plan: Plan

@@ -1,16 +1,16 @@
 import type { AbortSignalLike, PeerId } from '../env/index.ts'
 import type { Attributes, AttributeValue } from '../attributes/index.ts'
 
-/** `alive`, or what membership thinks of a node that is not. */
+/** A node's state according to the failure detector. */
 export type NodeState = 'alive' | 'suspect' | 'dead' | 'left'
 
-/** A node as this one knows it. */
+/** The local view of a node. */
 export interface NodeInfo {
   readonly id: PeerId
-  /** What its operator calls it; nothing keeps two nodes from having one name. */
+  /** The name chosen by the node's operator. It need not be unique. */
   readonly name: string
   readonly state: NodeState
-  /** When this node came to think so, in milliseconds of `runtime.nowMs`. */
+  /** When the node was first seen in this state, in `runtime.nowMs` time. */
   readonly sinceMs: number
   /** Static attributes from its newest descriptor. */
   readonly attributes: Attributes
@@ -18,27 +18,27 @@ export interface NodeInfo {
   readonly sequence: number
 }
 
-/** A question for machines: ClassAd expressions over attributes, as text. */
+/** A node query, made of ClassAd expressions over attributes. */
 export interface Query {
-  /** Only nodes for which it is `true` (not `undefined`, not an error) are taken. */
+  /** The filter. A node matches only if this is `true`, not `undefined` or an error. */
   readonly where: string
-  /** A number; higher comes first. Without it the order is random. */
+  /** A numeric expression; higher values come first. Default: random order. */
   readonly rank?: string
-  /** How many nodes are wanted, from 1. */
+  /** The number of nodes to find, at least 1. */
   readonly count: number
 }
 
 export interface FindOptions {
-  /** When to stop looking; what was found so far stands. */
+  /** When the timeout expires, the nodes found so far are returned. */
   readonly timeoutMs: number
   readonly signal?: AbortSignalLike
   /** Nodes not to ask. */
   readonly except?: ReadonlySet<PeerId>
-  /** Asks these alone, as far as this node knows them; nobody else is looked for. */
+  /** Restricts the search to these nodes, skipping those not known locally. */
   readonly among?: ReadonlySet<PeerId>
   /**
-   * Told of each candidate: of a query without `rank` the moment it has answered, of one with `rank` best first at the end. What it throws
-   * ends the search, which is then rejected with that.
+   * Called for each match as it arrives, or in rank order at the end if the query has `rank`. An exception aborts the
+   * search and is rethrown.
    */
   readonly onCandidate?: (candidate: Candidate) => void
 }
@@ -49,39 +49,39 @@ export interface Candidate {
   readonly name: string
   /** Static attributes, and the dynamic ones as the node itself measured them just now. */
   readonly attributes: Attributes
-  /** The value of `rank`; 0 where there is none, or where it is not a number (as HTCondor does). */
+  /** The value of `rank`. As in HTCondor, it is 0 if missing or not a number. */
   readonly rank: number
 }
 
-/** Why a node that was looked at was not returned: by its descriptor, by what it said, or because it said nothing. */
+/** Why a node was not returned: its descriptor or its current attributes did not match, or it did not respond. */
 export interface Rejection {
   readonly id: PeerId
   readonly reason: 'static' | 'dynamic' | 'silent'
 }
 
-/** Why a search ended: as many as were wanted, nobody left to ask, time over, or given up. */
+/** Why a search ended: enough matches, no more candidates, a timeout or cancellation. */
 export type SearchEnd = 'enough' | 'nobody-left' | 'deadline' | 'cancelled'
 
-/** How a search went, for people and for figures. */
+/** Diagnostics and statistics for a search. */
 export interface Explanation {
   /**
-   * What the query says of static attributes, as `Cores >= 8, Os = "linux"`: nodes that match stand in one of these boxes. An empty
-   * text is a box that holds every node; where there is no box nobody can match.
+   * The query's constraints on static attributes, such as `Cores >= 8, Os = "linux"`. Every match lies in one of these
+   * boxes. An empty string allows all nodes, and an empty list allows none.
    */
   readonly boxes: readonly string[]
-  /** The attributes of the grouping whose cells were searched; none where nodes are grouped by their ids alone. */
+  /** The attributes of the searched grouping, or none if home cells were searched. */
   readonly grouping: readonly string[]
-  /** Cells that were searched, and nodes that were asked for descriptors, this one not counted; in so many steps one after another. */
+  /** The number of cells searched, by asking `contactCount` other nodes in `roundTripCount` sequential round trips. */
   readonly cellCount: number
   readonly contactCount: number
   readonly roundTripCount: number
-  /** Descriptors among those looked at that this node held itself. */
+  /** The number of examined descriptors that came from local tables. */
   readonly heldCount: number
-  /** Parts of the grid for which nobody answered. */
+  /** The number of regions for which no node answered. */
   readonly failedCount: number
-  /** How many cells the query was expected to touch, where that was reckoned. */
+  /** The number of cells that the query was expected to overlap, if estimated. */
   readonly estimatedCells?: number
-  /** Nodes looked at: ruled out by their descriptors, or candidates. Those asked matched, did not, or were silent. */
+  /** The number of nodes examined, either ruled out or candidates. Each one asked is confirmed, unfit or silent. */
   readonly consideredCount: number
   readonly ruledOutCount: number
   readonly askedCount: number
@@ -89,7 +89,7 @@ export interface Explanation {
   readonly unfitCount: number
   readonly silentCount: number
   readonly elapsedMs: number
-  /** Whether every node that may match was looked at, and asked. */
+  /** Whether every node that could match was asked. */
   readonly complete: boolean
   readonly reason: SearchEnd
 }
@@ -97,7 +97,7 @@ export interface Explanation {
 export interface FindResult {
   /** Best rank first, at most `count`. */
   readonly candidates: readonly Candidate[]
-  /** Of the nodes that were looked at; the first ten thousand, while the counts of `explanation` are of all. */
+  /** The first 10,000 rejected nodes. The counts in `explanation` cover all of them. */
   readonly rejections: readonly Rejection[]
   readonly explanation: Explanation
 }
@@ -107,15 +107,16 @@ export interface Nodes {
   list(): readonly NodeInfo[]
   get(id: PeerId): NodeInfo | undefined
   /**
-   * Malformed expressions are `EXPRESSION_MALFORMED`. Nobody found is an empty result, not an error. `CANCELLED`, with the explanation
-   * under `data`, where the signal says so.
+   * Finds matching nodes; the result may be empty. Throws `EXPRESSION_MALFORMED` on a syntax error, and `CANCELLED`,
+   * with the explanation in `data`, if the signal aborts.
    */
   find(query: Query, options: FindOptions): Promise<FindResult>
-  /** Tells of every change of state, and of every newer descriptor. Returns how to stop. */
+  /** Subscribes to changes of state or descriptor. Returns a function that unsubscribes. */
   watch(listener: (node: NodeInfo) => void): () => void
   /**
-   * Adds dynamic attributes, asked for at each query: `offer('aem', () => ({ FreeCores: 3 }))`. Static ones, as `Cores`, take the place of what was
-   * measured. `read` receives the attributes of the sources that were added before it, and overrides them. Returns how to stop.
+   * Adds a source of dynamic attributes, read on every query: `offer('aem', () => ({ FreeCores: 3 }))`. A static
+   * attribute such as `Cores` replaces the measured value. `read` receives the attributes of earlier sources and
+   * overrides them. Returns a function that removes the source.
    */
   offer(source: string, read: (earlier?: Attributes) => Readonly<Record<string, AttributeValue>>): () => void
 }

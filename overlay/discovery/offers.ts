@@ -1,20 +1,20 @@
 import { checkAttributes, equalAttributes, knownAttribute, type Attributes } from '../attributes/index.ts'
 
-/** Sources of dynamic attributes at once: the host's own, and one or two for each plugin. */
+/** The maximum number of sources. The host has one, and each plugin has one or two. */
 const SOURCE_COUNT_MAX = 64
 
 interface Source {
   readonly name: string
   readonly read: (earlier: Attributes) => Attributes
-  /** What it gave last, with all that those before it gave. */
+  /** The source's last result, merged with those of earlier sources. */
   last: Attributes
 }
 
 const NONE: Attributes = {}
 
 /**
- * Where this node's dynamic attributes come from. A source that fails, or gives what is no attribute, is left out of that
- * answer and reported; the others stand.
+ * The sources of this node's dynamic attributes. A source that throws or returns invalid attributes is reported and
+ * skipped for that measurement.
  */
 export class Offers {
   readonly #onFailed: (source: string, cause: unknown) => void
@@ -24,7 +24,7 @@ export class Offers {
     this.#onFailed = dependencies.onFailed
   }
 
-  /** Returns how to take it back. */
+  /** Adds a source and returns a function that removes it. */
   add(name: string, read: (earlier: Attributes) => Attributes): () => void {
     const source = { name, read, last: NONE }
     if (this.#sources.size >= SOURCE_COUNT_MAX) this.#sources.delete(this.#sources.values().next().value!)
@@ -32,7 +32,7 @@ export class Offers {
     return () => void this.#sources.delete(source)
   }
 
-  /** All of them as they are now; of two sources with one name the later wins. The same table as the last time where nothing has changed. */
+  /** Reads all sources; later ones override earlier ones. Returns the previous object if nothing has changed. */
   measure(): Attributes {
     let all = NONE
     for (const source of this.#sources) {
@@ -49,8 +49,9 @@ export class Offers {
 }
 
 /**
- * What of them belongs into the descriptor. Those that the table knows as static, as where a node stands for a whole cluster: in place of what was
- * measured. Of labels, which may change at any time, only the names, under `Dynamic`.
+ * Returns the offered attributes that belong in the descriptor. Built-in static ones override measured values, for
+ * example on a node that represents a cluster. Labels can change at any time, so only their names are listed, in
+ * `Dynamic`.
  */
 export function attributesToDescribe(offered: Attributes): Attributes {
   const labels = Object.keys(offered).filter((name) => knownAttribute(name) === undefined)

@@ -7,7 +7,7 @@ export interface OpenQuestion {
   readonly isSlow: boolean
 }
 
-/** The questions of one search that are open, in the order in which they were asked, and which of them are slow. */
+/** Tracks a search's pending requests in order, and which of them are slow. */
 export class OpenQuestions {
   readonly #slowMs: number
   readonly #open = new Set<{ -readonly [Key in keyof OpenQuestion]: OpenQuestion[Key] }>()
@@ -21,7 +21,7 @@ export class OpenQuestions {
     return this.#open.size
   }
 
-  /** Questions whose answers can be hoped for. */
+  /** The number of pending requests that are not slow yet. */
   get promptCount(): number {
     return this.#open.size - this.#slowCount
   }
@@ -49,7 +49,7 @@ export class OpenQuestions {
     }
   }
 
-  /** Until the next one becomes slow; nobody who is asked later becomes so earlier. */
+  /** Returns the time until the next request becomes slow. Later requests cannot shorten it. */
   untilSlowMs(nowMs: number): number {
     for (const { isSlow, sinceMs } of this.#open) if (!isSlow) return sinceMs + this.#slowMs - nowMs
     return this.#slowMs

@@ -3,31 +3,31 @@ import type { Runtime } from '../env/index.ts'
 import { isWithin, KEY_BITS, rankGroupings, type Box, type Plan, type Regions } from '../placement/index.ts'
 import { touchedRegions, type CellGossip, type Grouping, type Selection } from '../selection/index.ts'
 
-/** One grouping, as a query lies in it. */
+/** How a query overlaps one grouping. */
 export interface Way {
-  /** This node's own cell there. */
+  /** This node's cell in the grouping. */
   readonly cell: CellGossip
   readonly attributes: readonly string[]
   readonly regions: Regions
-  /** Of all its cells, those that the query is expected to touch: 0 to 1. */
+  /** The fraction of cells that the query is expected to overlap. */
   readonly share: number
 }
 
 /**
- * Where the matches of a query are to be expected, by what this node knows before it asks anybody.
+ * Estimates from local knowledge how many of a query's matches each node holds.
  *
- * A search walks one grouping, but whoever is asked answers from all its cells. So of two members of a cell that one has more to give who lies
- * near the query in the other groupings too. Others' cells are taken to be as large as this node's own.
+ * A search walks one grouping, but a node answers from all its cells. The best member of a cell is therefore one that
+ * is close to the query in the other groupings too. Other cells are assumed to be as large as this node's.
  */
 export class Prospects {
-  /** The grouping in which the query touches least; the home grouping where there is no other. */
+  /** The grouping with the smallest overlap, or the home grouping if there is no other. */
   readonly way: Way
   readonly #selection: Selection
   readonly #plan: Plan
   readonly #runtime: Runtime
   readonly #ways: readonly Way[]
   readonly #nodeCount: number
-  /** Descriptors that a node holds whatever its attributes are: its home cell, and contacts. */
+  /** The number of descriptors that a node holds regardless of its attributes: its home cell and contacts. */
   readonly #anyCount: number
 
   constructor(selection: Selection, plan: Plan, runtime: Runtime) {
@@ -41,18 +41,18 @@ export class Prospects {
     this.#anyCount = all.reduce((sum, { grouping }) => sum + grouping.contacts.count, home.grouping.cell.count)
   }
 
-  /** The share of all matches that a node is likely to hold. One that it holds in two cells counts twice, so this may be above 1. */
+  /** Returns the fraction of all matches that a node is expected to hold. Duplicates count, so it can exceed 1. */
   promiseOf(descriptor: Descriptor): number {
     const factor = this.#plan.admits(descriptor, this.#runtime) ? MATCH_FACTOR : 1
     return factor * this.#promiseAt((grouping) => grouping.keyOf(descriptor))
   }
 
-  /** The same of this node. */
+  /** The fraction of all matches that this node is expected to hold. */
   get ownPromise(): number {
     return this.#promiseAt(({ ownKey }) => ownKey)
   }
 
-  /** How many nodes would match if their attributes had nothing to do with each other. */
+  /** Estimates the number of matches, assuming that attributes are independent. */
   guessedCount(): number {
     const drawn = [...this.#selection.sampled(), ...this.#selection.cells.home.grouping.cell.descriptors()]
     return this.#plan.boxes.reduce((sum, box) => sum + this.#nodeCount * independentShare(box, drawn), 0)
@@ -64,7 +64,7 @@ export class Prospects {
   }
 }
 
-/** The one in which the query touches least first. */
+/** Returns the groupings, smallest overlap first. */
 function waysOf(selection: Selection, { boxes }: Plan, runtime: Runtime): Way[] {
   const table = selection.queryTable(runtime)
   if (table === undefined) return []
@@ -78,14 +78,14 @@ function waysOf(selection: Selection, { boxes }: Plan, runtime: Runtime): Way[] 
   }))
 }
 
-/** How many nodes drawn from all would have as many matches among them as the cell around a key. */
+/** Returns the size of a random sample that would contain as many matches as the cell around `key`. */
 function weightIn({ cell: { grouping }, regions, share }: Way, key: number): number {
   if (regions.overlaps(key, grouping.depth) === 'none') return 0
   const factor = regions.overlaps(key, KEY_BITS) === 'none' ? EDGE_FACTOR : 1
   return (factor * grouping.cell.count) / share
 }
 
-/** The share of nodes that each side of a box holds, multiplied. */
+/** Multiplies the fractions of nodes that satisfy each of a box's constraints. */
 function independentShare(box: Box, drawn: readonly Descriptor[]): number {
   return [...box].reduce((share, side) => {
     const alone = new Map([side])
@@ -93,7 +93,7 @@ function independentShare(box: Box, drawn: readonly Descriptor[]): number {
   }, 1)
 }
 
-/** Attributes go together, those too that no grouping has: beside a match there are more. */
+/** Attributes are correlated, even those in no grouping, so a matching node's cell tends to hold more matches. */
 const MATCH_FACTOR = 1.25
-/** A cell of which the known member lies outside the query is more likely to be touched only at its edge. */
+/** If a cell's known member is outside the query, the query probably overlaps only the cell's edge. */
 const EDGE_FACTOR = 0.75

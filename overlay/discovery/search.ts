@@ -10,13 +10,13 @@ import type { CandidateSource, Seeking } from './source.ts'
 import { Verdicts } from './verdicts.ts'
 
 export interface SearchOptions {
-  /** Nodes asked at once: so many at first, and with each answer one more, up to the other. */
+  /** The initial limit on parallel requests. Each reply raises it by one, up to `parallelCountMax`. */
   readonly parallelCount: number
   readonly parallelCountMax: number
-  /** How long a node may take before another is asked beside it, and before it counts as silent. */
+  /** A request is hedged after `slowMs` and times out after `silentMs`. */
   readonly slowMs: number
   readonly silentMs: number
-  /** Nodes asked for one ranked query: the best of these, drawn at random, stand for the best of all. */
+  /** The size of the random sample of candidates that a ranked query compares. */
   readonly rankedCountMax: number
 }
 
@@ -28,12 +28,12 @@ export const SEARCH_DEFAULTS: SearchOptions = {
   rankedCountMax: 512,
 }
 
-/** What one search is for. */
+/** The parameters of one search. */
 export interface SearchAim {
   /** The query, as text and as planned. */
   readonly where: string
   readonly plan: Plan
-  /** What ends it: so many nodes that match, or so many asked, whatever they say. */
+  /** The stop condition: a number of matches, or a number of nodes asked regardless of their replies. */
   readonly goal: { readonly matches: number } | { readonly asked: number }
   readonly timeoutMs: number
   readonly except: ReadonlySet<PeerId>
@@ -41,13 +41,13 @@ export interface SearchAim {
 
 export interface SearchDependencies {
   readonly source: CandidateSource
-  /** Asks one node what it is; rejects where it does not answer. */
+  /** Asks a node to evaluate the query. Rejects if it does not respond. */
   readonly ask: (candidate: Descriptor, limits: CallOptions) => Promise<LiveReply>
   readonly sleep: (delayMs: number) => Promise<void>
   readonly nowMs: () => number
-  /** Told of each node that matches, the moment it has answered. What it throws ends the search. */
+  /** Called for each match as it arrives. An exception aborts the search. */
   readonly onMatch: (candidate: Descriptor, reply: Match) => void
-  /** Told of each node that had time enough and did not answer. */
+  /** Called for each node that timed out. */
   readonly onSilent: (peer: PeerId) => void
 }
 
@@ -58,23 +58,22 @@ export interface SearchResult {
   readonly explanation: Explanation
 }
 
-/** Candidates that one search takes; what comes beyond them is left out, and the search is not complete. */
+/** The limit on candidates per search. Further ones are dropped, and the result is marked incomplete. */
 const CANDIDATE_COUNT_MAX = 1_000_000
 
 /**
- * How many answers are taken to have matched before the first: with less, a few that do not match would have a whole grid asked for
- * more; with more, a query that few match takes more rounds.
+ * The number of imaginary matches with which the match rate starts. With fewer, a few misses trigger a search of the
+ * whole grid; with more, a selective query takes more rounds.
  */
 const PRIOR_COUNT = 8
 
-/** The least that is slept: a rest of less would have to be slept again. */
+/** The minimum sleep, which avoids spinning on a fraction of a millisecond. */
 const SLEEP_MS_MIN = 1
 
 /**
- * Asks candidates as they come, several at once, until enough match, nobody is left, or the time is over. No more are
- * asked than are still wanted: a query for one node does not wake thirty. One that is slow is not waited for alone,
- * another is asked beside it; who answers first counts. Where candidates run short the source is asked for more, as many as are
- * missing by the share of answers that matched so far, while others are being asked.
+ * Queries candidates in parallel as they arrive, until there are enough matches, no candidates or no time. It asks no
+ * more nodes than it still needs, except that it hedges a slow request with another candidate. When candidates run low
+ * it fetches more in the background, scaled by the match rate so far.
  */
 export class Search {
   readonly #dependencies: SearchDependencies
@@ -86,13 +85,13 @@ export class Search {
   readonly #abort = new Abort()
   readonly #over = Promise.withResolvers<void>()
   readonly #verdicts = new Verdicts()
-  /** Each peer once, in the order in which they came; those before the index have been asked. */
+  /** Distinct candidates in arrival order. Those before `#nextIndex` have been asked. */
   readonly #candidates: Descriptor[] = []
   readonly #given = new Set<PeerId>()
   #nextIndex = 0
   readonly #open: OpenQuestions
   #isSeeking = false
-  /** The source gave nothing new, or more than can be taken. */
+  /** Whether the source returned nothing new. */
   #isDry = false
   #isCut = false
   #explanation: Explanation | undefined
@@ -118,7 +117,7 @@ export class Search {
     })
   }
 
-  /** Rejects with `CANCELLED` where `signal` says so or the node stops, and with what `onMatch` threw. */
+  /** Runs the search. Throws `CANCELLED` if `signal` aborts or the node stops, and rethrows errors from `onMatch`. */
   async run(signal?: AbortSignalLike): Promise<SearchResult> {
     const cancel = (): void => this.#end('cancelled')
     signal?.addEventListener('abort', cancel)
@@ -130,7 +129,7 @@ export class Search {
     if (this.#failure !== undefined) throw this.#failure
     const explanation = this.#explanation!
     if (explanation.reason === 'cancelled')
-      throw new RoostError('CANCELLED', 'the search was given up', { data: { explanation } })
+      throw new RoostError('CANCELLED', 'the search was cancelled', { data: { explanation } })
     return { rejections: this.#verdicts.rejections, explanation }
   }
 
@@ -168,7 +167,7 @@ export class Search {
     return this.#open.count < atOnceCount && this.#open.promptCount < stillWanted
   }
 
-  /** Answers that are missing even if all who are asked or about to be asked do what is hoped for. */
+  /** The number of results still missing if every queued candidate and prompt request succeeds. */
   get #missingCount(): number {
     return this.#goalCount - this.#doneCount - this.#queuedCount - this.#open.promptCount
   }
@@ -180,14 +179,14 @@ export class Search {
   async #seekMore(): Promise<void> {
     this.#isSeeking = true
     const before = this.#given.size
-    // A source that fails has no more to give; what it gave stands.
+    // Treat a failed source as exhausted, and keep the candidates it has returned.
     await this.#seeking.more(Math.ceil(this.#missingCount / this.#hopedShare())).catch(() => {})
     this.#isSeeking = false
     this.#isDry = this.#given.size === before
     this.#advance()
   }
 
-  /** The share of those asked that will count. */
+  /** Returns the expected fraction of requests that count towards the goal. */
   #hopedShare(): number {
     if ('asked' in this.#aim.goal) return 1
     const { confirmedCount, doneCount } = this.#verdicts
@@ -214,7 +213,7 @@ export class Search {
     this.#open.close(question)
     if (this.#isOver) return
     if (!(answer instanceof RoostError)) this.#note(candidate, answer)
-    // Whatever it failed with: a peer can answer with any error.
+    // Treat all errors alike, because a peer can reply with any error code.
     else this.#giveUp(candidate.peer)
     this.#advance()
   }
@@ -235,7 +234,7 @@ export class Search {
     this.#dependencies.onSilent(peer)
   }
 
-  /** Wakes at the deadline and when a node becomes slow, and now and then, so that nothing lingers when the search is over. */
+  /** Handles the deadline and slow requests. Sleeps are short, so that no long timer outlives the search. */
   async #watchTime(): Promise<void> {
     const { nowMs, sleep } = this.#dependencies
     while (!this.#isOver) {

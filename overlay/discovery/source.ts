@@ -2,52 +2,52 @@ import type { Descriptor } from '../descriptor/index.ts'
 import type { AbortSignalLike, PeerId } from '../env/index.ts'
 import type { Plan } from '../placement/index.ts'
 
-/** Where candidates come from: what this node holds at once, then other cells as long as more are wanted. */
+/** Provides candidates for a search: local ones immediately, then those from other cells on demand. */
 export interface CandidateSource {
-  /** Begins a search. Nothing is given, and nobody is asked, before the first `more`. */
+  /** Creates a candidate stream. It does nothing until the first call to `more`. */
   seek(plan: Plan, options: SeekOptions): Seeking
 }
 
 export interface SeekOptions {
-  /** The query as text: what others are asked. */
+  /** The query text sent to other nodes. */
   readonly where: string
-  /** How many nodes the query is for: what is asked of others may be cut to fit. */
+  /** The number of nodes that the query needs, which limits the size of replies. */
   readonly wantedCount: number
-  /** When the search ends whatever was found, in milliseconds of `nowMs`. */
+  /** The search's deadline, in `nowMs` time. */
   readonly deadlineMs: number
-  /** Aborted when the search is over, for whatever reason: nobody is asked any more, and nothing given after that is looked at. */
+  /** Aborts when the search ends for any reason. The source then stops, and late results are ignored. */
   readonly signal: AbortSignalLike
-  /** Nodes not to give. */
+  /** Nodes to exclude. */
   readonly except: ReadonlySet<PeerId>
-  /** Takes checked descriptors that the plan admits, in random order, at any time. A node that was given before is skipped. */
+  /** Receives verified descriptors that the plan admits, at any time and in random order. Duplicates are ignored. */
   onFound(descriptors: readonly Descriptor[]): void
-  /** Takes nodes that were looked at and that the plan does not admit. */
+  /** Receives the examined nodes that the plan rules out. */
   onRuledOut(peers: readonly PeerId[]): void
 }
 
 export interface Seeking {
   /**
-   * Asks for so many more candidates. Resolves when they were given, or nobody is left, or the search is over; one that gives nothing new
-   * is taken for the last. One call at a time.
+   * Requests `count` more candidates. Resolves when they are delivered, none is left or the search ends. A call that
+   * delivers nothing new is the last. Calls must not overlap.
    */
   more(count: number): Promise<void>
-  /** Whether everyone who may match has been given. */
+  /** Whether all possible candidates have been delivered. */
   readonly isExhausted: boolean
-  /** The way so far. */
+  /** The statistics so far. */
   readonly trail: Trail
 }
 
-/** How the candidates of a search were come by. */
+/** Statistics about how a search's candidates were found. */
 export interface Trail {
-  /** The attributes of the grouping that was searched; none where nodes are grouped by their ids alone. */
+  /** The attributes of the searched grouping, or none if home cells were searched. */
   readonly grouping: readonly string[]
-  /** Cells that were searched, and nodes that were asked for descriptors, this one not counted; in so many steps one after another. */
+  /** The number of cells searched, by asking `contactCount` other nodes in `roundTripCount` sequential round trips. */
   readonly cellCount: number
   readonly contactCount: number
   readonly roundTripCount: number
-  /** Descriptors among those looked at that this node held itself. */
+  /** The number of examined descriptors that came from local tables. */
   readonly heldCount: number
-  /** Parts of the grid for which nobody answered. */
+  /** The number of regions for which no node answered. */
   readonly failedCount: number
   /** How many cells the query was expected to touch. */
   readonly estimatedCells?: number

@@ -1,10 +1,10 @@
 import type { PeerId } from '../env/index.ts'
 import type { Rejection } from './nodes.ts'
 
-/** Rejections of one search that are listed. Further ones are counted only. */
+/** The limit on listed rejections. Further ones are only counted. */
 const REJECTION_COUNT_MAX = 10_000
 
-/** What became of the nodes that a search looked at. */
+/** Tallies the outcome for each node that a search examined. */
 export class Verdicts {
   readonly #rejections: Rejection[] = []
   #ruledOutCount = 0
@@ -16,7 +16,7 @@ export class Verdicts {
     return this.#rejections
   }
 
-  /** Looked at and not asked, since their descriptors say enough. */
+  /** The number of nodes ruled out by their descriptors, without being asked. */
   get ruledOutCount(): number {
     return this.#ruledOutCount
   }
@@ -33,12 +33,12 @@ export class Verdicts {
     return this.#silentCount
   }
 
-  /** Asked and heard of, whatever they said. */
+  /** The number of nodes that replied, matching or not. */
   get answeredCount(): number {
     return this.#confirmedCount + this.#unfitCount
   }
 
-  /** Asked, and either heard of or given up. */
+  /** The number of nodes that replied or failed. */
   get doneCount(): number {
     return this.answeredCount + this.#silentCount
   }

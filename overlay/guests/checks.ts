@@ -4,13 +4,13 @@ import type { GuestsEnv } from './guests.ts'
 import type { GuestsOptions } from './options.ts'
 
 /**
- * Whether those in the view live. New ones are asked for a word soon, the others in turn, more of them where some were silent lately; who
- * misses two in a row is silent for a term. It is this node's own finding: what others say of a guest would be a way to drive
- * honest ones out.
+ * Checks that the nodes in the view are alive. New entries are checked promptly and the rest in rotation, faster after
+ * recent failures. A node that misses two checks in a row is excluded for a term. Only first-hand results count, since
+ * attackers could use reports to drive out honest nodes.
  */
 export class Checks {
   readonly #options: GuestsOptions
-  /** Those of the view who have given a word, the one who did last at the end. */
+  /** The view's nodes that have responded, least recent first. */
   readonly #heard: PeerId[] = []
   readonly #silentSinceMs = new Map<PeerId, number>()
   readonly #open = new Map<number, { readonly descriptor: Descriptor; readonly isSecond: boolean }>()
@@ -25,20 +25,20 @@ export class Checks {
     return this.#silentSinceMs.has(peer)
   }
 
-  /** Known to be gone by other means. */
+  /** Excludes a node that is known to be down. */
   noteGone(peer: PeerId, nowMs: number): void {
     if (this.#silentSinceMs.size >= SILENT_COUNT_MAX)
       this.#silentSinceMs.delete(this.#silentSinceMs.keys().next().value!)
     this.#silentSinceMs.set(peer, nowMs)
   }
 
-  /** Once a cycle: who was silent for a term is given another chance. */
+  /** Readmits nodes that have been excluded for a term. Called once per cycle. */
   forgive(nowMs: number): void {
     for (const [peer, sinceMs] of this.#silentSinceMs)
       if (nowMs - sinceMs >= this.#options.termMs) this.#silentSinceMs.delete(peer)
   }
 
-  /** Once a cycle: asks some of the view. */
+  /** Sends this cycle's checks. */
   run(view: readonly Descriptor[], env: GuestsEnv): void {
     const inView = new Map(view.map((descriptor) => [descriptor.peer, descriptor]))
     for (const peer of this.#heard.filter((heard) => !inView.has(heard))) this.#forgetWordOf(peer)
@@ -53,7 +53,7 @@ export class Checks {
       if (!underWay.has(descriptor.peer)) this.#ask(descriptor, false, env)
   }
 
-  /** The peer's word, if it was asked for; gives what it was asked as. */
+  /** Handles a reply. Returns the checked descriptor, or undefined if the reply was unsolicited. */
   onAlive(from: PeerId, round: number): Descriptor | undefined {
     const asked = this.#open.get(round)
     if (asked?.descriptor.peer !== from) return undefined
@@ -63,7 +63,7 @@ export class Checks {
     return asked.descriptor
   }
 
-  /** Time is up for an answer. Gives a peer that is silent from now on. */
+  /** Handles a timeout. Returns the peer if this was its second miss. */
   onUnanswered(round: number, env: GuestsEnv): PeerId | undefined {
     const asked = this.#open.get(round)
     if (asked === undefined) return undefined
@@ -93,7 +93,7 @@ export class Checks {
   }
 }
 
-/** One that is silent has more of the others asked in the next two cycles, and several in some more: the count is halved in each. */
+/** Each failure adds this to a counter that halves every cycle. More nodes are checked until it reaches 0. */
 const ALARM_CYCLES = 4
-/** Silent guests that are remembered; beyond it the one found first is forgotten, and asked again where it is picked. */
+/** The limit on excluded nodes. The oldest is evicted, and checked again if it re-enters the view. */
 const SILENT_COUNT_MAX = 4_096

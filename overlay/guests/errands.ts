@@ -6,16 +6,16 @@ import type { GuestsEnv } from './guests.ts'
 import type { GuestsOptions } from './options.ts'
 import type { HeldVisit } from './visit.ts'
 
-/** Something to be done at the nodes around a key, on several ways that have nothing to do with each other. */
+/** A lookup of the nodes around a key, over several independent paths. */
 export interface Errand {
   readonly key: number
-  /** To be announced there; without it one only asks who is there. */
+  /** The registration to deliver. Without one, the lookup only discovers nodes. */
   readonly visit?: HeldVisit
-  /** Who was asked first on each way. */
+  /** The first node of each path. */
   readonly starts: Set<PeerId>
   readonly welcomedBy: Set<PeerId>
   openCount: number
-  /** Nothing is left to do. */
+  /** Whether the lookup is finished. */
   isOver: boolean
 }
 
@@ -26,19 +26,19 @@ interface Path {
 
 export interface ErrandsDependencies {
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
-  /** How many leading bits of a key matter: those that this node's home cell shares. */
+  /** Returns the number of significant key bits: the depth of this node's home cell. */
   readonly depth: () => number
 }
 
 /**
- * Ways through the grid to the cell of a key. Whoever wants to get there asks from node to node by itself, each for nodes that are
- * nearer, so that a liar leads astray one way of several and no further than `hopCountMax`; who was named on one way is asked on that
- * way alone (S/Kademlia's disjoint paths: Baumgart and Mies 2007, section 4.3).
+ * Runs iterative lookups towards a key's cell. A referral is followed only on the path that received it, so an attacker
+ * can mislead one path, for at most `hopCountMax` hops (S/Kademlia's disjoint paths: Baumgart and Mies 2007, section
+ * 4.3).
  */
 export class Errands {
   readonly #dependencies: ErrandsDependencies
   readonly #options: GuestsOptions
-  /** By the round of the question that is open on it. */
+  /** The open paths, by the round of their pending request. */
   readonly #paths = new Map<number, Path>()
   #round = 0
 
@@ -58,7 +58,7 @@ export class Errands {
     }
   }
 
-  /** Sets out on one more way. */
+  /** Starts another path. */
   begin(errand: Errand, first: Contact, env: GuestsEnv): void {
     if (this.#paths.size >= PATH_COUNT_MAX) return
     errand.starts.add(first.peer)
@@ -71,12 +71,12 @@ export class Errands {
     if (path === undefined) return
     const { errand } = path
     errand.openCount--
-    // Who is not near says what it cannot know.
+    // Ignore an acceptance from a node that is too far away to be in the target cell.
     const isNear = commonPrefix(peerKey(from), errand.key) >= this.#dependencies.depth() - DEPTH_DIFFERENCE
     if (errand.visit !== undefined && isNear) errand.welcomedBy.add(from)
   }
 
-  /** Goes on to one of those who were named. Says whether that was an answer to a question. */
+  /** Follows a referral. Returns false if it was unsolicited. */
   onRefer(from: PeerId, round: number, descriptors: readonly Descriptor[], env: GuestsEnv): boolean {
     const path = this.#take(from, round)
     if (path === undefined) return false
@@ -111,8 +111,8 @@ export class Errands {
   }
 
   /**
-   * A visitor takes any of the nearest. Who asks who is there takes any that is nearer than the last, and has arrived where none is: it asks
-   * again and again, and the very nearest may be the same liar each time.
+   * Picks the next hop. A registration goes to one of the closest nodes. A discovery lookup takes any closer node and
+   * ends if there is none; it is repeated, and the closest node could be the same attacker each time.
    */
   #next(
     { errand, asked }: Path,
@@ -129,7 +129,7 @@ export class Errands {
   }
 }
 
-/** How many bits coarser than one's own another cell may be. */
+/** How many bits shorter than this node's the prefix of another cell may be. */
 const DEPTH_DIFFERENCE = 2
-/** Ways that are open at once; further ones are not begun. */
+/** The limit on concurrent paths. Further ones are not started. */
 const PATH_COUNT_MAX = 64

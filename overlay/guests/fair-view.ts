@@ -14,14 +14,16 @@ export interface FairViewDependencies {
   readonly terms: Terms
   readonly clock: GridClock
   readonly checks: Checks
-  /** There is a fair choice from now on, where there was none. */
+  /** Called when the view becomes fair. */
   readonly onFair: () => void
 }
 
 /**
- * The view: of the guests whose term it is those whose hash with a secret of this node is lowest (rendezvous hashing: Thaler and Ravishankar
- * 1998). So nobody foresees who is in it, and one who comes or goes changes one entry. In a grid that is one cell it is made of
- * the members in the same way. It is chosen when somebody asks for it and something has changed.
+ * The secure sample: the current registrants with the lowest hashes under a local secret (rendezvous hashing: Thaler
+ * and Ravishankar 1998). Other nodes cannot predict it, and each arrival or departure changes at most one entry. In a
+ * one-cell grid it is drawn from the members instead. It is recomputed lazily.
+ *
+ * The view is *fair* if enough nodes are known for attackers to be unable to bias it.
  */
 export class FairView {
   readonly #dependencies: FairViewDependencies
@@ -30,7 +32,7 @@ export class FairView {
   #descriptors: readonly Descriptor[] = []
   #lastFair: readonly Descriptor[] = []
   #isFair = false
-  /** Whether it has to be looked again if there is a fair choice, and whether the view is of what there was at that look. */
+  /** Whether fairness must be re-evaluated. `#isChosen` says whether the view has been rebuilt since. */
   #isStale = true
   #isChosen = false
 
@@ -43,30 +45,30 @@ export class FairView {
     this.#secret = rng.next() | 0
   }
 
-  /** Something has changed of what it is chosen from. */
+  /** Invalidates the view after its inputs have changed. */
   noteChange(): void {
     this.#isStale = true
   }
 
-  /** There is one more to choose from. That can wait for the next change, but where it may be the one that was lacking. */
+  /** Records a new registrant. This invalidates only an unfair view, which it may make fair. */
   noteArrival(): void {
     if (!this.#isFair) this.#isStale = true
   }
 
-  /** Empty until there was something to choose from. */
+  /** Returns the view, which is empty until there are nodes to choose from. */
   descriptors(runtime: Runtime): readonly Descriptor[] {
     this.#look(runtime)
     if (!this.#isChosen) this.#choose(runtime)
     return this.#descriptors
   }
 
-  /** Whether it is a fair choice at this moment. */
+  /** Returns whether the view is currently fair. */
   isFair(runtime: Runtime): boolean {
     this.#look(runtime)
     return this.#isFair
   }
 
-  /** One of all that it is chosen from; undefined where there is no fair choice. */
+  /** Returns a random node from the pool behind the view, or undefined if the view is not fair. */
   draw(runtime: Runtime): Descriptor | undefined {
     if (!this.isFair(runtime)) return undefined
     const { home, book, clock } = this.#dependencies
@@ -108,15 +110,15 @@ export class FairView {
     this.#descriptors = this.#lastFair = lowest.descriptors
   }
 
-  /** Of a grid that is one cell. */
+  /** Returns whether this node knows all members of a one-cell grid. */
   #knowsAll({ nowMs }: Runtime): boolean {
     const { home } = this.#dependencies
     return home.isReady(nowMs) && home.memberCount >= 2
   }
 
   /**
-   * How many there are whose term it is. There are as many as members: where there are less than half of that, honest ones have not arrived, and
-   * it is undefined.
+   * Returns the ratio of current registrants to members, normally about 1. Returns undefined below 0.5, which means
+   * that honest nodes have not arrived.
    */
   #guestsPerMember(runtime: Runtime): number | undefined {
     const { home, book, clock } = this.#dependencies
@@ -126,7 +128,7 @@ export class FairView {
     return guestsPerMember < GUESTS_PER_MEMBER_MIN ? undefined : guestsPerMember
   }
 
-  /** While there is no fair choice, those who were one and live still are. A node without them knows its cell, if nothing else. */
+  /** Returns a fallback view: the live nodes of the last fair one, or else a sample of whatever the cell knows. */
   #pickForNow({ self, nowMs }: Runtime, wallMs: number): readonly Descriptor[] {
     const { home, checks } = this.#dependencies
     const left = this.#lastFair.filter(({ peer }) => !checks.isSilent(peer))
@@ -155,21 +157,23 @@ export class FairView {
     }
   }
 
-  /** As many more or fewer than `viewSize` as there are more guests than members or fewer: so that each guest stands in as many views. */
+  /** Scales `viewSize` by the ratio of registrants to members, so that each node appears in equally many views. */
   #countFor(guestsPerMember: number): number {
     const dither = (this.#secret >>> 0) / 2 ** 32
     return Math.max(1, Math.floor(this.#viewSize * Math.min(guestsPerMember, VIEW_FACTOR_MAX) + dither))
   }
 
-  /** Another in each term: views change though members stay. */
+  /** Returns a node's rank. It depends on the term, so views change even if membership does not. */
   #rank(key: number, term: number): number {
     return mixed(mixed(key, this.#secret), term)
   }
 }
 
-/** By chance alone this is hardly ever less in a cell of a hundred, and where attackers alone come it is their share of the grid. */
+/**
+ * A cell of 100 rarely falls below this ratio by chance. If only attackers arrive, it equals their share of the grid.
+ */
 const GUESTS_PER_MEMBER_MIN = 0.5
-/** A cell with more guests than this for each member has nobody's view grow any further. */
+/** The largest factor by which a view exceeds `viewSize`. */
 const VIEW_FACTOR_MAX = 1.5
-/** Of one that misses in one of two tries this many miss in one of 65,000. */
+/** If each draw fails with probability 0.5, all of them fail once in 65,000 times. */
 const DRAW_TRIES = 16

@@ -1,16 +1,17 @@
 import type { PeerId, Runtime } from '../env/index.ts'
 
 /**
- * Unix time as most of a few others have it. Terms go by it, so a node whose clock is hours off is guest and host at the right time;
- * that its home cell chose these others, and not they themselves, keeps liars few among them, and a median does not care for few.
+ * The median wall clock of a few peers. Terms use it, so a node whose clock is hours off still registers at the right
+ * time. The peers are home cell members that cannot select themselves, so few are attackers, and the median ignores
+ * those.
  */
 export class GridClock {
-  /** The newest last: whose word, and how far from our own clock it was. In two lists, which spares each simulated node an object a word. */
+  /** The peers and their clock offsets, newest last. Parallel arrays save an object per sample in simulations. */
   readonly #peers: PeerId[] = []
   readonly #aheadsMs: number[] = []
   #aheadMs = 0
 
-  /** A peer that we chose to ask said what its clock shows. */
+  /** Records the clock of a peer that this node chose to ask. */
   note(peer: PeerId, theirWallMs: number, { wallMs }: Runtime): void {
     const known = this.#peers.indexOf(peer)
     if (known >= 0) this.#forget(known)
@@ -31,7 +32,7 @@ export class GridClock {
   }
 }
 
-/** Where one in ten lies, eight of fifteen do once in 30,000 draws. */
+/** If 10% of nodes lie, they are the majority in one of 30,000 samples of this size. */
 const WORD_COUNT_MAX = 15
-/** Fewer are not heard. */
+/** With fewer samples, the local clock is used. */
 const WORD_COUNT_MIN = 5

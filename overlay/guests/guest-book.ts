@@ -5,19 +5,19 @@ import type { Terms } from './terms.ts'
 import type { HeldVisit } from './visit.ts'
 
 /**
- * The visits that one cell was paid, and digests by which two members compare them cheaply. They stand in the order in which their
- * terms begin, in slices; since all terms last as long, those whose term it is stand together, between those of before and those to come.
+ * A cell's registrations, with digests for anti-entropy. They are stored in slices, sorted by the start of their term.
+ * All terms are equally long, so the current registrations form a contiguous range.
  */
 export class GuestBook {
   readonly #terms: Terms
   readonly #countMax: number
   readonly #pool: Interning<Slice> | undefined
-  /** In the order of time; each with the number of its stretch. */
+  /** The slices in time order. `#numbers` holds the number of each one's time interval. */
   readonly #slices: Slice[] = []
   readonly #numbers: number[] = []
   #count = 0
 
-  /** Books with the same `slices` share what they have in common. */
+  /** Tables with the same `slices` pool share identical slices. */
   constructor(terms: Terms, options: { readonly countMax: number; readonly slices?: Interning<Slice> | undefined }) {
     this.#terms = terms
     this.#countMax = options.countMax
@@ -28,7 +28,7 @@ export class GuestBook {
     return this.#count
   }
 
-  /** Those that stand at 0 to before `count`. */
+  /** Returns the registration at an index below `count`. */
   at(index: number): HeldVisit | undefined {
     let left = index
     for (const { visits } of this.#slices) {
@@ -38,7 +38,7 @@ export class GuestBook {
     return undefined
   }
 
-  /** All in their order, or those that stand at `start` to before `end`. */
+  /** Iterates over all registrations in order, or over the range [start, end). */
   forEach(look: (visit: HeldVisit) => void, { start, end } = { start: 0, end: this.#count }): void {
     let before = 0
     for (const { visits } of this.#slices) {
@@ -48,7 +48,7 @@ export class GuestBook {
     }
   }
 
-  /** Those whose term it is: they stand at `start` to before `end`. */
+  /** Returns the range [start, end) of the registrations whose term is current. */
   here(wallMs: number): { readonly start: number; readonly end: number } {
     const { termMs } = this.#terms
     return { start: this.#startingAfter(wallMs - termMs), end: this.#startingAfter(wallMs) }
@@ -76,20 +76,20 @@ export class GuestBook {
     return 'new'
   }
 
-  /** Holds from now on whom the other does. */
+  /** Replaces the contents with those of another table. */
   become(other: GuestBook): void {
     this.#slices.splice(0, Infinity, ...other.#slices)
     this.#numbers.splice(0, Infinity, ...other.#numbers)
     this.#count = other.#count
   }
 
-  /** Shows the pool all slices once more: see `Interning.one`. */
+  /** Interns all slices again; see `Interning.intern`. */
   shareAgain(): void {
     const pool = this.#pool
     if (pool !== undefined) for (const [place, slice] of this.#slices.entries()) this.#slices[place] = pool.one(slice)
   }
 
-  /** Those whose term is over go. */
+  /** Removes the registrations whose term has ended. */
   dropOver(wallMs: number): void {
     const endMs = wallMs - this.#terms.termMs
     for (let isOver = true; isOver && this.#count > 0;) {
@@ -100,12 +100,12 @@ export class GuestBook {
     }
   }
 
-  /** The others go. */
+  /** Removes the registrations that fail the filter. */
   keepOnly(stays: Counts): void {
     for (let place = this.#slices.length - 1; place >= 0; place--) this.#set(place, this.#slices[place]!.only(stays))
   }
 
-  /** For each bucket the exclusive-or of the hashes of those in it that count. */
+  /** Returns, for each bucket, the XOR of the hashes that pass the filter. */
   summary(counts: Counts): number[] {
     const digests = new Array<number>(BUCKET_COUNT).fill(0)
     this.forEach(({ hash, key, term }) => {
@@ -114,7 +114,7 @@ export class GuestBook {
     return digests
   }
 
-  /** The hashes of those that count, in each bucket in which somebody with this summary holds something else. */
+  /** Returns the filtered hashes of each bucket whose digest differs from a peer's. */
   differing(digests: readonly number[], counts: Counts): ReadonlyMap<number, readonly number[]> {
     const hashes = new Map<number, number[]>()
     for (const [bucket, digest] of this.summary(counts).entries())
@@ -127,7 +127,10 @@ export class GuestBook {
     return hashes
   }
 
-  /** Against the hashes that another holds in these buckets: what is only here, and the hashes that are only there. */
+  /**
+   * Compares buckets with a peer's hashes. Returns the registrations that only this side has, and the hashes that only
+   * the peer has.
+   */
   compare(
     buckets: readonly number[],
     hashes: readonly number[],
@@ -152,7 +155,7 @@ export class GuestBook {
     return found
   }
 
-  /** How many stand before the first whose term begins after this time. */
+  /** Returns the index of the first registration whose term starts after `wallMs`. */
   #startingAfter(wallMs: number): number {
     const number = this.#numberAt(wallMs)
     let count = 0
@@ -171,7 +174,9 @@ export class GuestBook {
     return Math.floor(wallMs / (this.#terms.termMs / SLICES_PER_TERM))
   }
 
-  /** Where the slice of this number stands, or the complement of where it would. News is of the last ones. */
+  /**
+   * Returns a slice's index, or the complement of its insertion point. Searches from the end, where most changes are.
+   */
   #placeOf(number: number): number {
     let place = this.#numbers.length
     while (place > 0 && this.#numbers[place - 1]! >= number) place--
@@ -195,6 +200,6 @@ function bucketOf(hash: number): number {
 }
 
 const EMPTY = new Slice([])
-/** What a change makes anew is a twentieth of the guests. */
+/** With this many slices, a change copies about 5% of the registrations. */
 const SLICES_PER_TERM = 16
 const BUCKET_SHIFT = 32 - Math.log2(BUCKET_COUNT)

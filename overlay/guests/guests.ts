@@ -15,17 +15,16 @@ import type { HeldVisit } from './visit.ts'
 import { Visiting } from './visiting.ts'
 
 /**
- * Guests are random nodes that nobody can choose. A node's home cell follows from its name, and so does the cell in which it is guest
- * for a term, another one in each: it goes there and says so, under its signature, and the members tell each other. So each cell knows as
- * many guests as it has members, drawn from the whole grid by a hash. Of hostile nodes there are among them as many as there are
- * in the grid, whatever they do: they can neither be guests in more cells than others are, nor keep honest ones away, since members
- * pass on what they hear and nine of ten of them are honest. All that is left to them is to refuse their help.
+ * Peer sampling that attackers cannot bias. In each term, every node (a *registrant*) sends a signed registration to a
+ * cell determined by a hash of its id and the term, and that cell's members gossip it. Each cell thus knows about as
+ * many registrants as it has members, drawn uniformly from the grid. Attackers cannot register in more cells than other
+ * nodes do. They cannot keep honest nodes out either, because the honest majority (assumed to be 90%) forwards
+ * registrations. They can only refuse to help.
  *
- * The view is made of these guests (`FairView`), or of members where the grid is one cell. What is known before there are either is the
- * host's to say.
+ * `FairView` samples the registrants, or the members in a one-cell grid. Until then the host supplies the contacts.
  *
- * A hash that anyone can check in place of a draw that everyone must trust is an idea of BASALT (Auvolat, Bromberg, Frey and Taiani 2023) and
- * of Brahms; that each node shows up at a place which the hash says, and that there all compare notes, is what is added.
+ * Replacing a trusted random draw with a verifiable hash comes from BASALT (Auvolat, Bromberg, Frey and Taiani 2023)
+ * and Brahms. Registering at the hashed location and reconciling there is roost's addition.
  */
 export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent> {
   readonly #home: HomeCell
@@ -63,39 +62,39 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
   }
 
   /**
-   * Random nodes, about `viewSize` of them, believed to be alive: as many more or fewer as the cell has more guests than members or fewer, so
-   * that every node stands in as many views. Undefined until there was a fair choice.
+   * Returns about `viewSize` random nodes believed to be alive, or undefined if no sample is available yet. The size
+   * varies with the number of registrants, so that every node appears in equally many views.
    */
   view(runtime: Runtime): readonly Descriptor[] | undefined {
     const view = this.#fairView.descriptors(runtime)
     return view.length === 0 ? undefined : view
   }
 
-  /** One of all that the view is chosen from; undefined where there is no fair choice. */
+  /** Returns a random node from the pool behind the view, or undefined if the view is not fair. */
   draw(runtime: Runtime): Descriptor | undefined {
     return this.#fairView.draw(runtime)
   }
 
-  /** Whether the view is a fair choice at this moment, and how many guests are known, those who came early included. */
+  /** Returns whether the view is fair, and the number of registrations, including those for the next term. */
   state(runtime: Runtime): GuestsState {
     return { isFair: this.#fairView.isFair(runtime), guestCount: this.#book.count }
   }
 
-  /** The visits that this node is to have paid by now. */
+  /** Returns the registrations that this node should have delivered by now. */
   visitsDue(env: GuestsEnv): readonly HeldVisit[] {
     return this.#visiting.due(this.#clock.wallMs(env), env)
   }
 
-  /** It has paid them, and knows of these guests. */
+  /** Starts in a converged state, with these registrations known and its own already delivered. */
   settle(guests: GuestBook, env: GuestsEnv): void {
     this.#book.become(guests)
     this.#fairView.noteChange()
-    // Who comes to have a fair choice pays its visits anew.
+    // Becoming fair restarts the registrations, so trigger that before marking them as delivered.
     this.#fairView.isFair(env)
     this.#visiting.settle(this.#clock.wallMs(env), env)
   }
 
-  /** A peer that is gone is not in the view, whatever it says. */
+  /** Excludes a dead peer from the view, even if it is registered. */
   forget(peer: PeerId, env: GuestsEnv): void {
     this.#fairView.noteChange()
     if (this.#home.depth > 0 && this.#home.encloses(peerKey(peer))) this.#checks.noteGone(peer, env.nowMs)
@@ -158,7 +157,7 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
     this.#checks.forgive(env.nowMs)
     const isFair = this.#fairView.isFair(env)
     const isLookDue = this.#isLookDue(isFair)
-    // A cell in which attackers are alone with this node has too few members, or too few guests.
+    // A node eclipsed by attackers sees too few members or too few registrants.
     const isDoubtful = this.#home.depth > 0 && (this.#home.isSmall || !isFair)
     if (isLookDue || isDoubtful) this.#visiting.lookAround(env)
     if (this.#home.isSmall && !isFair)
@@ -170,7 +169,7 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
     if (!isFair || this.#cycleCount % this.#options.exchangeCycleCount === 0) this.#hosting.exchange(env)
   }
 
-  /** Often in the beginning and while something is amiss, once a term otherwise. */
+  /** Returns whether to look up this node's own key: often after start-up or while unfair, else once per term. */
   #isLookDue(isFair: boolean): boolean {
     const cycle = this.#cycleCount
     const isPower = (cycle & (cycle - 1)) === 0
@@ -184,30 +183,32 @@ export class Guests implements Protocol<GuestsMessage, GuestsTimer, GuestsEvent>
 }
 
 const CYCLE = { type: 'cycle' } as const
-/** Messages of one peer: as many at once, and one each so many milliseconds. An exchange of much takes a dozen. */
+/** The per-peer rate limit. A large exchange takes about 12 messages. */
 const RATE = { intervalMs: 100, burstCount: 32 }
-/** Who starts looks around soon, before it believes whoever comes. */
+/** The first cycle comes early, so that a new node looks up its cell before it trusts unsolicited contacts. */
 const FIRST_CYCLE_MS = 1_000
-/** Every how many cycles a node without a fair choice begins its visits anew, and looks around whatever its cell is like. */
+/** Without a fair view, a node registers again and looks up its own key at this interval, in cycles. */
 const LOOK_CYCLES = 4
-/** More looks in a cycle with too few members and too few guests. A way ends at the first attacker on it, and where a fifth are, most do. */
+/**
+ * Extra lookups per cycle while possibly eclipsed. A path ends at its first attacker, and with 20% attackers most do.
+ */
 const LOOK_AGAIN_COUNT = 3
 
 /** A node's own cell, as selection knows it. */
 export interface HomeCell {
   readonly ownKey: number
-  /** How many bits of it all members share; 0 in a grid that is one cell. */
+  /** The length of the key prefix that all members share; 0 in a one-cell grid. */
   readonly depth: number
-  /** Whether this node has found it, and whether it knows everyone there. */
+  /** Whether this node has found its cell. `isReady` says whether it also knows all members. */
   readonly isSettled: boolean
   isReady(nowMs: number): boolean
   encloses(key: number): boolean
-  /** Whether it has too few members. */
+  /** Whether the cell is below its minimum size. */
   readonly isSmall: boolean
-  /** This node included, as in what follows. */
+  /** The number of members, including this node. */
   readonly memberCount: number
   members(): readonly Descriptor[]
-  /** Any member, each as likely. */
+  /** Returns a uniformly random member, possibly this node. */
   pick(rng: Rng): Descriptor | undefined
   /** Nodes known in other cells. */
   contacts(): Iterable<Descriptor>
@@ -219,9 +220,9 @@ export interface GuestsDependencies {
   /** Makes addresses known to the driver, before anything is sent to that peer. */
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   readonly home: HomeCell
-  /** Whom else to ask while nobody is known: seeds, and past peers. */
+  /** Returns the seeds and past peers, for use while no other nodes are known. */
   readonly strangers: () => Iterable<Contact>
-  /** What members know of guests, shared with other nodes of this process. */
+  /** A pool for sharing registrations with other nodes in this process. */
   readonly slices?: Interning<Slice> | undefined
   readonly columns?: Columns | undefined
 }
@@ -238,14 +239,14 @@ export type GuestsTimer =
   | { readonly type: 'unanswered-path'; readonly round: number }
 
 export type GuestsEvent =
-  /** A guest that nobody could choose; checked, and not known to live. */
+  /** A verified registration arrived. The node is not necessarily alive. */
   | { readonly type: 'came'; readonly descriptor: Descriptor }
-  /** Somebody named this node; checked. */
+  /** A referral contained this verified descriptor. */
   | { readonly type: 'met'; readonly descriptor: Descriptor; readonly from: PeerId }
-  /** One of the view gave a sign of life, or gave none. */
+  /** The result of a liveness check on a node in the view. */
   | { readonly type: 'alive'; readonly descriptor: Descriptor }
   | { readonly type: 'silent'; readonly peer: PeerId }
-  /** Something of a peer's was not taken. */
+  /** A peer's message was rejected. */
   | { readonly type: 'refused'; readonly peer: PeerId; readonly reason: string }
 
 export type GuestsEnv = Env<GuestsMessage, GuestsTimer, GuestsEvent>

@@ -22,11 +22,11 @@ export interface HostingDependencies {
   readonly fairView: FairView
   readonly terms: Terms
   readonly clock: GridClock
-  /** The cycle that it is. */
+  /** Returns the current cycle number. */
   readonly cycle: () => number
 }
 
-/** How a cell has guests: who comes and may is taken in, and the members tell each other. */
+/** Accepts the registrations addressed to this node's cell and gossips them to the other members. */
 export class Hosting {
   readonly #checker: DescriptorChecker
   readonly #home: HomeCell
@@ -38,9 +38,9 @@ export class Hosting {
   readonly #cycle: () => number
   readonly #options: GuestsOptions
   #fresh: HeldVisit[] = []
-  /** How fine the cell was when the book was last looked through for those who belong there. */
+  /** The cell's depth when the table was last pruned. */
   #bookDepth = 0
-  /** The member that was asked to compare. */
+  /** The current anti-entropy partner. */
   #partner: PeerId | undefined
 
   constructor(dependencies: HostingDependencies, options: GuestsOptions) {
@@ -55,7 +55,7 @@ export class Hosting {
     this.#options = options
   }
 
-  /** Those whose term is over, or who belong to another cell now, go. */
+  /** Removes registrations that have expired or now belong to another cell. */
   seeOff(wallMs: number): void {
     const { depth } = this.#home
     this.#book.dropOver(wallMs)
@@ -63,7 +63,7 @@ export class Hosting {
     this.#bookDepth = depth
   }
 
-  /** A node that is guest in its own home cell. */
+  /** Accepts this node's own registration, if it hashes to its home cell. */
   takeOwn(visit: HeldVisit, env: GuestsEnv): void {
     if (this.#book.put(visit) === 'new') this.#pass(visit, env)
   }
@@ -75,7 +75,7 @@ export class Hosting {
     if (!this.#home.isSettled || !this.#home.encloses(place)) return this.#known.refer(from, round, place, env)
     const wallMs = this.#clock.wallMs(env)
     if (!this.#isWelcome(key, visit.term, wallMs)) {
-      // Clocks differ, and messages are late: what is a little off is no offence, and no visit.
+      // Clock skew and delays can explain a small difference, so drop the registration without a penalty.
       const termsAway = Math.abs(visit.term - this.#terms.at(key, wallMs))
       return termsAway > UNTIMELY_TERMS ? this.#refuse(from, 'untimely', env) : undefined
     }
@@ -85,13 +85,13 @@ export class Hosting {
   takeAll(from: PeerId, message: MessageOf<'push' | 'give'>, env: GuestsEnv): void {
     const wallMs = this.#clock.wallMs(env)
     for (const visit of message.visits) {
-      // What is not for this cell, or not now, was somebody else's view of both; it is not looked at.
+      // The sender may disagree about the cell's bounds or the time. Skip such entries without verifying them.
       const key = keyOf(visit.descriptor)
       if (this.#isWelcome(key, visit.term, wallMs)) this.#take(visit, from, { isNews: message.type === 'push' }, env)
     }
   }
 
-  /** Says whether the visit is held now. */
+  /** Verifies and stores a registration. Returns whether the table now contains it. */
   #take(visit: Visit, from: PeerId, { isNews }: { readonly isNews: boolean }, env: GuestsEnv): boolean {
     if (this.#book.has(visit.descriptor.peer, keyOf(visit.descriptor), visit.term)) return true
     const checked = HeldVisit.check(visit, this.#checker, env)
@@ -117,7 +117,7 @@ export class Hosting {
     return (stage === 'here' || stage === 'coming') && this.#home.encloses(guestKey(key, term))
   }
 
-  // What members tell each other.
+  // Gossip and anti-entropy
 
   #pass(visit: HeldVisit, env: GuestsEnv): void {
     if (this.#fresh.length >= this.#options.pushCountMax) return
@@ -145,7 +145,7 @@ export class Hosting {
     env.send(to, { type: 'summary', key, depth, digests: this.#book.summary(() => true), wallMs })
   }
 
-  /** Compares for the finer one of two cells. */
+  /** Handles a summary. If the two nodes' cells differ in depth, they compare the smaller one. */
   onSummary(from: PeerId, message: MessageOf<'summary'>, env: GuestsEnv): void {
     const { key, depth, digests } = message
     if (depth < this.#home.depth) {
@@ -186,7 +186,7 @@ export class Hosting {
   }
 }
 
-/** Whether a visit is paid to the cell that shares `depth` bits of this key. */
+/** Returns a filter for the registrations addressed to the cell with this key prefix. */
 function isGuestIn(cellKey: number, depth: number): Counts {
   return (key, term) => prefixMatches(guestKey(key, term), cellKey, depth)
 }
@@ -206,7 +206,7 @@ function drawOther(home: HomeCell, self: PeerId, rng: Rng): Descriptor | undefin
 }
 
 export const PUSH = { type: 'push' } as const
-/** From so many terms off on a visit is refused. */
+/** A registration more than this many terms away counts against its sender. */
 const UNTIMELY_TERMS = 2
-/** Of one that misses in one of two tries this many miss in one of 65,000. */
+/** If each draw fails with probability 0.5, all of them fail once in 65,000 times. */
 const DRAW_TRIES = 16

@@ -9,8 +9,8 @@ import { REFERRED_COUNT_MAX } from './messages.ts'
 import { Nearest } from './picks.ts'
 
 /**
- * Whom a node can name as being near to a key: its guests, the members of its cell, and guests of before, by how near they are to its
- * own key, which is the way to any cell. Nobody could choose to be any of these.
+ * Finds nodes close to a key among the current registrants, the cell's members and past registrants. The last are
+ * bucketed by distance, which provides a route to every cell. Attackers cannot place themselves in any of these sets.
  */
 export class Known {
   readonly #home: HomeCell
@@ -25,7 +25,7 @@ export class Known {
     this.#past = new Contacts(columns)
   }
 
-  /** A guest that came in this cycle. */
+  /** Records a registrant that arrived in this cycle. */
   remember(descriptor: Descriptor, cycle: number): void {
     const key = keyOf(descriptor)
     const level = commonPrefix(key, this.#home.ownKey)
@@ -36,14 +36,17 @@ export class Known {
     this.#past.remove(commonPrefix(key, this.#home.ownKey), peer)
   }
 
-  /** The one nearest to a key, each of several as likely. */
+  /** Returns the node closest to a key, breaking ties randomly. */
   nearest(key: number, isOut: (peer: PeerId) => boolean, env: GuestsEnv): Descriptor | undefined {
     const nearest = new Nearest({ key, depth: this.#home.depth, count: 1 }, env.rng)
     this.#offerAll(nearest, key, isOut, env)
     return nearest.descriptors[0]
   }
 
-  /** Tells a peer who is nearest to a key: of the home cell any, where it lies there. Always several, for one may be a liar. */
+  /**
+   * Sends a peer the nodes closest to a key, or random members if it is in this cell. Sends several, since one may be
+   * an attacker.
+   */
   refer(to: PeerId, round: number, key: number, env: GuestsEnv): void {
     const isOut = (peer: PeerId): boolean => peer === to
     const nearest = new Nearest({ key, depth: this.#home.depth, count: REFERRED_COUNT_MAX }, env.rng)
@@ -54,14 +57,14 @@ export class Known {
 
   #offerAll(nearest: Nearest, key: number, isOut: (peer: PeerId) => boolean, env: GuestsEnv): void {
     this.#book.forEach((visit) => nearest.offer(visit.key, visit.descriptor, isOut))
-    // Those of other levels are no nearer than members.
+    // Contacts at other levels are no closer than the cell's members.
     offerEach(nearest, this.#past.level(commonPrefix(key, this.#home.ownKey)), isOut)
     this.#offerMembers(nearest, isOut)
-    // What selection knows of other cells is whoever said so last: it is all there is in the beginning, and not used later.
+    // Attackers can influence selection's contacts, so use them only while the view is not fair.
     if (!this.#fairView.isFair(env)) offerEach(nearest, this.#home.contacts(), isOut)
   }
 
-  /** To a key elsewhere all members are as near as this node, and to one in the cell as each other. */
+  /** Offers the members under this node's key, since all of them are equally close to any target. */
   #offerMembers(nearest: Nearest, isOut: (peer: PeerId) => boolean): void {
     const { ownKey } = this.#home
     if (!nearest.wants(ownKey)) return

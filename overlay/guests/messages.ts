@@ -3,10 +3,12 @@ import { shape, type Wire } from '../env/index.ts'
 import { readVisit, type Visit } from './visit.ts'
 
 /**
- * `visit` asks to be taken in as a guest; who is at home in the cell says `welcome`, others name nodes that are nearer (`refer`). `ask` only
- * asks for nodes that are near to a key. Members of a cell tell each other of guests: `push` is to be passed on, `give` was asked for. To
- * compare, A sends a `summary`; B always answers with its `holdings` in the buckets that differ; A gives what B has not, and asks
- * for what it has not itself (`want`). `check` asks for a sign of life. `round` ties an answer to its question.
+ * On the wire, the protocol is named "guests" and a registration is a `visit`. A member of the target cell accepts it
+ * with `welcome`; other nodes `refer` to closer ones. `ask` is a lookup without a registration.
+ *
+ * Within a cell, `push` carries registrations to forward and `give` carries requested ones. For anti-entropy, A sends a
+ * `summary`, and B always replies with its `holdings` in the buckets that differ. A then gives what B lacks and sends
+ * `want` for the rest. `check` is a liveness check. `round` matches a reply to its request.
  */
 export type GuestsMessage =
   | { readonly type: 'visit'; readonly round: number; readonly visit: Visit }
@@ -17,17 +19,17 @@ export type GuestsMessage =
   | { readonly type: 'give'; readonly visits: readonly Visit[] }
   | {
       readonly type: 'summary'
-      /** The sender's home cell: its own key, and how many bits of it the cell shares. */
+      /** The sender's key. Its home cell is the first `depth` bits. */
       readonly key: number
       readonly depth: number
-      /** A digest of 32 bits, with sign, for each bucket. */
+      /** A signed 32-bit digest for each bucket. */
       readonly digests: readonly number[]
       /** Unix time by the sender's clock. */
       readonly wallMs: number
     }
   | {
       readonly type: 'holdings'
-      /** As the summary that it answers. */
+      /** The key and depth from the summary being answered. */
       readonly key: number
       readonly depth: number
       readonly buckets: readonly number[]
@@ -40,10 +42,10 @@ export type GuestsMessage =
 
 /** Nodes in one referral. */
 export const REFERRED_COUNT_MAX = 8
-/** Visits in one message; what is more goes in further ones. */
+/** The maximum number of registrations per message. More are split across messages. */
 export const VISIT_COUNT_MAX = 16
 export const BUCKET_COUNT = 32
-/** Hashes in one page of holdings, and visits given or asked for in one exchange. What does not fit waits for the next. */
+/** The limits on hashes and registrations per exchange. The remainder waits for the next one. */
 export const HASH_COUNT_MAX = 1_024
 export const WANT_COUNT_MAX = 128
 

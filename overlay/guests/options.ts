@@ -1,38 +1,38 @@
 export interface GuestsOptions {
-  /** Random nodes that others of this node draw from. */
+  /** The target size of the sample. */
   readonly viewSize: number
   /**
-   * How long a node is guest in one cell. Shorter brings fresh faces sooner, and costs visits in proportion; much shorter than clocks
-   * differ, and guests are missed.
+   * How long a registration lasts. A shorter term refreshes the sample sooner but costs proportionally more messages.
+   * If it is much shorter than the clock skew, registrations are missed.
    */
   readonly termMs: number
-  /** A visit comes so long before its term begins: all of the cell have heard of it when it counts. */
+  /** How long before a term its registration is sent, so that the whole cell has it in time. */
   readonly leadMs: number
-  /** What is done again and again is done once in so long. */
+  /** The interval of the protocol's periodic work. */
   readonly cycleMs: number
-  /** Every so many cycles two members of a cell compare whom they know as guests. */
+  /** The anti-entropy interval, in cycles. */
   readonly exchangeCycleCount: number
-  /** How long news is gathered before it is passed on, to how many, and how much may wait; what does not fit is left to the exchanges. */
+  /** How long to batch registrations before pushing them. Those beyond `pushCountMax` are left to anti-entropy. */
   readonly pushMs: number
   readonly pushFanout: number
   readonly pushCountMax: number
-  /** Members of the cell that a visitor wants to be welcomed by; ways that it tries for that in each term, at once and in all. */
+  /** The number of members that should accept a registration, using at most `pathCountMax` paths per term. */
   readonly welcomeCount: number
   readonly pathCountMax: number
-  /** Nodes asked on one way. Each settles some bits of a key; a liar leads astray, but never on for ever. */
+  /** The maximum length of a lookup path, which limits how far an attacker can mislead it. */
   readonly hopCountMax: number
   /** How long an answer may take. */
   readonly replyTimeoutMs: number
-  /** New picks of the view that are asked for a word in one cycle; of the others one is. */
+  /** The limit on new view entries checked per cycle. One older entry is checked too. */
   readonly checkCountMax: number
   /**
-   * Guests that are held; beyond it no more are taken in. A cell has about as many as members, twice as many where half of them come
-   * early: below this until a cell of the greatest size is half made up of nodes whose names were chosen for it.
+   * The capacity of the registration table. A cell has about one registrant per member, or two with early arrivals.
+   * This is enough unless half of a maximum-size cell consists of ids crafted to land in it.
    */
   readonly guestCountMax: number
 }
 
-/** A term is 60 cycles of sampling; a cell of 500 hears of two to three guests a second then, each of them twice. */
+/** A term is 60 cycles. A cell of 500 then receives two or three registrations per second, each about twice. */
 export const GUESTS_DEFAULTS: GuestsOptions = {
   viewSize: 20,
   termMs: 300_000,

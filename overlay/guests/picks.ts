@@ -3,14 +3,14 @@ import type { PeerId, Rng } from '../env/index.ts'
 import { commonPrefix } from '../placement/index.ts'
 
 /**
- * The `count` with the lowest ranks of all that are offered. Where a rank is a hash of a name and a secret, that is a random choice which
- * hardly changes while those to choose from do, and which nobody else can work out.
+ * Keeps the `count` descriptors with the lowest ranks. If ranks are keyed hashes, the result is a random sample that is
+ * stable under churn and that other nodes cannot predict.
  */
 export class Lowest {
   readonly #count: number
   readonly #ranks: number[] = []
   readonly #descriptors: Descriptor[] = []
-  /** The highest rank among them, once they are `count`. */
+  /** The highest rank kept, once there are `count` entries. */
   #bar = Number.POSITIVE_INFINITY
 
   constructor(count: number) {
@@ -22,7 +22,7 @@ export class Lowest {
     return this.#descriptors
   }
 
-  /** Whether one of this rank would be among them. */
+  /** Returns whether an entry with this rank would be kept. */
   wants(rank: number): boolean {
     return rank < this.#bar
   }
@@ -42,8 +42,8 @@ export class Lowest {
 }
 
 /**
- * The `count` of all that are offered who share most with a key, by chance among equals. Bits beyond those of a cell do not count: in it nobody is
- * nearer for having the better name.
+ * Keeps the `count` descriptors that share the longest prefix with a key, breaking ties randomly. Bits beyond the
+ * cell's depth are ignored, so a crafted id gains nothing within a cell.
  */
 export class Nearest {
   readonly #key: number
@@ -63,12 +63,12 @@ export class Nearest {
     return this.#lowest.descriptors
   }
 
-  /** Whether one of this key could be among them. */
+  /** Returns whether a node with this key could be kept. */
   wants(key: number): boolean {
     return this.#lowest.wants(this.#distanceTo(key))
   }
 
-  /** Offers one whose key this is: who would not be among them is not even fetched from memory. */
+  /** Considers a node. The key is passed separately, so that a distant node's descriptor need not be loaded. */
   offer(key: number, descriptor: Descriptor, isOut: (peer: PeerId) => boolean): void {
     if (!this.wants(key)) return
     const rank = this.#distanceTo(key) + this.#rng.real()
@@ -80,7 +80,7 @@ export class Nearest {
     return this.descriptors.some((other) => isSameNode(other, descriptor))
   }
 
-  /** In bits. */
+  /** Returns the number of prefix bits still to match. */
   #distanceTo(key: number): number {
     return Math.max(this.#depth - commonPrefix(key, this.#key), 0)
   }

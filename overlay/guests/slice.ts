@@ -2,12 +2,12 @@ import type { Interned, PeerId } from '../env/index.ts'
 import type { Terms } from './terms.ts'
 import type { HeldVisit } from './visit.ts'
 
-/** Whether the visit of this key in this term belongs to what is meant. */
+/** Selects registrations by node key and term. */
 export type Counts = (key: number, term: number) => boolean
 
 /**
- * The visits of a cell whose terms begin in the same stretch of time, in the order in which they do. It never changes: what comes of a change is another
- * slice, so that any number of members can hold the same one.
+ * The registrations whose terms start in one time interval, sorted by start. It is immutable, so that simulated nodes
+ * can share it.
  */
 export class Slice implements Interned {
   readonly visits: readonly HeldVisit[]
@@ -23,7 +23,7 @@ export class Slice implements Interned {
     return this.visits.length
   }
 
-  /** Where the visit stands, or the complement of where it would. */
+  /** Returns a registration's index, or the complement of its insertion point. */
   seek(peer: PeerId, key: number, term: number, terms: Terms): number {
     const startMs = terms.startMs(key, term)
     let index = this.startingAfter(startMs - 1, terms)
@@ -32,7 +32,7 @@ export class Slice implements Interned {
     return ~index
   }
 
-  /** The index of the first whose term begins after this time. */
+  /** Returns the index of the first registration whose term starts after `wallMs`. */
   startingAfter(wallMs: number, terms: Terms): number {
     let low = 0
     let high = this.count
@@ -48,15 +48,15 @@ export class Slice implements Interned {
     return new Slice(this.visits.toSpliced(index, 0, visit), this.digest ^ visit.hash)
   }
 
-  /** From this one on. */
+  /** Returns the registrations from `index` onwards. */
   from(index: number): Slice {
     return index === 0 ? this : new Slice(this.visits.slice(index))
   }
 
-  /** Those that count; this slice where that is all. */
+  /** Filters the slice, returning the same object if nothing is removed. */
   only(counts: Counts): Slice {
     const kept = this.visits.filter(({ key, term }) => counts(key, term))
-    // A copy takes no more room than it needs.
+    // Copy the array to drop its spare capacity.
     return kept.length === this.count ? this : new Slice(kept.slice())
   }
 

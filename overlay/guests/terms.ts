@@ -1,7 +1,7 @@
 /**
- * When a node is guest where. Time is cut into terms, and each node's begin at a moment of its own, so that guests come and go one by
- * one. In each term it is guest in the cell that encloses a key which follows from its name and the number of the term: anybody can
- * work that out, and nobody can choose it who has not chosen a name with that in mind (see docs/decisions/0005).
+ * Divides time into terms. Each node's terms have their own offset, so registrations turn over gradually. In each term
+ * a node registers at a hash of its id and the term number. Anyone can verify that location, and a node can influence
+ * it only by crafting its id.
  */
 export class Terms {
   readonly termMs: number
@@ -10,7 +10,7 @@ export class Terms {
     this.termMs = options.termMs
   }
 
-  /** The number of the term that a node is in. */
+  /** Returns a node's term number at a given time. */
   at(key: number, wallMs: number): number {
     return Math.floor((wallMs + this.#offsetMs(key)) / this.termMs)
   }
@@ -19,7 +19,9 @@ export class Terms {
     return term * this.termMs - this.#offsetMs(key)
   }
 
-  /** A visit is taken in from a whole term before its own, however wrong the visitor's clock is, and counts during its own alone. */
+  /**
+   * Classifies a term. A registration is accepted one term early, to allow for skew, but counts only in its own term.
+   */
   stageOf(key: number, term: number, wallMs: number): 'early' | 'coming' | 'here' | 'over' {
     const termsAway = term - this.at(key, wallMs)
     return termsAway === 0 ? 'here' : termsAway === 1 ? 'coming' : termsAway < 0 ? 'over' : 'early'
@@ -30,17 +32,17 @@ export class Terms {
   }
 }
 
-/** Where the node of this key is guest in a term: 32 bits with sign, as other keys of cells. */
+/** Returns the signed 32-bit key at which a node registers in a term. */
 export function guestKey(key: number, term: number): number {
   return mixed(mixed(key, PLACE), term)
 }
 
-/** Stands for a visit where two nodes compare what they hold. */
+/** Returns the hash that identifies a registration in anti-entropy. */
 export function visitHash(key: number, term: number): number {
   return mixed(mixed(key, HOLDING), term)
 }
 
-/** The finishing step of MurmurHash3 over one word and another: it spreads. */
+/** Mixes two 32-bit words in the style of MurmurHash3's finaliser. */
 export function mixed(one: number, other: number): number {
   let hash = Math.imul((one ^ Math.imul(other | 0, 0x9e3779b1)) | 0, 0x85ebca6b)
   hash ^= hash >>> 15

@@ -8,11 +8,11 @@ import {
 import { shape, type Runtime } from '../env/index.ts'
 import { visitHash } from './terms.ts'
 
-/** A node's word that it is guest somewhere in a term. Where, follows from its name. */
+/** A node's signed registration for one term. The target cell follows from its id. */
 export interface Visit {
   readonly descriptor: Descriptor
   readonly term: number
-  /** By the descriptor's node over its name and the term, under the context `visit`: who is dead is no guest, whoever repeats its words. */
+  /** Covers the node's id and the term, under the context `visit`, so a dead node cannot be registered by replay. */
   readonly signature: Uint8Array
 }
 
@@ -22,13 +22,13 @@ export const readVisit: shape.Shape<Visit> = shape.record({
   signature: shape.bytes(64),
 })
 
-/** A visit as a node holds it, once for all cells and messages that it stands in. */
+/** A verified registration, shared by all tables and messages that contain it. */
 export class HeldVisit implements Visit {
   readonly descriptor: Descriptor
   readonly term: number
   readonly signature: Uint8Array
   readonly #key: number
-  /** Whoever verified it. */
+  /** The checker that verified this registration. */
   readonly #checkedBy: DescriptorChecker
 
   private constructor(visit: Visit, descriptor: Descriptor, checkedBy: DescriptorChecker) {
@@ -44,12 +44,12 @@ export class HeldVisit implements Visit {
     return this.#key
   }
 
-  /** Stands for it where two nodes compare what they hold. */
+  /** The hash that identifies this registration in anti-entropy. */
   get hash(): number {
     return visitHash(this.#key, this.term)
   }
 
-  /** What stands verified for it, or what is wrong with it. */
+  /** Returns the verified registration, or the reason why it is invalid. */
   static check(visit: Visit, checker: DescriptorChecker, runtime: Runtime): HeldVisit | VisitFault {
     // Only nodes of one process have a checker in common.
     if (#checkedBy in visit && (visit as HeldVisit).#checkedBy === checker) return visit as HeldVisit

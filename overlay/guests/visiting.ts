@@ -19,11 +19,11 @@ export interface VisitingDependencies {
   readonly fairView: FairView
   readonly terms: Terms
   readonly strangers: () => Iterable<Contact>
-  /** This node is guest in its own home cell. */
+  /** Called when this node's registration hashes to its own home cell. */
   readonly onOwnGuest: (visit: HeldVisit, env: GuestsEnv) => void
 }
 
-/** How a node gets to the cells where it is guest, and to its own: on several ways at once, from one who is named to one who is nearer. */
+/** Delivers this node's registrations and looks up its own cell, over several iterative paths at once. */
 export class Visiting {
   readonly #own: () => Descriptor
   readonly #checker: DescriptorChecker
@@ -35,9 +35,9 @@ export class Visiting {
   readonly #onOwnGuest: (visit: HeldVisit, env: GuestsEnv) => void
   readonly #options: GuestsOptions
   readonly #errands: Errands
-  /** To the cell of each term that is near. */
+  /** The lookups for the current and the upcoming term. */
   readonly #visits = new Map<number, Errand>()
-  /** The last that were signed. Who comes again brings the same: members then hold the same, whichever time they heard of. */
+  /** The latest signed registrations. A retry reuses the object, so that all members hold the same one. */
   #signed: readonly HeldVisit[] = []
 
   constructor(dependencies: VisitingDependencies, options: GuestsOptions) {
@@ -54,24 +54,24 @@ export class Visiting {
     this.#errands = new Errands({ onAddress, depth: () => home.depth }, options)
   }
 
-  /** Who was welcomed by whomever it knew before comes again. */
+  /** Forgets earlier acceptances, so that the registrations are delivered again. */
   beginAnew(): void {
     this.#visits.clear()
   }
 
-  /** To the cells of this term and, when it is near, of the next. */
+  /** Registers for the current term and, if it starts soon, for the next. */
   run(wallMs: number, env: GuestsEnv): void {
     const terms = this.#termsNear(wallMs)
     for (const term of this.#visits.keys()) if (term < terms[0]!) this.#visits.delete(term)
     for (const term of terms) this.#payVisit(this.#visitErrand(term, env), env)
   }
 
-  /** The visits that are to be paid by now. */
+  /** Returns the registrations that should have been delivered by now. */
   due(wallMs: number, env: GuestsEnv): HeldVisit[] {
     return this.#termsNear(wallMs).map((term) => this.#visitErrand(term, env).visit!)
   }
 
-  /** They are paid. */
+  /** Marks the due registrations as delivered. */
   settle(wallMs: number, env: GuestsEnv): void {
     for (const term of this.#termsNear(wallMs)) this.#visitErrand(term, env).isOver = true
   }
@@ -117,7 +117,7 @@ export class Visiting {
     }
   }
 
-  /** Who is near one's own key: for those who are new, and for those whom liars surround and who do not know. */
+  /** Looks up this node's own key. This helps a new node, or one that is unknowingly eclipsed by attackers. */
   lookAround(env: GuestsEnv): void {
     const errand = Errands.create(keyOf(this.#own()))
     for (let count = 0; count < LOOK_PATH_COUNT; count++) {
@@ -128,8 +128,8 @@ export class Visiting {
   }
 
   /**
-   * Whom to ask first on a new way: any of the nearest whom nobody could choose. Where these are not to be had it is once one of those
-   * whom the host names, once one of all that are known.
+   * Picks the first hop of a path: one of the closest unbiased nodes. Without a fair view, it alternates between
+   * bootstrap contacts and all known nodes.
    */
   #drawStart(errand: Errand, env: GuestsEnv): Contact | undefined {
     const isOut = (peer: PeerId): boolean => peer === env.self || errand.starts.has(peer)
@@ -163,5 +163,5 @@ export class Visiting {
   }
 }
 
-/** Ways on which a node looks around itself. */
+/** The number of paths in a lookup of this node's own key. */
 const LOOK_PATH_COUNT = 3

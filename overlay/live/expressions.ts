@@ -1,13 +1,13 @@
 import { parseExpression, type Expression } from '../classad/index.ts'
 
-/** Parsed expressions that are kept; beyond it the one parsed longest ago is parsed anew when it comes again. */
+/** The size of the cache. The oldest entry is evicted first. */
 const EXPRESSION_COUNT_MAX = 128
 
-/** Expressions by their text: one query asks every node the same, and often. */
+/** Caches parsed expressions by their text, since the same queries recur. */
 export class ExpressionCache {
   readonly #parsed = new Map<string, Expression>()
 
-  /** `EXPRESSION_MALFORMED` or `EXPRESSION_TOO_LARGE` where the text is no expression. */
+  /** Parses an expression. Throws `EXPRESSION_MALFORMED` or `EXPRESSION_TOO_LARGE`. */
   parse(text: string): Expression {
     let expression = this.#parsed.get(text)
     if (expression === undefined) {

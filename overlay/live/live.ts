@@ -6,7 +6,7 @@ import { RateLimit } from '../sampling/index.ts'
 import type { ExpressionCache } from './expressions.ts'
 import type { LiveReply, LiveRequest } from './messages.ts'
 
-/** What a node is at this moment. No name stands in both. */
+/** A node's current attributes. No name appears in both sets. */
 export interface LiveAttributes {
   readonly static: Attributes
   readonly dynamic: Attributes
@@ -19,24 +19,23 @@ export interface LiveDependencies {
   readonly measure: () => LiveAttributes
 }
 
-/** Questions of one peer: so many at once, then one each so many milliseconds; more is `BUSY`. An evaluation takes up to 10 ms. */
+/** The per-peer rate limit; excess queries get `BUSY`. An evaluation takes up to 10 ms. */
 const QUESTION_BURST_COUNT = 200
 const QUESTION_MS = 10
 
-/** How often a node asks another at most. Half of the burst is left for questions that the network holds back and brings together. */
+/** The sender's rate limit. It uses only half the burst, because the network can bunch requests together. */
 export const LIVE_PACE = { intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_COUNT / 2 } as const
 
 /**
- * The live part of the application directory: whoever looks for nodes asks the candidates themselves, so that an answer
- * is of now, and a node that does not answer is not one to send a job to. The node evaluates the question over what it is
- * and measures at this moment, and tells its attributes only where it matches.
+ * Answers live queries. A search asks each candidate directly, so the result is current and excludes unresponsive
+ * nodes. The candidate evaluates the query on its static and dynamic attributes, and returns them only if it matches.
  */
 export class Live implements Service<LiveRequest, LiveReply> {
   readonly #runtime: Runtime
   readonly #measure: () => LiveAttributes
   readonly #expressions: ExpressionCache
   readonly #rateLimit = new RateLimit({ intervalMs: QUESTION_MS, burstCount: QUESTION_BURST_COUNT })
-  /** What is worked out of a table of attributes stays with it: the same one is used until something changes. */
+  /** The last merged table, reused until it changes because indexes and scopes are cached per object. */
   #last: (LiveAttributes & { readonly all: Attributes }) | undefined
 
   constructor(dependencies: LiveDependencies) {
@@ -47,7 +46,7 @@ export class Live implements Service<LiveRequest, LiveReply> {
 
   answer(from: PeerId, request: LiveRequest): LiveReply {
     if (from !== this.#runtime.self && !this.#rateLimit.allows(from, this.#runtime.nowMs))
-      throw new RoostError('BUSY', 'too many questions from one node')
+      throw new RoostError('BUSY', 'too many queries from one node')
     const where = this.#expressions.parse(request.where)
     const rank = request.rank === undefined ? undefined : this.#expressions.parse(request.rank)
     const { static: attributes, dynamic } = this.#measure()
@@ -65,17 +64,17 @@ export class Live implements Service<LiveRequest, LiveReply> {
   }
 }
 
-/** All that a node is. Static attributes are the node's signed word, and stand before dynamic ones of the same name. */
+/** Merges a node's attributes. Static ones are signed, so they override dynamic ones with the same name. */
 export function mergeAttributes(attributes: Attributes, dynamic: Attributes): Attributes {
   return { ...dynamic, ...attributes }
 }
 
-/** Whether a node with these attributes is what `where` asks for. `Cores`, `MY.Cores` and `TARGET.Cores` are the same. */
+/** Returns whether attributes satisfy `where`. `Cores`, `MY.Cores` and `TARGET.Cores` are equivalent. */
 export function matches(where: Expression, attributes: Attributes, runtime: Runtime): boolean {
   return isTrue(evaluateOver(where, attributes, runtime))
 }
 
-/** Its rank: 0 where that is not a finite number, as HTCondor has it. */
+/** Evaluates a rank expression. As in HTCondor, anything but a finite number gives 0. */
 export function rankOf(rank: Expression, attributes: Attributes, runtime: Runtime): number {
   const value = evaluateOver(rank, attributes, runtime)
   const number = typeof value === 'bigint' || typeof value === 'boolean' ? Number(value) : value

@@ -1,7 +1,7 @@
 import { ATTRIBUTES_CHARS_MAX, readAttributes, type Attributes } from '../attributes/index.ts'
 import { shape, type CallWire } from '../env/index.ts'
 
-/** Asks a node whether it is what `where` says at this moment, and what `rank` it has. */
+/** Asks a node whether it currently satisfies `where`, and for its `rank`. */
 export interface LiveRequest {
   readonly where: string
   readonly rank?: string
@@ -11,7 +11,7 @@ export type LiveReply =
   | { readonly type: 'match'; readonly attributes: Attributes; readonly dynamic: Attributes; readonly rank: number }
   | { readonly type: 'no-match' }
 
-/** The longest expression that is sent to nodes, in UTF-16 units; the longest of real job files has 3,000. */
+/** The maximum length of a query expression, in UTF-16 units. The longest seen in real job files is 3,000. */
 export const LIVE_EXPRESSION_CHARS_MAX = 16_384
 const MESSAGE_BYTES_MAX = 2 * 3 * (LIVE_EXPRESSION_CHARS_MAX + ATTRIBUTES_CHARS_MAX)
 

@@ -4,19 +4,18 @@ import type { Contact } from './contact.ts'
 import { NOBODY } from './words.ts'
 
 /**
- * Peers and their checked descriptors by number, so that views, reserves and what passes between the nodes of one process are rows of
- * whole numbers: to search, draw and exchange them touches no descriptor.
+ * Numbers peers and their verified descriptors, so that views and in-process messages are plain integer arrays.
  *
- * A peer has a place, and two numbers that are twice that and one more. They are given in turn to what it says: to its newest word,
- * and to the one before. What is older than that stands for the newest, as the descriptor checker has it too.
+ * A peer at index `place` has the numbers `2 * place` and `2 * place + 1`. They alternate between its newest descriptor
+ * and the previous one. Anything older resolves to the newest, as in `DescriptorChecker`.
  */
 export class Book {
   readonly #countMax: number
   readonly #places = new Map<PeerId, number>()
-  /** By place: the peer's newest word, or how it is reached where it has said nothing yet; and the last bit of that word's number. */
+  /** Each peer's newest descriptor, or just its addresses. `#turns` holds the low bit of its number. */
   readonly #newest: Contact[] = []
   readonly #turns: number[] = []
-  /** By number: the word before the newest. */
+  /** Each peer's previous descriptor, by number. */
   readonly #before = new Map<number, Contact>()
   readonly #free: number[] = []
 
@@ -24,12 +23,12 @@ export class Book {
     this.#countMax = options.countMax
   }
 
-  /** How many more peers there is room for. */
+  /** The number of peers that can still be added. */
   get room(): number {
     return this.#countMax - this.#places.size
   }
 
-  /** The number of a checked descriptor; that of its peer's newest word where it is older. NOBODY where there is no room. */
+  /** Adds a verified descriptor and returns the number of its peer's newest one, or `NO_PEER` if the table is full. */
   numberOf(descriptor: Descriptor): number {
     const place = this.#places.get(descriptor.peer)
     if (place === undefined) return this.#add(descriptor)
@@ -43,19 +42,19 @@ export class Book {
     return this.#newestNumber(place)
   }
 
-  /** A number for a peer of whom there may be no descriptor yet. NOBODY where there is no room. */
+  /** Returns a number for a peer that may have no descriptor yet, or `NO_PEER` if the table is full. */
   meet(contact: Contact): number {
     const number = this.find(contact.peer)
     return number === NOBODY ? this.#add({ peer: contact.peer, addresses: contact.addresses }) : number
   }
 
-  /** A number of a peer, or NOBODY. */
+  /** Returns a peer's number, or `NO_PEER`. */
   find(peer: PeerId): number {
     const place = this.#places.get(peer)
     return place === undefined ? NOBODY : this.#newestNumber(place)
   }
 
-  /** What a number of `numberOf` stands for. */
+  /** Returns the descriptor for a number from `numberOf`. */
   at(number: number): Descriptor {
     return this.contactAt(number) as Descriptor
   }
@@ -70,12 +69,12 @@ export class Book {
     return this.#newest[number >> 1]!.peer
   }
 
-  /** The later of two words of the same peer. */
+  /** Returns the number of the newer of two descriptors of one peer. */
   later(one: number, other: number): number {
     return isNewer(this.at(other), this.at(one)) ? other : one
   }
 
-  /** Forgets all whose numbers are not among these. Their places go to others. */
+  /** Removes all other peers and frees their indexes. */
   keepOnly(numbers: Iterable<number>): void {
     const places = new Set<number>()
     for (const number of numbers) places.add(number >> 1)

@@ -4,7 +4,7 @@ import type { PlaceEnv, SamplingEnv, SamplingEvent, SamplingTimer } from './even
 import type { SamplingDependencies } from './sampling.ts'
 import { MESSAGE, SHUFFLE } from './words.ts'
 
-/** The world of a node that reaches others over a network: numbers become names and descriptors on their way out. */
+/** Adapts a node's `Env` to the batch interface, converting numbers to peer ids and descriptors when sending. */
 export class Border implements PlaceEnv {
   readonly isHeard = true
   readonly #env: SamplingEnv

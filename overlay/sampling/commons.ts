@@ -12,51 +12,53 @@ import * as layout from './words.ts'
 const { ageIn, entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NOBODY, NUMBER_MASK, REPLY, ROW, SHUFFLE } = layout
 
 /**
- * Sampling keeps a few random live nodes at hand, however large the grid is. Each node holds a small view. Once a cycle it
- * takes the peer that it has not heard of for the longest, and the two swap some of what they hold, the asker's own fresh
- * descriptor among it. Since the oldest is always asked first, and dropped when silent, the dead are washed out within a
- * cycle for each slot of the view; since links are swapped and not copied, nobody is known by many more than others are.
+ * Peer sampling gives each node a small view of random live nodes, whatever the grid's size. Once per cycle a node
+ * swaps part of its view, plus its own descriptor, with its oldest entry. An entry that does not reply is dropped, so
+ * dead nodes disappear within one cycle per view slot. Links are swapped rather than copied, which keeps in-degrees
+ * balanced.
  *
  * This is Cyclon (Voulgaris, Gavidia and van Steen, "CYCLON: Inexpensive Membership Management for Unstructured P2P
  * Overlays", 2005, section 3) with these additions:
- * - A silent peer is replaced by the next oldest within the same cycle, up to `retryCount` times; the dead go sooner.
- * - While the view has empty slots, an asked peer that answered stays in it. Cyclon gives the link away, which leaves
- *   grids smaller than the view without links that they have room for.
- * - A reserve of past peers (HyParView's passive view: Leitao, Pereira and Rodrigues 2007) is kept on disk by the host.
- *   With an empty view, seeds and reserve are tried for ever; now and then one is asked even so, which joins halves of a
- *   grid that have forgotten each other, and in each cycle by who is left with a few of many.
- * - What was offered to one peer is offered to no other until that one has answered or was given up: shuffles overlap, and
- *   links would double.
- * - In a grid so small that each node knows all others it shuffles rarely.
- * - Descriptors are signed by their nodes, a reply counts only for the shuffle that it answers and only once, a peer may
- *   start no more shuffles than a rate allows, and a full view swaps with a few askers in a cycle.
- * What is not here: nodes that name only each other still win the views, within tens of cycles. See docs/decisions/0005.
+ * - After a timeout the next oldest entry is tried in the same cycle, up to `retryCount` times.
+ * - A peer that replies stays in the view while there are empty slots. Otherwise a grid smaller than the view would
+ *   lose links needlessly.
+ * - The host persists a passive view of past peers (HyParView: Leitao, Pereira and Rodrigues 2007). A node with an
+ *   empty view tries these and its seeds indefinitely. To heal partitions it also contacts one occasionally, or every
+ *   cycle if its view has collapsed to a few nodes.
+ * - Entries offered in a pending shuffle are not offered again, since overlapping shuffles would duplicate links.
+ * - A node that knows the whole grid shuffles rarely.
+ * - Descriptors are signed, a reply is accepted once and only for its own shuffle, shuffles are rate-limited per peer,
+ *   and a full view accepts only a few swaps per cycle.
  *
- * All of it is done on whole numbers: a node is a row of them, a peer a number in a book, a message a few (see words.ts). So one of these
- * runs all nodes of a simulation, or the one of a daemon. Names, descriptors and who is to be believed are the matter of `Sampling`.
+ * Colluding nodes can still capture the views within tens of cycles; `SecureSampling` defends against that.
+ *
+ * All state and messages are integers (see words.ts), so one instance can run all nodes of a simulation, or a daemon's
+ * single node. `Sampling` handles peer ids, descriptors and verification.
  */
 export class SamplingCommons implements BatchedProtocol<SamplingMessage, SamplingTimer, SamplingEvent> {
   readonly types = ['shuffle', 'shuffle-reply'] as const
   readonly wordCountMax: number
   readonly options: SamplingOptions
-  /** Whether it is for one node: the book then forgets whom that node does not hold. */
+  /** Whether the batch has a single node. The peer table can then evict peers that the node does not reference. */
   readonly isOfOne: boolean
   readonly book: Book
   readonly views: Views
   readonly reserves: Reserves
   readonly search: Search
   readonly #words: Int32Array
-  /** What reads the newest descriptor of a node, by place, where it changes. */
+  /** Getters for the nodes whose descriptor can change, by node index. */
   readonly #readers = new Map<number, () => Descriptor>()
-  /** What says whether a node knows everyone anyway, by place. */
+  /** The `knowsAll` callbacks, by node index. */
   readonly #knowing = new Map<number, () => boolean>()
-  /** What is about to be said. */
+  /** The buffer for the outgoing message. */
   readonly #draft: Int32Array
-  /** What was given to who was heard last stands in the view from the first to before the second of these. */
+  /** The view range [start, end) that was sent to the current shuffle partner. */
   #givenStart = 0
   #givenEnd = 0
 
-  /** For up to `nodesCountMax` nodes: descriptors of others are not taken, and one node more is refused with a `RangeError`. */
+  /**
+   * Allocates space for `nodesCountMax` nodes. Further descriptors are ignored, and further nodes throw a `RangeError`.
+   */
   constructor(options: Partial<SamplingOptions> & { readonly nodesCountMax: number }) {
     const { nodesCountMax: count, ...others } = options
     this.options = { ...SAMPLING_DEFAULTS, ...others }
@@ -73,7 +75,7 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     this.#draft = new Int32Array(this.wordCountMax)
   }
 
-  /** Makes room for a node, which knows nobody. Returns its place: a later life of a node takes over that of the one before. */
+  /** Adds a node with an empty view and returns its index. A restarted node reuses its old index. */
   open(own: Descriptor | (() => Descriptor), knowsAll?: () => boolean): number {
     const isRead = typeof own === 'function'
     const number = this.book.numberOf(isRead ? own() : own)
@@ -113,9 +115,10 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
   }
 
   /**
-   * Answers a shuffle that offers so many entries, and says whether they are to be taken: only of so many in a cycle, since to ask often is no way to
-   * fill another's view. What the others get is a copy and no swap, so it is one for the link that they have used up, and more only where they had little
-   * to offer. Else whom many know would make those of its view known to as many again.
+   * Replies to a shuffle and returns whether to merge the offered entries. Only a few shuffles per cycle are merged, so
+   * that an attacker cannot fill a view by asking often. For the others the reply is a copy, not a swap. It then holds
+   * one entry to replace the link that the sender used up, and more only if the sender offered few. Otherwise a popular
+   * node would make its view's entries equally popular.
    */
   answer(place: number, round: number, from: number, offeredCount: number, env: PlaceEnv): boolean {
     const { views } = this
@@ -132,14 +135,14 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     return isTaken
   }
 
-  /** Says whether it was asked for, and what came with it is to be taken. */
+  /** Returns whether a reply was expected and should be merged. */
   hearReply(place: number, round: number, from: number, env: PlaceEnv): boolean {
     this.#givenStart = 0
     this.#givenEnd = 0
     return this.#conclude(place, round, from, env) || this.search.isAnswered(place, round, from)
   }
 
-  /** Takes in what somebody gave who was heard just now: into empty slots, then in place of what was given for it. */
+  /** Merges the current partner's entries, first into empty slots and then over the entries sent to it. */
   take(place: number, message: Int32Array, at: number, env: PlaceEnv): void {
     const words = this.#words
     const row = this.views.rowOf(place)
@@ -179,7 +182,7 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     }
   }
 
-  /** Sees to it that the book has room for so many more peers, as far as it may forget others. */
+  /** Frees space in the peer table for `count` more peers, if eviction is possible. */
   makeRoom(count: number): void {
     if (this.book.room >= count || !this.isOfOne) return
     const row = this.views.rowOf(0)
@@ -197,18 +200,18 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     if (words[row + ROW.isReserveChanged] !== 0) this.reserves.store(place, env)
     if (words[row + ROW.count] === 0) return this.search.start(place, env)
     if (!this.#isResting(place, cycle)) this.#shuffleWithOldest(place, retryCount, env)
-    // By chance, since nodes that started together would all ask at once, and nobody in between.
+    // Randomised, so that nodes that started together do not all do this in the same cycle.
     if (this.#isStranded(row) || env.rng.below(reserveCycleCount) === 0) this.search.greetForgotten(place, env)
   }
 
-  /** Who knew a large grid and is left with a few may be on an island: when nine of ten die, some know only each other. */
+  /** Returns whether the view has collapsed. If 90% of a large grid fails, some survivors know only each other. */
   #isStranded(row: number): boolean {
     return (
       this.#words[row + ROW.count]! <= ISLAND_COUNT_MAX && this.#words[row + ROW.reserveCount]! >= RESERVE_QUICK_COUNT
     )
   }
 
-  /** Who knows everyone learns nothing from shuffles, and they are most of what a small grid would say. */
+  /** Returns whether to skip this shuffle. In a small grid, shuffles add nothing but would be most of the traffic. */
   #isResting(place: number, cycle: number): boolean {
     return cycle % REST_CYCLES !== 0 && this.#knowing.get(place)?.() === true
   }
@@ -231,7 +234,7 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     env.wakeAfter(this.options.replyTimeoutMs, round)
   }
 
-  /** The peer was silent, and is out of the view since it was asked. What was asked since has a timer of its own. */
+  /** Handles a shuffle's timeout. The peer left the view when it was asked; later shuffles have their own timers. */
   #giveUp(place: number, round: number, env: PlaceEnv): void {
     const words = this.#words
     const row = this.views.rowOf(place)
@@ -244,7 +247,7 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     if (retriesLeft > 0) this.#shuffleWithOldest(place, retriesLeft - 1, env)
   }
 
-  /** Whether this is the reply to the shuffle that waits for one, which then no longer waits. */
+  /** Completes the pending shuffle if this reply belongs to it, and returns whether it did. */
   #conclude(place: number, round: number, from: number, env: PlaceEnv): boolean {
     const words = this.#words
     const row = this.views.rowOf(place)
@@ -252,7 +255,7 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     if (asked === NOBODY || words[row + ROW.askedRound] !== round || !isSamePeer(asked, from)) return false
     words[row + ROW.asked] = NOBODY
     this.#givenEnd = this.views.settle(row)
-    // As seldom as that: whom it holds changes slowly, and has to be searched for each.
+    // Update the passive view only occasionally: it changes slowly, and each update scans it.
     if (words[row + ROW.cycle]! % RESERVE_EVERY_CYCLES === 0) this.reserves.learn(place, asked, env)
     return true
   }
@@ -266,7 +269,7 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
     env.tell(to >> 1, draft, end)
   }
 
-  /** Puts the own descriptor at the end of the draft. Returns where that ends now. */
+  /** Appends the node's own descriptor to the outgoing message and returns the new length. */
   #addOwn(row: number, end: number): number {
     this.#draft[end] = entryOf(this.#ownOf(row), 0)
     return end + 1
@@ -288,16 +291,16 @@ export class SamplingCommons implements BatchedProtocol<SamplingMessage, Samplin
   }
 }
 
-/** What a book of one node has room for beside whom that node holds, and seeds to come: what a message brings, and those who speak. */
+/** Spare peer table capacity for a single node, to hold an incoming message's entries and sender. */
 const SPARE_COUNT = 2 * ENTRY_COUNT_MAX
-/** Who knows everyone shuffles once in so many cycles: halves of a grid that do not know of each other still meet. */
+/** A node that knows the whole grid still shuffles at this interval, in cycles, so that partitions heal. */
 const REST_CYCLES = 6
-/** So few in a view are not taken for the grid. */
+/** A view this small may be an isolated group. */
 const ISLAND_COUNT_MAX = 4
-/** How often whoever answered is put into the reserve. */
+/** The interval, in cycles, at which a shuffle partner is added to the passive view. */
 const RESERVE_EVERY_CYCLES = 4
 /**
- * Shuffles of others that a full view learns from in one cycle. One comes on average, as often as others follow links: five
- * in one cycle of 270 (Poisson).
+ * The limit on incoming shuffles that a full view merges per cycle. Arrivals are Poisson with mean 1, so honest traffic
+ * exceeds it in 1 of 270 cycles.
  */
 const TAKEN_COUNT_MAX = 4

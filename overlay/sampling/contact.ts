@@ -1,7 +1,7 @@
 import { readAddresses } from '../descriptor/index.ts'
 import { shape, type PeerId } from '../env/index.ts'
 
-/** A node that one may try to reach: all that is needed to say hello. */
+/** The id and addresses needed to dial a node. */
 export interface Contact {
   readonly peer: PeerId
   readonly addresses: readonly string[]

@@ -9,16 +9,16 @@ export const SEARCH = 'search'
 export type SamplingTimer = typeof CYCLE | typeof SEARCH | number
 
 export type SamplingEvent =
-  /** Checked descriptors that entered the view, or are newer than what came by; and, unchecked, what says to be newer than our own. */
+  /** Verified descriptors that entered the view, or an unverified one that claims to be newer than this node's own. */
   | { readonly type: 'heard'; readonly descriptors: readonly Descriptor[]; readonly from: PeerId }
   /** A peer did not answer a shuffle. */
   | { readonly type: 'silent'; readonly peer: PeerId }
-  /** Something of a peer's was not taken. */
+  /** A peer's message was rejected. */
   | { readonly type: 'refused'; readonly peer: PeerId; readonly reason: string }
-  /** The reserve is worth storing again. */
+  /** The passive view ("reserve") has changed and should be persisted. */
   | { readonly type: 'reserve-changed' }
 
-/** The world of a node that is reached by its name, */
+/** The environment of a node that addresses peers by id. */
 export type SamplingEnv = Env<SamplingMessage, SamplingTimer, SamplingEvent>
-/** and of one that is told by its place. */
+/** The environment of a node that addresses peers by their index in a batch. */
 export type PlaceEnv = BatchEnv<SamplingTimer, SamplingEvent>

@@ -1,12 +1,12 @@
 import { DESCRIPTOR_BYTES_MAX, keyOf, readDescriptor, type Descriptor } from '../descriptor/index.ts'
 import { shape, type Wire } from '../env/index.ts'
 
-/** Some of a view, in two lists. */
+/** Part of a view, as two parallel lists. */
 export interface Entries {
   readonly descriptors: readonly Descriptor[]
   /**
-   * For each descriptor in turn: its key (see `keyOf`), which follows from the descriptor and is refused where it does not; and its age,
-   * which is the cycles since its node was last known to have spoken for itself.
+   * Two numbers per descriptor: its key, which must equal `keyOf(descriptor)`, and its age in cycles since the node
+   * itself sent it.
    */
   readonly marks: readonly number[]
 }

@@ -1,31 +1,34 @@
 export interface SamplingOptions {
-  /** Descriptors in the view. More finds through heavier losses, at more to shuffle. */
+  /** The size of the view. A larger one survives heavier failures but has more to shuffle. */
   readonly viewSize: number
-  /** Descriptors in one shuffle, its own included. */
+  /** The number of descriptors per shuffle, including the sender's. */
   readonly shuffleSize: number
-  /** Between two shuffles that a node starts. Shorter mends sooner and costs in proportion. */
+  /** The shuffle interval. A shorter one repairs views sooner but costs proportionally more. */
   readonly cycleMs: number
-  /** The first cycles after a start, while the view is a stranger's choice, are this short and this many. */
+  /** A shorter interval for the first `firstCycleCount` cycles, while the view still reflects the first contact. */
   readonly firstCycleMs: number
   readonly firstCycleCount: number
-  /** How long a shuffle may stay unanswered before another peer is asked instead, and how often in one cycle. */
+  /** The shuffle timeout. Another peer is then tried, up to `retryCount` times per cycle. */
   readonly replyTimeoutMs: number
   readonly retryCount: number
-  /** In one of so many cycles a peer of the reserve is asked too: what was torn apart and forgot each other grows together. */
+  /** The mean interval, in cycles, at which a peer from the passive view is contacted to heal partitions. */
   readonly reserveCycleCount: number
   readonly reserveCountMax: number
-  /** From a change of the reserve to the event that asks for it to be stored, and the least time between two such events. */
+  /** The delay before a change to the passive view is persisted. Writes are at least `passiveRestMs` apart. */
   readonly reserveStoreMs: number
   readonly reserveRestMs: number
-  /** The least time between two such events while the reserve holds a few peers only. */
+  /** The minimum interval between writes while the passive view is small. */
   readonly reserveFewRestMs: number
-  /** With an empty view: between two tries of seeds and reserve, growing from the first to the last; and how many of each are tried at once, past peers also in place of seeds that there are not. */
+  /**
+   * The backoff range for bootstrapping with an empty view. Each attempt contacts `searchContactCount` seeds and as
+   * many past peers, or more past peers if there are too few seeds.
+   */
   readonly searchMsMin: number
   readonly searchMsMax: number
   readonly searchContactCount: number
 }
 
-/** View and shuffle sizes are those that DESIGN's figures were measured with. */
+/** The published benchmarks use these view and shuffle sizes. */
 export const SAMPLING_DEFAULTS: SamplingOptions = {
   viewSize: 20,
   shuffleSize: 8,

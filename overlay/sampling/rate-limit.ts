@@ -1,19 +1,19 @@
 import type { PeerId } from '../env/index.ts'
 
-/** How many peers' buckets may be less than full at a time; beyond it one of them is forgotten and starts afresh. */
+/** The limit on tracked peers. Beyond it, one is evicted and starts again with a full bucket. */
 const PEER_COUNT_MAX = 512
 
 /**
- * A token bucket for each peer: `burstCount` at once, then one each `intervalMs`. What is refused is dropped unread, so a peer that
- * talks too much only makes its own words worthless. Only those are remembered who spoke within the last moments. That is mostly one at
- * a time, who is kept without a list; lists are cleared of the others as they are searched.
+ * A token bucket per peer, which allows a burst of `burstCount` and then one request per `intervalMs`. A flooding peer
+ * therefore affects only its own requests. Only buckets that are not full are stored. There is usually just one, which
+ * is kept inline; the lists for more are pruned as they are searched.
  *
- * Times are whole milliseconds and wrap around after 49 days: only differences are looked at.
+ * Times are 32-bit milliseconds that wrap after 49 days, so only differences are used.
  */
 export class RateLimit {
   readonly #intervalMs: number
   readonly #burstCount: number
-  /** Who spoke last while there were no lists, and when its bucket will be full again. */
+  /** The inline bucket's peer. `#fullAtMs` is when that bucket will be full again. */
   #peer: PeerId = ''
   #fullAtMs = 0
   #lists: Lists | undefined
@@ -61,7 +61,7 @@ export class RateLimit {
     return true
   }
 
-  /** How long until a bucket is full. What is further off than it can be is of long ago. */
+  /** Returns the time until a bucket is full. An impossibly distant time is an old one that has wrapped. */
   #waitMs(fullAtMs: number, nowMs: number): number {
     const waitMs = (fullAtMs - nowMs) | 0
     return waitMs > 0 && waitMs <= this.#burstCount * this.#intervalMs ? waitMs : 0
@@ -74,7 +74,7 @@ interface Lists {
   readonly fullAtMs: number[]
 }
 
-/** The last one takes its place. */
+/** Removes an entry by moving the last one into its position. */
 function forget({ peers, fullAtMs }: Lists, index: number): void {
   const peer = peers.pop()!
   const lastFullAtMs = fullAtMs.pop()!

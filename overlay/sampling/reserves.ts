@@ -7,26 +7,27 @@ import * as layout from './words.ts'
 
 const { isSamePeer, MESSAGE, NOBODY, NUMBER_MASK, ROW } = layout
 
-/** The most that a stored reserve may hold, whatever was configured when it was written. */
+/** The maximum size of a stored passive view, regardless of the configuration that wrote it. */
 const STORED_COUNT_MAX = 4_096
 const readContacts = shape.list(readContact, STORED_COUNT_MAX)
 
-/** What `snapshot` gave in an earlier life. A damaged one is refused with `MESSAGE_MALFORMED`. */
+/** Validates a passive view stored by a previous run. Throws `MESSAGE_MALFORMED`. */
 export function readReserve(stored: unknown): readonly Contact[] {
   return readContacts(stored, 'reserve')
 }
 
 /**
- * Past peers, kept on disk by the host: how a node that restarts finds the grid again when the node that it first joined is
- * gone for good (HyParView's passive view, which outlives the process). When it is full, who was heard of longest ago goes.
- * Those of a node are a row of numbers, as its view is. They are needed less often, and lie apart; what nearly every event
- * asks of them stands in the node's own row.
+ * Each node's past peers: HyParView's passive view, persisted by the host. It lets a restarted node rejoin after its
+ * seed has gone. When it is full, the least recently seen peer is evicted.
+ *
+ * The rows are rarely used, so they are stored apart from the active views. Only the size and the dirty flag are in the
+ * node's main row.
  */
 export class Reserves {
   readonly #views: Views
   readonly #options: SamplingOptions
   readonly #rowWords: number
-  /** For each node how many it has, since when there is something to store, when it was stored last, whose turn it is, and the numbers, the latest heard of last. */
+  /** Per node: size, time of the first unsaved change, time of the last write, cursor, and peers (newest last). */
   readonly #words: Int32Array
 
   constructor(views: Views, options: SamplingOptions & { readonly count: number }) {
@@ -36,7 +37,7 @@ export class Reserves {
     this.#words = new Int32Array(options.count * this.#rowWords)
   }
 
-  /** Forgets all that a node had. */
+  /** Clears a node's passive view. */
   open(place: number): void {
     this.#words[place * this.#rowWords] = 0
     this.#words[place * this.#rowWords + STORED_AT_MS] = NEVER_MS
@@ -55,7 +56,7 @@ export class Reserves {
     })
   }
 
-  /** Keeps a peer, as heard of now. Says whether anything worth storing changed. */
+  /** Adds or refreshes a peer. Returns whether the persistent contents changed. */
   keep(place: number, number: number): boolean {
     const words = this.#words
     const row = place * this.#rowWords
@@ -68,7 +69,7 @@ export class Reserves {
     return known !== number && (known === NOBODY || !this.#areReachedAlike(known, number))
   }
 
-  /** The same, and notes since when there is something to store. */
+  /** Adds or refreshes a peer, and marks the view as dirty if its persistent contents changed. */
   learn(place: number, number: number, env: PlaceEnv): boolean {
     if (!this.keep(place, number)) return false
     const changed = this.#views.rowOf(place) + ROW.isReserveChanged
@@ -79,7 +80,7 @@ export class Reserves {
     return true
   }
 
-  /** A reserve that holds little takes in whoever is heard of. */
+  /** Adds a message's entries until the passive view reaches `PASSIVE_QUICK_COUNT`. */
   learnAll(place: number, message: Int32Array, at: number, env: PlaceEnv): void {
     const { words } = this.#views
     const row = this.#views.rowOf(place)
@@ -91,7 +92,7 @@ export class Reserves {
     }
   }
 
-  /** Forgets a peer that said goodbye. */
+  /** Removes a peer that has left the grid. */
   drop(place: number, number: number): void {
     const row = place * this.#rowWords
     const at = this.#find(row, number)
@@ -99,14 +100,16 @@ export class Reserves {
     this.#views.words[this.#views.rowOf(place) + ROW.reserveCount] = this.#words[row]!
   }
 
-  /** One of them by chance, or NOBODY. */
+  /** Returns a random past peer, or `NO_PEER`. */
   draw(place: number, rng: Rng): number {
     const row = place * this.#rowWords
     const count = this.#words[row]!
     return count === 0 ? NOBODY : this.#words[row + FIRST + rng.below(count)]!
   }
 
-  /** Up to `count` of them, each in its turn, from the latest heard of on: by chance the one that lives among many dead may not be drawn for long. */
+  /**
+   * Returns up to `count` peers in rotation, newest first. Random draws could miss the only live one for a long time.
+   */
   next(place: number, count: number): number[] {
     const numbers = this.numbers(place)
     const turn = place * this.#rowWords + TURN
@@ -117,8 +120,8 @@ export class Reserves {
   }
 
   /**
-   * Asks for what changed to be stored, unless that was done a moment ago. A reserve of a few only is stored at once: a node that dies
-   * young has nobody else to come back to.
+   * Asks the host to persist changes, subject to a rate limit. A small view is written without delay, so that a node
+   * that crashes soon after joining can rejoin.
    */
   store(place: number, env: PlaceEnv): void {
     const { words } = this.#views
@@ -140,7 +143,7 @@ export class Reserves {
     return before === now || before.join() === now.join()
   }
 
-  /** Where the peer of a number stands in a row, or -1. */
+  /** Returns a peer's position in a row, or -1. */
   #find(row: number, number: number): number {
     const words = this.#words
     for (let at = row + FIRST + words[row]! - 1; at >= row + FIRST; at--) if (isSamePeer(words[at]!, number)) return at
@@ -154,24 +157,24 @@ export class Reserves {
   }
 }
 
-/** Where in a row of a reserve the times and the turn stand, and its numbers begin. */
+/** The offsets of the fields in a row. */
 const CHANGED_AT_MS = 1
 const STORED_AT_MS = 2
 const TURN = 3
 const FIRST = 4
 
-/** Of times that wrap around after 49 days. */
+/** Subtracts two 32-bit times, which wrap after 49 days. */
 function sinceMs(thenMs: number, nowMs: number): number {
   return (nowMs - thenMs) >>> 0
 }
 
-/** Long before any clock began. */
+/** A time earlier than any clock reading. */
 const NEVER_MS = -(2 ** 30)
 
-/** Up to so many peers the reserve is worth a write for each that is new. */
+/** Up to this size, every new peer triggers a write. */
 export const RESERVE_FEW_COUNT = 16
 /**
- * Up to so many it takes in whoever enters the view; then those who answered. When nine of ten nodes are gone at once, one node in
- * eight knows only dead ones, and one in 800 of those has nobody alive among 64.
+ * Up to this size the passive view accepts any peer, and after that only shuffle partners. If 90% of nodes fail, 1
+ * survivor in 8 has an entirely dead view, and 1 in 800 of those has no live peer among 64.
  */
 export const RESERVE_QUICK_COUNT = 64

@@ -11,8 +11,8 @@ import { RESERVE_FEW_COUNT, readReserve } from './reserves.ts'
 import { entryOf, MESSAGE, NOBODY, REPLY, ROW } from './words.ts'
 
 /**
- * Random live nodes for one node: how that works, `SamplingCommons` says. Here is who may be believed. Whatever a network brings is
- * checked and becomes numbers, and what leaves becomes a message again.
+ * Peer sampling for one node. This class is the trust boundary: it verifies network messages and converts them to and
+ * from the integer form used by `SamplingBatch`, which implements the protocol.
  */
 export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, SamplingEvent> {
   readonly place: number
@@ -21,7 +21,7 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
   readonly #onAddress: SamplingDependencies['onAddress']
   #rateLimit: RateLimit | undefined
 
-  /** With `commons` its options hold, and those given here are not looked at. */
+  /** If `batch` is given, its tuning options override those passed here. */
   constructor(dependencies: SamplingDependencies, options: Partial<SamplingOptions> & SamplingStart = {}) {
     const { own, checker, onAddress, commons, knowsAll } = dependencies
     const { seeds, reserve, ...others } = options
@@ -43,18 +43,18 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     return views.descriptors(views.rowOf(this.place))
   }
 
-  /** How many of the view, the first ones, were offered in a shuffle that is not answered yet. */
+  /** The number of leading view entries that were offered in the pending shuffle. */
   get lentCount(): number {
     const { views } = this.#commons
     return views.words[views.rowOf(this.place) + ROW.lent]!
   }
 
-  /** What the host stores, and gives back as `reserve` at the next start. */
+  /** Returns the passive view for the host to persist and pass as `reserve` at the next start. */
   snapshot(): Plain {
     return this.#commons.reserves.snapshot(this.place)
   }
 
-  /** Contacts to try beside the reserve, at once where the view is empty. */
+  /** Adds bootstrap contacts, and tries them immediately if the view is empty. */
   seed(seeds: readonly Contact[], env: SamplingEnv): void {
     const { search } = this.#commons
     this.#commons.makeRoom(seeds.length)
@@ -62,7 +62,7 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     search.start(this.place, this.#borderTo(env), { anew: true })
   }
 
-  /** A peer that was heard of elsewhere: worth knowing after a restart. */
+  /** Adds a peer found by another protocol to the passive view. */
   remember(descriptor: Descriptor, env: SamplingEnv): void {
     const { reserves } = this.#commons
     const border = this.#borderTo(env)
@@ -71,7 +71,7 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     if (reserves.numbers(this.place).length <= RESERVE_FEW_COUNT) reserves.store(this.place, border)
   }
 
-  /** Checked descriptors of nodes that were up a moment ago: a first view, as far as there is room. */
+  /** Fills empty view slots with verified descriptors of recently live nodes. */
   know(descriptors: readonly Descriptor[]): void {
     const { views } = this.#commons
     const row = views.rowOf(this.place)
@@ -81,7 +81,7 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     }
   }
 
-  /** Takes a peer out of the view; one that left for good also goes from the reserve. */
+  /** Removes a peer from the view, and also from the passive view if it has left. */
   forget(peer: PeerId, reason: 'dead' | 'left'): void {
     const { book, views, reserves } = this.#commons
     const number = book.find(peer)
@@ -108,13 +108,13 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     const isTaken = isShuffle
       ? this.#commons.answer(this.place, message.round, number, message.descriptors.length, border)
       : this.#commons.hearReply(this.place, message.round, number, border)
-    // Only what is wanted is checked: a signature takes longer than all the rest.
+    // Verify only entries that will be merged, since signatures dominate the cost.
     if (isTaken) this.#commons.take(this.place, this.#admit(from, number, message, env), 0, border)
-    // One that is only late, or for a former life of this node, cannot be told from one that is replayed; but it is seldom.
+    // A late reply, or one for a previous run, looks like a replay. Report only those above the rate limit.
     else if (!isShuffle && !this.#allows(from, env.nowMs)) env.emit({ type: 'refused', peer: from, reason: 'unasked' })
   }
 
-  /** In numbers, what is to be believed of a message. What others hold for this node's own word is told of: it may be newer than this node remembers. */
+  /** Verifies a message and packs its valid entries. Reports a newer descriptor of this node to the host. */
   #admit(from: PeerId, fromNumber: number, { descriptors, marks }: SamplingMessage, env: SamplingEnv): Int32Array {
     const { book, options } = this.#commons
     const entries: number[] = []
@@ -166,19 +166,19 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
 }
 
 export interface SamplingDependencies {
-  /** This node's descriptor; where it changes, what reads the newest. */
+  /** This node's descriptor, or a getter if it can change. */
   readonly own: Descriptor | (() => Descriptor)
   readonly checker: DescriptorChecker
   /** Makes addresses known to the driver, before anything is sent to that peer. */
   readonly onAddress?: (peer: PeerId, addresses: readonly string[]) => void
-  /** Whether this node knows everyone in the grid anyway, and has no need of shuffles. */
+  /** Returns whether this node already knows the whole grid and can skip most shuffles. */
   readonly knowsAll?: () => boolean
-  /** For nodes that run together in one process. */
+  /** The batch shared by nodes in one process. */
   readonly commons?: SamplingCommons
 }
 
 export interface SamplingStart {
   readonly seeds?: readonly Contact[]
-  /** What `snapshot` gave in an earlier life. */
+  /** The passive view stored by a previous run. */
   readonly reserve?: unknown
 }

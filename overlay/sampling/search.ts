@@ -9,15 +9,15 @@ import * as layout from './words.ts'
 const { entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NOBODY, ROW, SHUFFLE } = layout
 
 /**
- * How a node that knows nobody finds the grid: it greets seeds and past peers, ever more rarely, until one answers. Now and then a
- * node greets one of them even so. A greeting is a shuffle that gives the node's own descriptor and nothing else.
+ * Connects a node with an empty view to the grid, by greeting seeds and past peers with backoff until one replies. A
+ * connected node also greets one occasionally. A greeting is a shuffle that contains only the sender's descriptor.
  */
 export class Search {
   readonly #views: Views
   readonly #reserves: Reserves
   readonly #options: SamplingOptions
   readonly #ownOf: (place: number) => number
-  /** Contacts to try beside the reserve, by the place of a node that has any. */
+  /** The seeds of each node that has any, by node index. */
   readonly #seeds = new Map<number, readonly number[]>()
   readonly #greeting = new Int32Array(MESSAGE.entries + 1)
 
@@ -32,27 +32,27 @@ export class Search {
     this.#options = options
   }
 
-  /** Forgets all that a node had. */
+  /** Clears a node's seeds and pending greetings. */
   open(place: number): void {
     this.#seeds.delete(place)
     const greeted = this.#views.rowOf(place) + ROW.greeted
     this.#views.words.fill(NOBODY, greeted, greeted + GREETED_COUNT)
   }
 
-  /** Seeds beyond the bound make the oldest ones go. */
+  /** Adds seeds, dropping the oldest beyond `SEED_COUNT_MAX`. */
   seed(place: number, contacts: readonly Contact[]): void {
     const numbers = contacts.slice(-SEED_COUNT_MAX).map((contact) => this.#views.book.meet(contact))
     if (numbers.length > 0)
       this.#seeds.set(place, [...this.#seedsOf(place), ...numbers].filter(isSomebody).slice(-SEED_COUNT_MAX))
   }
 
-  /** Everyone whom it may still greet or hear, beside those of the reserve. */
+  /** Returns a node's seeds and the peers whose replies it awaits. */
   numbers(place: number): readonly number[] {
     const greeted = this.#views.rowOf(place) + ROW.greeted
     return [...this.#seedsOf(place), ...this.#views.words.subarray(greeted, greeted + GREETED_COUNT)]
   }
 
-  /** Begins, unless that was done already. With `anew` the next tries follow each other as at first. */
+  /** Starts bootstrapping unless it is in progress. `resetBackoff` returns to the shortest delay. */
   start(place: number, env: PlaceEnv, { anew = false } = {}): void {
     const { words } = this.#views
     const row = this.#views.rowOf(place)
@@ -77,7 +77,7 @@ export class Search {
     words[row + ROW.searchMs] = Math.min(delayMs * 1.5, searchMsMax)
   }
 
-  /** Greets someone who is in the reserve or a seed, but not in the view. */
+  /** Greets a past peer or seed that is not in the view. */
   greetForgotten(place: number, env: PlaceEnv): void {
     const seeds = this.#seedsOf(place)
     let number = this.#reserves.draw(place, env.rng)
@@ -85,7 +85,7 @@ export class Search {
     if (number !== NOBODY && !this.#views.has(this.#views.rowOf(place), number)) this.#greet(place, number, env)
   }
 
-  /** Whether a reply is one to a greeting. Each is so once. */
+  /** Returns whether a reply matches a pending greeting, and consumes the greeting if so. */
   isAnswered(place: number, round: number, from: number): boolean {
     const { words } = this.#views
     const row = this.#views.rowOf(place)
@@ -116,7 +116,7 @@ export class Search {
   }
 }
 
-/** Where it stands who was greeted in a round. A shuffle that takes the round clears it. */
+/** Returns the slot for the peer greeted in a round. A shuffle that uses the round clears it. */
 export function greetedAt(row: number, round: number): number {
   return row + ROW.greeted + (round % GREETED_COUNT)
 }

@@ -1,6 +1,6 @@
 /**
- * Says of nearly all peers that they are not among a few, without a search: a Bloom filter with one hash. It is emptied by taking another
- * stamp, and what is left of an earlier use is one more false alarm. So nothing follows from it but how long a search takes.
+ * A single-hash Bloom filter for skipping view searches. It is cleared by changing the stamp. Leftover stamps only add
+ * false positives, which affect speed but not results.
  */
 export class Sieve {
   readonly #stamps = new Uint8Array(SLOT_MASK + 1)
@@ -10,7 +10,7 @@ export class Sieve {
     this.#stamp = (this.#stamp + 1) & 0xff
   }
 
-  /** `entry` is a peer's number, or an entry with that in it. */
+  /** Adds a peer, given its number or a view entry. */
   add(entry: number): void {
     this.#stamps[(entry >> 1) & SLOT_MASK] = this.#stamp
   }
@@ -20,5 +20,5 @@ export class Sieve {
   }
 }
 
-/** With twenty in it, about one in a hundred is a false alarm. */
+/** With 20 entries, the false positive rate is about 1%. */
 const SLOT_MASK = 2_047

@@ -7,20 +7,19 @@ import * as layout from './words.ts'
 const { ageIn, isSamePeer, MESSAGE, NUMBER_MASK, ROW, turned } = layout
 
 /**
- * Bounded sets of descriptors with ages: the view of one node, or of each of the many that run in one process. A view stands in its
- * node's row (see `ROW`) in one block of memory. It is searched from end to end, which at twenty entries is quicker than a map
- * and a fraction of its memory.
+ * The views of all nodes in a batch: bounded sets of descriptors with ages, stored in one array with a row per node
+ * (see `ROW`). With 20 entries, a linear search is faster than a map and needs far less memory.
  *
- * A row is told by the place of its first word, as `open` gives it.
+ * A row is identified by the offset of its first word, as returned by `open`.
  */
 export class Views {
   readonly book: Book
-  /** All rows; what is not of the view is for whoever else keeps a node's state here. */
+  /** All rows. Other classes keep per-node state in the fields before the entries. */
   readonly words: Int32Array
   readonly #size: number
   readonly #rowWords: number
 
-  /** `count` views of up to `size` entries each. Memory that no row was opened in is not touched. */
+  /** Allocates `count` views of `size` entries. The memory of unopened rows stays untouched. */
   constructor(book: Book, options: { readonly size: number; readonly count: number }) {
     this.book = book
     this.#size = options.size
@@ -28,20 +27,20 @@ export class Views {
     this.words = new Int32Array(options.count * this.#rowWords)
   }
 
-  /** The row of the node at this place. */
+  /** Returns the row offset for a node index. */
   rowOf(place: number): number {
     return place * this.#rowWords
   }
 
-  /** Makes it an empty one. A `RangeError` beyond the count that there is memory for. */
+  /** Clears a node's row and returns its offset. Throws a `RangeError` beyond the allocated count. */
   open(place: number): number {
     const row = this.rowOf(place)
-    if (row < 0 || row >= this.words.length) throw new RangeError(`there is no room for view ${place}`)
+    if (row < 0 || row >= this.words.length) throw new RangeError(`view ${place} exceeds the capacity of the batch`)
     this.words.fill(0, row, row + this.#rowWords)
     return row
   }
 
-  /** Reads the rows at the first `count` of these places: three words of each, for the three lines of memory that a view of twenty lies in. */
+  /** Prefetches the rows of the first `count` nodes. A 20-entry row spans three cache lines. */
   touch(places: Int32Array, count: number): number {
     const { words } = this
     const last = slotOf(0, this.#size - 1)
@@ -53,12 +52,12 @@ export class Views {
     return sum
   }
 
-  /** Whether it lacks more than what is on its way to it anyway. */
+  /** Returns whether the view has more empty slots than a pending shuffle explains. */
   isWanting(row: number): boolean {
     return this.words[row + ROW.count]! < this.#size - UNDER_WAY_COUNT
   }
 
-  /** The numbers of its entries. */
+  /** Returns the peer numbers in a view. */
   numbers(row: number): number[] {
     return Array.from(
       { length: this.words[row + ROW.count]! },
@@ -74,13 +73,13 @@ export class Views {
     return this.#find(row, number) >= 0
   }
 
-  /** Takes out who has not spoken for the longest, of a view that is not empty. */
+  /** Removes and returns the oldest entry. The view must not be empty. */
   takeOldest(row: number): number {
     const { words } = this
     const cycle = words[row + ROW.cycle]!
     const first = slotOf(row, 0)
     const end = slotOf(row, words[row + ROW.count]!)
-    // Age and slot in one word, and the greater of two without a branch: no processor can guess which that is.
+    // Pack age and slot into one word and take the maximum without a branch, which would be unpredictable.
     let rankMax = 0
     for (let slot = first; slot < end; slot++) {
       const more = ((ageIn(turned(words[slot]!, cycle)) << SLOT_BITS) | (end - slot)) - rankMax
@@ -93,8 +92,9 @@ export class Views {
   }
 
   /**
-   * Writes into a message, from `at`, up to `count` different entries by chance, none of them lent. They stand in a row from the last
-   * that is lent until something else is drawn or removed: what comes for them can be put in their place. Returns where the message ends.
+   * Copies up to `count` random entries that are not on offer to `message[at]`, and returns the end offset. The chosen
+   * entries are moved just after those on offer, so that the partner's entries can overwrite them. They stay there
+   * until the next draw or removal.
    */
   draw(row: number, count: number, rng: Rng, message: Int32Array, at: number): number {
     const { words } = this
@@ -115,8 +115,8 @@ export class Views {
   }
 
   /**
-   * The same, lent until `settle`: what was offered to somebody who has not answered yet is not offered to another meanwhile, or
-   * links would double; and a slot stays free for what is to come.
+   * Draws entries and marks them as on offer until `settle`, so that a concurrent shuffle cannot duplicate the links.
+   * Also keeps one slot free for the reply.
    */
   lend(row: number, count: number, rng: Rng, message: Int32Array, at: number): number {
     this.settle(row)
@@ -126,7 +126,7 @@ export class Views {
     return end
   }
 
-  /** Nothing is lent any more. Says how many were. */
+  /** Ends the pending offer and returns its size. */
   settle(row: number): number {
     const count = this.words[row + ROW.lent]!
     this.words[row + ROW.lent] = 0
@@ -141,9 +141,8 @@ export class Views {
   }
 
   /**
-   * Takes in what a message brings, up to 16 entries, without those of the node itself: each in place of an older word of the same node,
-   * else into an empty slot, else in place of one of what was given for it, which stands from `start` to before `end`. Says which were taken
-   * so, one bit for each from the lowest; the other nodes stood in the view already, or there was no room.
+   * Merges up to 16 entries from a message, skipping the node itself. An entry updates the same peer, or fills an empty
+   * slot, or replaces a sent entry in [start, end). Returns a bit mask of the entries that added a new peer.
    */
   merge(row: number, message: Int32Array, at: number, start: number, end: number): number {
     const { words } = this
@@ -178,7 +177,7 @@ export class Views {
     return taken
   }
 
-  /** Of two entries of one peer: its later word, with the later birth. */
+  /** Combines two entries of one peer into the newer descriptor with the lower age. */
   #newer(known: number, entry: number, cycle: number): number {
     const birth = ageIn(turned(entry, cycle)) < ageIn(turned(known, cycle)) ? entry : known
     if (((known ^ entry) & NUMBER_MASK) === 0) return birth
@@ -205,17 +204,17 @@ export class Views {
   }
 }
 
-/** Most of what a message brings is not in the view. One serves all views: it holds nothing from one merge to the next. */
+/** Most incoming entries are not in the view. The filter is rebuilt for each merge, so all views share it. */
 const sieve = new Sieve()
 
-/** A constant, since V8 asks at each call whether a declared function is still the same; `| 0` spares it to look for an overflow. */
+/** A constant, because V8 rechecks a declared function on each call. `| 0` removes the overflow check. */
 const slotOf = (row: number, index: number): number => (row + ROW.entries + index) | 0
 
 /** Enough to tell the slots of a view apart. */
 const SLOT_BITS = 20
 
-/** What a processor fetches from memory at a time: 64 bytes. */
+/** One 64-byte cache line. */
 const LINE_WORDS = 16
 
-/** Slots that may be empty for a moment: of the peer that is being asked, and of what was offered in vain. */
+/** Slots that may be empty briefly: the shuffle partner's, and one for an offer that brought nothing back. */
 const UNDER_WAY_COUNT = 2

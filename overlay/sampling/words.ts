@@ -1,61 +1,56 @@
 /**
- * What sampling keeps and says as whole numbers, word by word.
+ * The layout of a node's row, in 32-bit words. The most used fields come first to share a cache line, followed by the
+ * view. An entry packs a descriptor number (low bits) with the cycle of its creation, so ageing needs no writes.
  *
- * The row of a node: first what nearly every event needs, as in one line of memory, then the entries of its view. An entry is one word:
- * the number of a descriptor in the book, and above it the cycle of its birth, so that growing older costs nothing.
- *
- * Modules that use these in each event copy them into constants of their own: what is imported V8 reads from memory at each use.
+ * Hot modules copy these values into local constants, because V8 reloads an import on each use.
  */
 export const ROW = {
-  /** Entries in the view; how many at its front are lent; whether any are being lent. */
+  /** The view's size, the number of leading entries on offer, and whether an offer is pending. */
   count: 0,
   lent: 1,
   lending: 2,
   /** Cycles since the start. */
   cycle: 3,
-  /** The own descriptor; and whether it is to be asked for anew each time. */
+  /** The number of the node's own descriptor, and whether it must be re-read on each use. */
   own: 4,
   isOwnRead: 5,
-  /** The latest shuffle. */
+  /** The round of the latest shuffle. */
   round: 6,
-  /** The shuffle that waits for its reply: whom it went to, and how often another may be asked. */
+  /** The pending shuffle's partner, round and remaining retries. */
   asked: 7,
   askedRound: 8,
   retriesLeft: 9,
-  /** Shuffles of others that were taken in since the last cycle began. */
+  /** The number of incoming shuffles counted in this cycle. */
   takenCount: 10,
-  /** The same as the reserve's own count. */
+  /** A copy of the passive view's size. */
   reserveCount: 11,
-  /** Whether there is something new in it to be stored. */
+  /** Whether the passive view has unsaved changes. */
   isReserveChanged: 12,
-  /** The wait before the next try of seeds and reserve; 0 while none is under way. */
+  /** The current bootstrap backoff, or 0 if not bootstrapping. */
   searchMs: 13,
-  /** Who was greeted in each of the latest rounds and may still answer, by the round's remainder. */
+  /** The peers with a pending greeting, indexed by round modulo `GREETED_COUNT`. */
   greeted: 14,
-  /** What the host keeps here (see `Crowd`). */
+  /** The words reserved for the host; see `BatchedProtocol`. */
   host: 20,
   entries: 24,
 } as const
 
-/** Greetings whose replies are still welcome: as many as one try of a search sends. */
+/** The limit on pending greetings, equal to the number sent in one bootstrap attempt. */
 export const GREETED_COUNT = ROW.host - ROW.greeted
 
-/**
- * A message: its type, its round, the number of who says it, and how many entries follow: each the number of a descriptor, and above it
- * its age in cycles.
- */
+/** The layout of a packed message. Each entry holds a descriptor number (low bits) and its age in cycles. */
 export const MESSAGE = { type: 0, round: 1, from: 2, count: 3, entries: 4 } as const
 
-/** The bits of an entry that are a number: two million nodes have two each. */
+/** The descriptor number's bits in an entry, enough for two million nodes with two numbers each. */
 export const NUMBER_MASK = (1 << 22) - 1
 const CYCLE_SHIFT = 22
 /**
- * What is said to be older is taken for as old as this. Ages begin anew after 1,024 cycles, which no entry lives to see: the oldest of
- * a view goes in each.
+ * Incoming ages are capped at this value. Ages wrap at 1,024 cycles, which no entry reaches because the oldest is
+ * removed in every cycle.
  */
 const AGE_KNOWN_MAX = 511
 
-/** No peer's number. */
+/** The number that represents no peer. */
 export const NOBODY = -2
 
 /** Whether two numbers are of the same peer. */
@@ -71,7 +66,7 @@ export function ageIn(entry: number): number {
   return entry >>> CYCLE_SHIFT
 }
 
-/** The entry of a message as one of a view, with its birth in place of its age; and the other way round, which is the same. */
+/** Converts an entry between message form (age) and view form (creation cycle). It is its own inverse. */
 export function turned(entry: number, cycle: number): number {
   const time = entry >>> CYCLE_SHIFT
   return entry ^ ((time ^ (cycle - time)) << CYCLE_SHIFT)

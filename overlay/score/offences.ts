@@ -1,40 +1,40 @@
 /**
- * How much a refusal weighs against the peer whose message was refused. What an honest node can be made to say, by a clock, a loss, a
- * neighbouring version or somebody else's words that it passes on, weighs little or nothing; what no version of ours ever sends weighs
- * much. At a hundred together a peer is cut off (`SCORE_DEFAULTS`).
+ * The penalty for each kind of rejected message. Faults that an honest node can show because of clock skew, loss,
+ * version differences or forwarded data weigh little or nothing. Messages that roost never sends weigh a lot. By
+ * default a peer is banned at a score of 100.
  */
 export const OFFENCE_WEIGHTS: Readonly<Record<string, number>> = {
-  /** A length that no message has. */
+  /** A frame longer than any valid message. */
   oversized: 16,
-  /** Bytes that are no message of any version: not our encoding at all. */
+  /** Bytes that cannot be decoded. */
   unreadable: 8,
-  /** A signature that does not hold. Honest nodes check before they pass on. */
+  /** An invalid signature. Honest nodes verify data before forwarding it. */
   forged: 6,
-  /** An answer that leaves out what its whole cell has long known. One that was cut off for a while may. */
+  /** A reply that omits long-established cell members. A recently partitioned node can do this honestly. */
   omission: 4,
-  /** Takes nothing of what it has asked for, for as long as a connection lasts that is cut. */
+  /** The peer read none of its replies for as long as a broken connection takes to time out. */
   stalled: 8,
-  /** Asks on and on while what it asked for before waits to be read, to the bound of what may wait. */
+  /** The peer keeps sending requests while its unread replies are at the buffer limit. */
   unread: 0.5,
-  /** Asks for more before it took what it had asked for. */
+  /** The peer sent another request before reading the previous reply. */
   ahead: 4,
-  /** Well encoded, and of no known form. A newer neighbour may say something that we do not know yet, once a second at most. */
+  /** A decodable message with an unknown structure. A newer version may send up to one per second. */
   malformed: 1,
-  /** Opens more streams than it may. Nodes of ours that look up much at once can, for a moment. */
+  /** Too many streams. An honest node can briefly exceed the limit with many concurrent lookups. */
   streams: 0.5,
-  /** More than its share, which a node that has fallen behind may well ask for. */
+  /** Too many requests, which is normal for a node that is catching up. */
   rate: 0.1,
   busy: 0.05,
-  /** Answers that nobody waits for, more than can be late. */
+  /** More unsolicited replies than delays can explain. */
   unasked: 0.05,
-  /** By this machine's clock, which may be the one that is wrong. */
+  /** An invalid expiry time by this machine's clock, which may itself be wrong. */
   expired: 0.02,
   'lives-too-long': 0.02,
-  /** Its owner signed two; who passes one of them on did nothing wrong. */
+  /** Two descriptors with one sequence number. That is the signer's fault, not the forwarder's. */
   conflict: 0,
 }
 
-/** Protocols may have reasons of their own, which are theirs to judge; so many of them are an offence all the same. */
+/** The small penalty for protocol-specific reasons, so that a flood of them still leads to a ban. */
 const OTHER_WEIGHT = 0.05
 
 export function weightOf(reason: string): number {

@@ -2,16 +2,16 @@ import type { PeerId } from '../env/index.ts'
 import { weightOf } from './offences.ts'
 
 export interface ScoreOptions {
-  /** At this score a peer is cut off. */
+  /** The score at which a peer is banned. */
   readonly scoreMax: number
-  /** In this time half of a score is forgiven. With 100 above, a peer may weigh a little over one a second for ever. */
+  /** The half-life of a score. The defaults tolerate a sustained penalty of just over 1 per second. */
   readonly halfLifeMs: number
-  /** The first cut off, and the longest: each one is twice as long as the one before. */
+  /** The length of the first ban. Each further ban doubles, up to `banMsMax`. */
   readonly cutOffMsMin: number
   readonly cutOffMsMax: number
-  /** So long after a cut off has ended, one of those before it is forgotten. */
+  /** After a ban ends, one earlier ban is forgotten per this interval. */
   readonly strikeMs: number
-  /** Peers that are remembered; beyond it the one that was refused something longest ago is forgotten, cut off ones last. */
+  /** The limit on tracked peers. The least recently penalised is evicted first, and banned peers last. */
   readonly peerCountMax: number
 }
 
@@ -24,15 +24,15 @@ export const SCORE_DEFAULTS: ScoreOptions = {
   peerCountMax: 1_024,
 }
 
-/** A peer that this node has nothing to do with for a while. */
+/** A temporary ban of a peer. */
 export interface CutOff {
   readonly peer: PeerId
-  /** What weighed most, for people: the protocol and the reason. */
+  /** The protocol and reason with the highest penalty, for display. */
   readonly reason: string
   /** Monotonic time. */
   readonly sinceMs: number
   readonly untilMs: number
-  /** How many it has had lately, this one counted. */
+  /** The number of recent bans, including this one. */
   readonly strikeCount: number
 }
 
@@ -40,20 +40,20 @@ interface Standing {
   /** As of `atMs`. */
   score: number
   atMs: number
-  /** What it is made of: weights by protocol and reason, as of `atMs` too. */
+  /** The score by protocol and reason, as of `atMs`. */
   readonly parts: Map<string, number>
   cutOff: CutOff | undefined
   strikeCount: number
 }
 
 /**
- * What peers have against them. Each refusal adds its weight to a score that fades; beyond a bound the peer is cut off, first for a
- * minute, and for longer each time that it comes back and goes on. All of it is this node's own judgement, told to nobody: what others
- * say of a peer is no evidence, or lies would cut honest nodes off.
+ * Scores and bans misbehaving peers. Each rejected message adds to a decaying score. At the limit the peer is banned,
+ * first for a minute and then for longer each time. Scores are never shared, because false reports could get honest
+ * nodes banned.
  */
 export class PeerScores {
   readonly #options: ScoreOptions
-  /** Who was refused something last stands last. */
+  /** Least recently penalised first. */
   readonly #standings = new Map<PeerId, Standing>()
 
   constructor(options: Partial<ScoreOptions> = {}) {
@@ -64,7 +64,7 @@ export class PeerScores {
     return this.#standings.size
   }
 
-  /** Something of the peer's was refused. Gives the cut off that begins with it; one that is cut off already loses nothing more. */
+  /** Penalises a peer and returns the ban that this triggers, if any. A banned peer is not penalised further. */
   note(
     peer: PeerId,
     refusal: { readonly protocol: string; readonly reason: string },
@@ -87,7 +87,7 @@ export class PeerScores {
     return standing === undefined ? 0 : standing.score * this.#shareLeft(standing, nowMs)
   }
 
-  /** The cut off that a peer is under now. */
+  /** Returns a peer's active ban, if any. */
   cutOffOf(peer: PeerId, nowMs: number): CutOff | undefined {
     const standing = this.#standings.get(peer)
     return standing !== undefined && this.#isCutOff(standing, nowMs) ? standing.cutOff : undefined
@@ -106,7 +106,7 @@ export class PeerScores {
     const lastMs = Math.min(cutOffMsMax, cutOffMsMin * 2 ** (strikeCount - 1))
     const [reason] = [...standing.parts].reduce((most, part) => (part[1] > most[1] ? part : most))
     const cutOff = { peer, reason, sinceMs: nowMs, untilMs: nowMs + lastMs, strikeCount }
-    // It comes back with a clean sheet, but for the strikes.
+    // Reset the score but keep the strike count.
     Object.assign(standing, { cutOff, strikeCount, score: 0 })
     standing.parts.clear()
     return cutOff
@@ -148,5 +148,5 @@ export class PeerScores {
   }
 }
 
-/** Protocols and reasons that are told apart for one peer; what is more counts, without a name. */
+/** The limit on distinct reasons tracked per peer. Further ones still add to the score. */
 const PARTS_COUNT_MAX = 16

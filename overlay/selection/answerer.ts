@@ -9,7 +9,7 @@ import { PlanCache } from './plans.ts'
 import { ALL_COUNT, ANSWER_CHARS_MAX, ANSWER_COUNT_MAX, type Answer, type Question } from './question.ts'
 import type { Selection } from './selection.ts'
 
-/** Questions of one peer: so many at once, then one each so many milliseconds; more is `BUSY`. Each costs up to some milliseconds. */
+/** The per-peer rate limit; excess queries get `BUSY`. Each takes up to a few milliseconds. */
 const QUESTION_BURST_COUNT = 100
 const QUESTION_MS = 20
 export const ANSWER_CONTEXT = 'selection-answer'
@@ -21,7 +21,7 @@ export interface AnswererDependencies {
   readonly densityOf: (cell: CellGossip) => Density
 }
 
-/** Answers questions of others from the tables of this node. What it says is signed, so that what it leaves out can be held against it. */
+/** Answers other nodes' queries from the local tables. Replies are signed, so that omissions can be attributed. */
 export class Answerer implements Service<Question, Answer> {
   readonly #selection: Selection
   readonly #runtime: Runtime
@@ -44,7 +44,7 @@ export class Answerer implements Service<Question, Answer> {
 
   answer(from: PeerId, question: Question): Answer {
     if (!this.#rateLimit.allows(from, this.#runtime.nowMs))
-      throw new RoostError('BUSY', 'too many questions from one node')
+      throw new RoostError('BUSY', 'too many queries from one node')
     const { cells } = this.#selection
     const cell = cells.named(question)
     if (!cell?.isReady(this.#runtime.nowMs)) return { type: 'not-ready' }
@@ -67,7 +67,7 @@ export class Answerer implements Service<Question, Answer> {
     }
   }
 
-  /** For a few any will do: what is known of other cells saves asking these. In random order, so that nobody is always given. */
+  /** Picks random matches for a small query, and tops them up from other known cells to save requests. */
   #few(matches: readonly Descriptor[], { where, wanted, lacking }: Question): Descriptor[] {
     const { rng } = this.#runtime
     const given = pickSome(matches, wanted, rng)
@@ -82,7 +82,7 @@ export class Answerer implements Service<Question, Answer> {
   }
 }
 
-/** Whether the asked node signed this answer to this question. */
+/** Verifies that `peer` signed this answer to this query. */
 export function isSignedAnswer(
   peer: PeerId,
   question: Question,
@@ -92,7 +92,7 @@ export function isSignedAnswer(
   return crypto.verify(peer, ANSWER_CONTEXT, statementOf(question, answer), answer.signature)
 }
 
-/** What is signed of an answer. */
+/** Returns the signed part of an answer. */
 export function statementOf(
   question: Question,
   answer: Pick<Answer & { readonly type: 'answer' }, 'descriptors' | 'depth' | 'matchCount' | 'memberCount'>,
@@ -119,7 +119,7 @@ function pickSome(descriptors: readonly Descriptor[], count: number, rng: Runtim
   })
 }
 
-/** As many as an answer may hold. */
+/** Truncates a list to the size limits of an answer. */
 function fitting(descriptors: readonly Descriptor[]): readonly Descriptor[] {
   let chars = 0
   let count = 0
@@ -131,13 +131,13 @@ function fitting(descriptors: readonly Descriptor[]): readonly Descriptor[] {
   return count === descriptors.length ? descriptors : descriptors.slice(0, count)
 }
 
-/** Whether an answer may have left out some for want of room. */
+/** Returns whether an answer is large enough to have been truncated. */
 export function isFull(descriptors: readonly Descriptor[]): boolean {
   const chars = descriptors.reduce((sum, descriptor) => sum + charsOf(descriptor), 0)
   return descriptors.length === ANSWER_COUNT_MAX || chars > ANSWER_CHARS_MAX / 2
 }
 
-/** About as long as its encoding: texts, and what names and numbers take. */
+/** Estimates a descriptor's encoded size. */
 function charsOf({ name, addresses, attributes }: Descriptor): number {
   let chars = FRAME_CHARS + name.length
   for (const address of addresses) chars += address.length

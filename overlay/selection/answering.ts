@@ -15,22 +15,22 @@ import { DEPTH_MAX, slotOf, type Grouping } from './grouping.ts'
 import { REFERRAL_COUNT_MAX, type Referral, type Region } from './question.ts'
 import { ALL_PARTS, isInRegion, keyOfPart, skipped } from './region.ts'
 
-/** What one node can say of a region, of its own knowledge. */
+/** A node's answer for a region, from its local tables. */
 export interface LocalAnswer {
   /** Members of its cell in the region that the query may match. */
   readonly matches: readonly Descriptor[]
   /** Members of its cell in the region. */
   readonly memberCount: number
-  /** Who is to be asked for the rest of it. */
+  /** The contacts for the rest of the region. */
   readonly referrals: readonly Referral[]
 }
 
-/** What is asked of a region, and what helps to say who is to be asked for the rest. */
+/** A query, with the context needed to build referrals. */
 export interface LocalQuery {
   readonly plan: Plan
   readonly regions: Regions
   readonly density: Density
-  /** Of all cells that the node is in: it hears of their deaths, as it does not of those of contacts. */
+  /** Returns the members of all of the node's cells. Unlike contacts, their failures are reported to it. */
   readonly members: () => readonly Descriptor[]
 }
 
@@ -43,18 +43,19 @@ export function touchedRegions(layout: Layout | undefined, grouping: number, pla
 }
 
 /**
- * Answers for a region of a grouping: from the cell as far as it lies in the region, and by naming contacts for the rest. A contact in a
- * slot answers for that part; parts that the query touches and nobody here is known in fall to one of the others at the same
- * level, who is nearer to them.
+ * Answers for the part of a region in this node's cell, and returns referrals for the rest. Each contact covers its own
+ * slot. Overlapping slots without a contact are delegated to another contact at the same level, which is closer to
+ * them.
  */
 export function answerLocally(grouping: Grouping, region: Region, query: LocalQuery, runtime: Runtime): LocalAnswer {
   const { ownKey, wholeDepth: depth } = grouping
   const shared = commonPrefix(ownKey, region.key)
   if (shared < Math.min(region.depth, depth)) {
-    // Who is next to a region of several cells knows somebody in each.
+    // A node adjacent to a region of several cells has a contact in each.
     const parts = region.depth === shared + 1 ? referralsAt(shared, grouping, region, query, runtime) : []
     if (parts.length > 1) return { matches: [], memberCount: 0, referrals: parts }
-    // The young are not passed over here: the elders have been tried, or the asker would be inside.
+    // Do not skip new nodes here: the caller has already tried the established ones, or it would not ask outside the
+    // region.
     const contacts = elderFirst(nearerTo(region, grouping, query, runtime).slice(0, SLOT_SIZE), runtime)
     return { matches: [], memberCount: 0, referrals: contacts.length > 0 ? [{ ...region, contacts }] : [] }
   }
@@ -73,8 +74,9 @@ export function answerLocally(grouping: Grouping, region: Region, query: LocalQu
 }
 
 /**
- * The likeliest to live first. Neighbours have much the same contacts, dead ones too, and who asks one after another must not hear of the same
- * from each. So a member of another cell leads, where there is one within the region; then the contact heard of last, then the others by chance.
+ * Returns contacts for a region, most likely alive first. Neighbours share many contacts, including dead ones, and a
+ * caller that tries several neighbours needs different referrals from each. The order is therefore a member of one of
+ * this node's other cells, then the most recently seen contact, then the rest at random.
  */
 function nearerTo({ key, depth }: Region, grouping: Grouping, query: LocalQuery, { rng }: Runtime): Descriptor[] {
   const level = commonPrefix(key, grouping.ownKey)
@@ -85,7 +87,10 @@ function nearerTo({ key, depth }: Region, grouping: Grouping, query: LocalQuery,
   return [...new Set([...member, ...within.slice(0, 1), ...shuffle(within, rng), ...nearer])]
 }
 
-/** Whom a node knows at one level, or in some slots of it. In a half that its cell took in and does not know yet members are asked as contacts are. */
+/**
+ * Returns the nodes known at a level, optionally in a range of slots. Members of a recently merged half count as
+ * contacts.
+ */
 function knownAt(level: number, grouping: Grouping, slots?: Slots): readonly Descriptor[] {
   if (level < grouping.depth) return grouping.contacts.lastHeardFirst(level, slots)
   const { first = 0, slotCount = SLOT_COUNT } = slots ?? {}
@@ -100,8 +105,8 @@ function membersAt(level: number, { cell, keyOf, ownKey }: Grouping): readonly D
 }
 
 /**
- * Whom to ask at one level. What one cell is likely to hold is one part of the region: asking for each slot would be to ask the same
- * cell again and again.
+ * Returns the referrals for one level. Slots that probably form one cell share a referral, to avoid asking it
+ * repeatedly.
  */
 function referralsAt(
   level: number,
@@ -114,7 +119,7 @@ function referralsAt(
   const referrals: Referral[] = []
   let asked = 0
   let unknown = 0
-  // A sample says little of so small a part of the grid: cells near this node's own are taken to be as fine as that.
+  // The sample is too sparse for so small a region, so assume that nearby cells are as deep as this node's.
   const nearDepth = grouping.depth <= level + 1 + SLOT_BITS ? grouping.depth : 0
   const exceedsCell: ExceedsCell = (key, depth) => depth < nearDepth || density.exceedsCell(key, depth)
   for (const { first, depth } of partsOf(sibling, level + 1, exceedsCell)) {
@@ -138,7 +143,7 @@ function referralsAt(
   return [{ key: sibling, depth: level + 1, skip, contacts }, ...referrals.slice(1)]
 }
 
-/** Those known in the narrowest run of slots that has one of these (a bit for each) and anybody: they have contacts of their own there. */
+/** Returns the contacts in the smallest populated slot range around the `slots` mask. They can refer further. */
 function nearestTo(slots: number, level: number, grouping: Grouping): readonly Descriptor[] {
   for (let slotCount = 2; slotCount <= SLOT_COUNT; slotCount *= 2)
     for (let first = 0; first < SLOT_COUNT; first += slotCount) {
@@ -157,7 +162,7 @@ interface Part {
 
 type ExceedsCell = Density['exceedsCell']
 
-/** The slots behind a prefix, halved as long as they are likely to be more than one cell. */
+/** Halves the slots under a prefix until each part is probably a single cell. */
 function partsOf(key: number, depth: number, exceedsCell: ExceedsCell): Part[] {
   const cut = (first: number, bits: number): Part[] => {
     const part = { first, depth: depth + bits }
@@ -169,17 +174,19 @@ function partsOf(key: number, depth: number, exceedsCell: ExceedsCell): Part[] {
 }
 
 /**
- * In the same order, but for those who came or changed a moment ago: they are heard of last and would be asked first, but are still finding
- * out who is in their cells. They come last, the youngest at the end.
+ * Moves nodes with very recent descriptors to the end, newest last. They would otherwise be asked first, although they
+ * are still learning their cells.
  */
 export function elderFirst(contacts: readonly Descriptor[], runtime: Runtime): Descriptor[] {
   return contacts.toSorted((one, other) => readinessOf(other, runtime) - readinessOf(one, runtime))
 }
 
-/** How far a node is taken to have got in learning its cells: 0 at the moment of its word, 1 at most; below 0 where its clock is ahead. */
+/**
+ * Estimates how well a node knows its cells, from 0 when it signed the descriptor to 1. Negative if its clock is ahead.
+ */
 export function readinessOf({ expiresMs }: Descriptor, { wallMs }: Runtime): number {
   return Math.min(1, (wallMs - expiresMs + DESCRIPTOR_LIFE_MS) / NEWCOMER_MS)
 }
 
-/** How long a node is taken to need until it answers for its cells. */
+/** The time that a node is assumed to need before it can answer for its cells. */
 const NEWCOMER_MS = 30_000

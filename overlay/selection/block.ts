@@ -1,10 +1,7 @@
 import { hashOf, keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { Interned, PeerId } from '../env/index.ts'
 
-/**
- * The members of a cell whose places begin with the same bits, in the order of their places. It never changes: what comes of a change is
- * another block, so that any number of cells can hold the same one.
- */
+/** The members in one bucket of a cell, sorted by position. It is immutable, so that simulated nodes can share it. */
 export class Block implements Interned {
   static readonly EMPTY = new Block([])
 
@@ -21,7 +18,7 @@ export class Block implements Interned {
     return this.held.length
   }
 
-  /** Where the peer stands whose key this is, or the complement of where it would. */
+  /** Returns a peer's index, or the complement of its insertion point. */
   seek(peer: PeerId, key: number): number {
     const { held } = this
     const place = placeOf(key)
@@ -31,12 +28,12 @@ export class Block implements Interned {
     return ~index
   }
 
-  /** With one more, who stands at `index`. */
+  /** Returns a copy with a member inserted at `index`. */
   with(index: number, descriptor: Descriptor): Block {
     return new Block(this.held.toSpliced(index, 0, descriptor), this.digest ^ hashOf(descriptor))
   }
 
-  /** With a newer word of the one at `index`. */
+  /** Returns a copy with the descriptor at `index` replaced. */
   renewed(index: number, descriptor: Descriptor): Block {
     return new Block(this.held.with(index, descriptor))
   }
@@ -45,10 +42,10 @@ export class Block implements Interned {
     return new Block(this.held.toSpliced(index, 1))
   }
 
-  /** Those for which `stays` is true; this block where that is everyone. */
+  /** Filters the block, returning the same object if nothing is removed. */
   only(stays: (descriptor: Descriptor) => boolean): Block {
     const kept = this.held.filter(stays)
-    // A copy takes no more room than it needs.
+    // Copy the array to drop its spare capacity.
     return kept.length === this.count ? this : new Block(kept.slice())
   }
 
@@ -58,7 +55,7 @@ export class Block implements Interned {
   }
 }
 
-/** Where a node with this key stands in a cell: the low half first, since in a home cell the high bits of all keys are the same. */
+/** Returns a node's sort position in a cell. The key's halves are swapped because a home cell shares the high bits. */
 export function placeOf(key: number): number {
   return (key << 16) | (key >>> 16)
 }

@@ -23,7 +23,7 @@ import type { SelectionEnv } from './selection.ts'
 
 type MessageOf<Type extends SelectionMessage['type']> = SelectionMessage & { readonly type: Type }
 
-/** A cell as its members have it: how fine it is, who is there, and some in other cells of the grouping. */
+/** The converged state of a cell: its depth, its members and some contacts in other cells. */
 export interface KnownCell {
   readonly depth: number
   readonly members: Cell
@@ -33,21 +33,21 @@ export interface KnownCell {
 export interface CellGossipDependencies {
   readonly own: () => Descriptor
   readonly checker: DescriptorChecker
-  /** The cycle that it is, for ages. */
+  /** Returns the current cycle number, the unit of contact ages. */
   readonly cycle: (env: SelectionEnv) => number
-  /** The newest layout here. */
+  /** Returns the epoch and id of this node's newest layout. */
   readonly newest: () => { readonly epoch: number; readonly newest: number }
-  /** Contacts that were asked for a word, one for each cell, and have said nothing since. */
+  /** The contacts with a pending liveness check, one per cell. */
   readonly awaited: Set<PeerId>
-  /** What people ask for, where anything is known of that. */
+  /** Returns the attribute popularity statistics, if there are any. */
   readonly asked: () => PopularitySummary | undefined
 }
 
 /**
- * How one node keeps up with one cell. It first seeks the cell that it belongs to, from contact to nearer contact. In it, news is
- * relayed at once to nearly everyone; now and then two members compare digests of what they hold and level the rest. These are the
- * direct mail and the anti-entropy of Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", 1987, in that division of
- * labour. What members know of other cells they tell each other on the same occasion, and now and then one asks such a contact itself.
+ * Keeps a node in sync with one cell. The node first finds the cell with an iterative lookup. Updates are then pushed
+ * to nearly all members immediately, and periodic digest exchanges repair the rest. These are the direct mail and
+ * anti-entropy of Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", 1987. Exchanges also spread
+ * contacts in other cells, which members check occasionally.
  */
 export class CellGossip {
   readonly name: CellName
@@ -57,24 +57,24 @@ export class CellGossip {
   readonly #exchangeTimer
   readonly #relay: Relay
   #isPushing = false
-  /** The coarsest that the cell was since news is gathered. */
+  /** The cell's smallest depth while the pending updates were being batched. */
   #gatheredDepth = Number.POSITIVE_INFINITY
-  /** News that the last exchange brought. */
+  /** The number of updates received in the last exchange. */
   #gainedCount = 0
-  /** From the last exchange to the next, before jitter. */
+  /** The current exchange interval, before jitter. */
   #intervalMs: number | undefined
-  /** Until this node has found where it belongs. */
+  /** The lookup for this node's cell, until it finishes. */
   #search: CellSearch | undefined
-  /** From when this node has asked a member to tell everyone of it, until it is told of itself. */
+  /** Whether this node has asked a member to announce it but has not yet received that announcement. */
   #isUnheardOf = false
-  /** The contact that was asked for a word last. */
+  /** The contact checked most recently. */
   #asking: Descriptor | undefined
   #exchangeCount = 0
-  /** The last that was told of as being alone, and until when no other is. */
+  /** The last lone node announced, and the time before which no other is announced. */
   #lone: { readonly hash: number; readonly untilMs: number } | undefined
-  /** At which depth of the cell both halves are known: this node's, and the other from one of its own. */
+  /** The depth at which this node knows both halves of the cell, the other one from one of its members. */
   #knownDepth = NOT_KNOWN
-  /** When this node, having found its cell, will have heard of everyone in it, whatever happens. */
+  /** The time from which this node is assumed to know all members. */
   #readyAtMs = Number.POSITIVE_INFINITY
 
   constructor(name: CellName, grouping: Grouping, dependencies: CellGossipDependencies, options: SelectionOptions) {
@@ -88,17 +88,17 @@ export class CellGossip {
     this.#exchangeTimer = { type: 'exchange' as const, layout, grouping: number }
   }
 
-  /** Whether this node has found where it belongs. */
+  /** Whether this node has found its cell. */
   get isSettled(): boolean {
     return this.#search === undefined
   }
 
-  /** Whether what it says of the cell is whole: it has found the cell long ago, or held the same as another member. */
+  /** Returns whether the member list is complete: the cell was found long enough ago, or a digest has matched. */
   isReady(nowMs: number): boolean {
     return nowMs >= this.#readyAtMs
   }
 
-  /** Whether it has been ready for a while: what is news to it now is likely to be news to others. */
+  /** Returns whether the node has been ready for a cycle, so that an update new to it is probably new to others. */
   #hasCaughtUp(env: SelectionEnv): boolean {
     return this.isReady(env.nowMs - this.#options.cycleMs)
   }
@@ -107,7 +107,7 @@ export class CellGossip {
     env.wakeAfter(env.rng.below(this.#options.seekMs), this.#exchangeTimer)
   }
 
-  /** Is at home here at once, and tells nobody. */
+  /** Starts in a converged state without sending any messages. */
   settleAmong({ depth, members, contacts }: KnownCell, env: SelectionEnv): void {
     const { grouping } = this
     const cycle = this.#dependencies.cycle(env)
@@ -118,7 +118,7 @@ export class CellGossip {
     for (const descriptor of contacts) grouping.put(descriptor, grouping.keyOf(descriptor), cycle)
   }
 
-  /** News here, and for those of the cell who share `within` bits of their places with this node. */
+  /** Queues an update for the members that share `within` position bits with this node. */
   pass(descriptor: Descriptor, within: number, env: SelectionEnv): void {
     if (within === NOBODY) return
     this.#relay.tell(descriptor, within)
@@ -132,7 +132,9 @@ export class CellGossip {
     this.#schedulePush(env)
   }
 
-  /** News came by an exchange: unless a head tells of it soon, this node's part has missed it. */
+  /**
+   * Records an update received by anti-entropy. Unless a relay head also sends it soon, this subgroup has missed it.
+   */
   noteOverheard(descriptor: Descriptor, env: SelectionEnv): void {
     const { overdueMs } = this.#options
     if (this.#hasCaughtUp(env) && this.#relay.expect(descriptor, env.nowMs + overdueMs))
@@ -154,7 +156,7 @@ export class CellGossip {
       this.#push(told, this.#ownPart, env)
   }
 
-  /** Lets a peer compare, and see how new our layout is. */
+  /** Sends a peer a summary, which includes this node's layout version. */
   showTo(peer: PeerId, env: SelectionEnv): void {
     this.#sendSummary(peer, true, env)
   }
@@ -170,15 +172,15 @@ export class CellGossip {
     if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
     if (this.grouping.isAlone) this.tellOfLone(this.#dependencies.own(), env)
-    // To a newcomer every cell seems small. Had it taken the sibling in, it would tell those who come after it of a cell that there is not.
+    // Every cell looks small to a new node. Merging too early would make it advertise a nonexistent cell to later ones.
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
     if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#tookSiblingIn()
     this.tellOfSplit(env)
   }
 
   /**
-   * Soon while there is much to catch up on, and then twice as late each time, as in Trickle (RFC 6206, section 4.2): of two who come at once, each is
-   * told of before the other is there to hear it.
+   * Schedules the next exchange: soon while catching up, then at doubling intervals as in Trickle (RFC 6206, section
+   * 4.2). The follow-ups matter because two nodes that join together miss each other's announcements.
    */
   #scheduleExchange(env: SelectionEnv): void {
     const isBehind = this.#gainedCount > this.grouping.cell.count * BEHIND_SHARE
@@ -190,13 +192,14 @@ export class CellGossip {
   }
 
   /**
-   * The news by which a cell grows too large is passed on in one half of it, and the other would go on answering for both without it. So who
-   * splits a cell lets some of the other half compare.
+   * Sends summaries to the other half after a split. The update that triggered the split spreads in only one half, so
+   * the other would keep answering for both without it.
    */
   tellOfSplit(env: SelectionEnv): void {
     const parted = this.grouping.takeParted()
     if (parted.length === 0) return
-    // They share the others out among themselves; and each tells one more, for those who split later or see the cell otherwise.
+    // Members divide the other half among themselves. Each adds a random node, to cover those that split later or have
+    // a different view.
     const { cell } = this.grouping
     const rank = cell.rankOf(env.self)
     const own = parted.filter((_, index) => index % cell.count === rank).slice(0, SPLIT_TOLD_COUNT_MAX)
@@ -211,13 +214,16 @@ export class CellGossip {
   sendFresh(env: SelectionEnv): void {
     this.#isPushing = false
     const turn = Math.floor(env.wallMs / this.#options.headTurnMs)
-    // What was gathered before the cell split may lie outside of it now.
+    // Updates batched before a split may now be outside the cell.
     const part = { key: this.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.grouping.depth) }
     this.#gatheredDepth = Number.POSITIVE_INFINITY
     for (const told of this.#relay.take(this.#dependencies.own(), turn)) this.#push(told, part, env)
   }
 
-  /** This node says something new of itself. Where that takes it to another cell, the one it was in hears that what it was is gone. */
+  /**
+   * Spreads this node's new descriptor. If the node moves to another cell, the old one gets a death notice for the old
+   * version.
+   */
   announce(descriptor: Descriptor, env: SelectionEnv): void {
     const { grouping } = this
     if (grouping.keyOf(descriptor) === grouping.ownKey) this.pass(descriptor, EVERYONE, env)
@@ -232,9 +238,9 @@ export class CellGossip {
     this.#push({ hearers, descriptors: [descriptor], gone: [before], within: EVERYONE }, ANYWHERE, env)
   }
 
-  // Where one belongs.
+  // Finding the cell
 
-  /** The key is another: the cell has to be found again. */
+  /** Restarts the lookup after this node's key has changed. */
   #seekAgain(env: SelectionEnv): void {
     this.#search = new CellSearch(this.grouping, env.self)
     this.#readyAtMs = Number.POSITIVE_INFINITY
@@ -266,7 +272,10 @@ export class CellGossip {
     if (this.#search?.noteFound(from, message)) this.#seekOn(this.#search, env)
   }
 
-  /** One member is to tell everyone of this node, and this node of everyone. It may die first: then this node is not told of itself either. */
+  /**
+   * Joins the cell through a member that announces this node and syncs with it. If that member fails, the announcement
+   * never comes back and is repeated through others.
+   */
   #settle({ depth, introducer }: CellSearch, env: SelectionEnv): void {
     this.#search = undefined
     this.#readyAtMs = env.nowMs + this.#options.readyMs
@@ -283,7 +292,7 @@ export class CellGossip {
     this.#push({ hearers, descriptors: [this.#dependencies.own()], gone: [], within: EVERYONE }, this.#ownPart, env)
   }
 
-  /** An exchange brought so much news, or, while we seek, somebody who is elsewhere has named nearer nodes. */
+  /** Handles a `give`: updates from an exchange or, during the lookup, a referral to closer nodes. */
   onGiven(from: PeerId, newsCount: number, env: SelectionEnv): void {
     this.#gainedCount += newsCount
     if (this.#search === undefined) return
@@ -296,7 +305,7 @@ export class CellGossip {
     this.#give(from, [this.#dependencies.own(), ...nearer], [], ANYWHERE, env)
   }
 
-  // Levelling what two members hold.
+  // Anti-entropy
 
   #sendSummary(to: PeerId, withOwn: boolean, env: SelectionEnv, isWhole = false): void {
     const { ownKey, depth, cell, contacts } = this.grouping
@@ -324,7 +333,7 @@ export class CellGossip {
       if (!this.isSettled || !prefixMatches(grouping.ownKey, key, depth) || !grouping.join(from, cycle)) return
       this.#tookSiblingIn()
     }
-    // A newcomer may have met the other half before its own, which then seems too small to stand alone.
+    // A new node may learn the other half first, which makes its own look too small to be a cell.
     const knowsBoth = this.#knownDepth === grouping.depth && this.isReady(env.nowMs)
     if (grouping.encloses(key) && this.#knownDepth !== AWAITED && grouping.follow(depth, cycle, knowsBoth))
       this.#sendSummary(from, true, env, true)
@@ -350,8 +359,9 @@ export class CellGossip {
   }
 
   /**
-   * Who shares a half with this node tells of that half alone where it has split the cell. Left to chance, a node that knows few of the other would
-   * meet none of them for minutes, and answer for both all the while. So would one that knows both and keeps the cell whole, where the other half does not.
+   * Starts an exchange with the cell's other half. A partner that has split reports only its own half, so random
+   * exchanges could leave this node answering for a half it barely knows for minutes. The same happens if this node
+   * keeps the cell merged but the other half does not.
    */
   #turnToOtherHalf(env: SelectionEnv): void {
     const member = pick(this.grouping.otherHalf(), env.rng)
@@ -377,10 +387,10 @@ export class CellGossip {
     env.send(to, { type: 'holdings', ...this.name, key, depth, buckets: taken, hashes })
   }
 
-  /** What the other holds of the part of the cell around `key`. */
+  /** Compares a peer's hashes for part of the cell with the local ones, and exchanges the differences. */
   onHoldings(from: PeerId, message: MessageOf<'holdings'>, gone: ReadonlyMap<number, Claim>, env: SelectionEnv): void {
     const { key, depth, buckets, hashes } = message
-    // The cell has split since the summary. The other would wait in vain for what it lacks, and take itself to know both halves.
+    // The cell has split since the summary. Say so, or the peer would wrongly conclude that it knows both halves.
     if (this.#isFinerThan(message)) return this.#sendSummary(from, true, env)
     if (!this.grouping.encloses(key)) return
     const { ours, theirs } = this.#part(key, depth).compare(buckets, hashes)
@@ -396,23 +406,24 @@ export class CellGossip {
     this.#give(from, this.grouping.cell.withHashes(message.hashes), [], this.#ownPart, env)
   }
 
-  /** Whether this cell lies within that one, and is less. */
+  /** Returns whether this node's cell is a proper subset of the given one. */
   #isFinerThan({ key, depth }: CellPart): boolean {
     return depth < this.grouping.depth && prefixMatches(this.grouping.ownKey, key, depth)
   }
 
-  /** Ours as somebody sees it whose cell is finer. */
+  /** Returns the members that fall within a peer's smaller cell. */
   #part(key: number, depth: number): Cell {
     const { grouping } = this
     if (depth <= grouping.depth) return grouping.cell
     return grouping.cell.part((descriptor) => prefixMatches(grouping.keyOf(descriptor), key, depth))
   }
 
-  // What is known of other cells.
+  // Contacts in other cells
 
   /**
-   * Some by chance, and one for each level at which the other has not heard of anybody lately. It would answer as if nobody were there, or name the dead;
-   * and a level with a single node, as real machines leave them, is seldom drawn. Old word is for newcomers alone, who have none: others may have found that node dead.
+   * Sends some random contacts, plus one for each level at which the peer has no recent contact. The peer would
+   * otherwise report that level as empty or refer to dead nodes, and random draws rarely hit a level with one node.
+   * Only new nodes get stale contacts, because others may already have found them dead.
    */
   #giveContacts(to: PeerId, env: SelectionEnv, vacant = 0, isNewcomer = false): void {
     const { contacts } = this.grouping
@@ -432,8 +443,8 @@ export class CellGossip {
   }
 
   /**
-   * Where a node is the first at its level, all who are nearer take that level for empty, and they may be many cells. So who hears of it tells a few of
-   * them, as a rumour that ends with those who know somebody there.
+   * Adds a contact. If it is the first at its level, possibly many closer cells still consider that level empty. The
+   * contact is then spread as a rumour, which stops at nodes that already have one there.
    */
   takeContact(descriptor: Descriptor, key: number, heardAt: number, env: SelectionEnv): void {
     const { grouping } = this
@@ -448,8 +459,9 @@ export class CellGossip {
   }
 
   /**
-   * Who comes to a level whose only nodes have died is not the first there to anybody, as nobody watches contacts. So a newcomer that is alone in its
-   * cell says so to the nearest it knows, and each who hears of it tells a few, once.
+   * Spreads a new node that is alone in its cell. Contacts are not monitored, so a level whose nodes have all died does
+   * not look empty, and `addContact` starts no rumour. The lone node therefore notifies its closest contacts, and each
+   * recipient forwards that once.
    */
   tellOfLone(lone: Descriptor, env: SelectionEnv): void {
     const { contacts, keyOf, ownKey } = this.grouping
@@ -464,13 +476,13 @@ export class CellGossip {
       env.send(peer, { type: 'contacts', ...this.name, descriptors: [lone], ages: [0], isLone: true })
   }
 
-  /** A few to whom a node stands at the same level as it does to this one: members, and contacts. */
+  /** Picks members and contacts that see a node at the same level as this node does. */
   #pickNearer(level: number, count: number, env: SelectionEnv): PeerId[] {
     const nearer = sample(this.grouping.contacts.from(level + 1), count, env.rng).map(({ peer }) => peer)
     return [...this.#pickSome(count, env), ...nearer]
   }
 
-  /** Word of a contact from this cycle or later is passed on. */
+  /** Returns the oldest cycle in which a contact may have been seen and still be forwarded. */
   #freshSince(env: SelectionEnv): number {
     return this.#dependencies.cycle(env) - this.#options.contactAgeMax
   }
@@ -479,7 +491,7 @@ export class CellGossip {
     return Math.min(Math.max(this.#dependencies.cycle(env) - heardAt, 0), CONTACT_AGE_MAX)
   }
 
-  /** Asks a contact for a word. One that has given none by the next time is not one. */
+  /** Checks a random contact, and drops the previous one if it has not replied. */
   #askContact(env: SelectionEnv): void {
     const { awaited } = this.#dependencies
     if (this.#asking !== undefined && awaited.delete(this.#asking.peer)) {
@@ -492,7 +504,7 @@ export class CellGossip {
     this.#sendSummary(this.#asking.peer, true, env)
   }
 
-  // Partners.
+  // Choosing and messaging partners
 
   #schedulePush(env: SelectionEnv): void {
     if (this.#isPushing) return
@@ -509,7 +521,7 @@ export class CellGossip {
     return undefined
   }
 
-  /** By chance, of the members who are nearest: those are in this node's cell however fine that turns out to be. */
+  /** Picks randomly among the closest members, which stay in this node's cell however it splits. */
   #pickNeighbours(count: number, env: SelectionEnv): PeerId[] {
     const nearest = this.grouping.nearestMembers(NEIGHBOUR_COUNT + 1).map(({ peer }) => peer)
     return sample(
@@ -519,7 +531,7 @@ export class CellGossip {
     )
   }
 
-  /** Different others of the cell, by chance: a few draws where it is large. */
+  /** Picks up to `count` distinct random members other than this node. */
   #pickSome(count: number, env: SelectionEnv): PeerId[] {
     const { cell } = this.grouping
     const key = keyOf(this.#dependencies.own())
@@ -560,41 +572,41 @@ export class CellGossip {
   }
 }
 
-/** Of a cell, the part whose keys share so many bits with this one. */
+/** The part of a cell whose keys share the first `depth` bits of `key`. */
 interface CellPart {
   readonly key: number
   readonly depth: number
 }
 
-/** Where some may be of other cells. */
+/** The whole key space, for messages that may include other cells. */
 const ANYWHERE: CellPart = { key: 0, depth: 0 }
 
-/** Nodes told to somebody who is elsewhere. */
+/** The number of nodes in a referral. */
 const NEARER_COUNT = 7
-/** Every so many exchanges a contact is asked too. */
+/** A contact is checked once per this many exchanges. */
 const CONTACT_EVERY = 2
-/** A cell of two is drawn from this often before one gives up on meeting the other. */
+/** The limit on draws when picking a member other than this node. */
 const PICK_TRIES = 16
-/** Who learned of more than this share of its cell in one exchange has a good deal to catch up on. */
+/** A node that learns more than this fraction of its cell in one exchange is still catching up. */
 const BEHIND_SHARE = 1 / 8
-/** By this share the times between exchanges vary. Those who caught up together would compare together for ever, and nobody in between. */
+/** The jitter of the exchange interval, so that nodes that caught up together do not stay in lockstep. */
 const JITTER = 1 / 5
 const NOT_KNOWN = -1
-/** The other half has just been taken in: until it is known nothing can be said of whether it should have been. */
+/** The other half has just been merged. The merge is not reconsidered until that half is known. */
 const AWAITED = -2
-/** Buckets in which what is held of the other half may differ from what its members hold, as it does where nodes come and go. */
+/** The number of differing buckets tolerated under churn when estimating the other half's size. */
 const NEARLY_LEVEL_COUNT = 8
-/** The same where no more differ than news on its way makes: that half is known. */
+/** The number of differing buckets that updates in flight can explain. Within it, the other half is fully known. */
 const LEVEL_COUNT = 2
-/** Whom a node tells of the first at a level: so many members, and as many contacts. */
+/** The fan-out of a rumour about a level's first contact: this many members and as many contacts. */
 const RUMOUR_COUNT = 3
-/** And of a lone one, for whom nobody would ask. A rumour that each tells to k misses about one in e^k. */
+/** The fan-out of a rumour about a lone node, which has no other repair. Fan-out k misses about 1 node in e^k. */
 const LONE_RUMOUR_COUNT = 5
-/** Between two lone nodes that it tells of: anybody can say that it is one, and have many cells send. */
+/** Rate-limits rumours about lone nodes, since any node can start one that reaches many cells. */
 const LONE_REST_MS = 1_000
-/** Members who are to tell everyone that a node leaves its cell, or has come where the first did not. */
+/** The number of members asked to announce a departure, or an arrival whose first announcement failed. */
 const TELLER_COUNT = 2
-/** The latter are drawn from so many who are nearest: one may be who failed, or a newcomer. */
+/** A repeated announcement picks among this many closest members, since some may have failed or be new. */
 const NEIGHBOUR_COUNT = 6
-/** A node's share of the other half, when it splits its cell, is so many at most. */
+/** The most nodes in the other half that one member is assigned to notify of a split. */
 const SPLIT_TOLD_COUNT_MAX = 4

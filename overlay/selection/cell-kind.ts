@@ -2,10 +2,10 @@ import { keyOf, type Descriptor } from '../descriptor/index.ts'
 import { groupingKeys, layoutId, type Layout } from '../placement/index.ts'
 import type { CellName } from './messages.ts'
 
-/** What is the same of all cells of one grouping, at whichever node. */
+/** The properties shared by all cells of a grouping. */
 export interface CellKind {
   readonly name: CellName
-  /** Where a node stands in the grouping. */
+  /** Returns a node's key in the grouping. */
   readonly keyOf: (descriptor: Descriptor) => number
 }
 
@@ -13,7 +13,7 @@ export const HOME: CellKind = { name: { layout: 0, grouping: 0 }, keyOf }
 
 const kinds = new WeakMap<Layout, readonly CellKind[]>()
 
-/** One for each grouping of a layout, made once for all nodes of a process. */
+/** Returns the kinds of a layout's groupings, cached for all nodes in the process. */
 export function cellKindsOf(layout: Layout): readonly CellKind[] {
   if (!kinds.has(layout))
     kinds.set(

@@ -4,7 +4,7 @@ import { commonPrefix } from '../placement/index.ts'
 import type { Grouping } from './grouping.ts'
 import type { SelectionMessage } from './messages.ts'
 
-/** That somebody is in the cell, and how fine it finds it. */
+/** A node's confirmation that it is in the cell, with the depth that it sees. */
 interface Word {
   readonly of: Descriptor
   readonly depth: number
@@ -12,9 +12,9 @@ interface Word {
 }
 
 /**
- * One search of a node for the cell that it belongs to: whom to ask next, and when enough have said that they are in it. It goes from contact to nearer
- * contact, as a lookup of Kademlia does (Maymounkov and Mazieres 2002, section 2.3), in rounds: one node at a time, and several once an answer is missing. Where the nearest all say that they are
- * elsewhere, the node is alone in its cell.
+ * Finds a node's cell with an iterative lookup, as in Kademlia (Maymounkov and Mazieres 2002, section 2.3). It asks one
+ * node at a time, or several after a missing reply, until enough members confirm. If all the closest nodes are in other
+ * cells, the node is alone in its own.
  */
 export class CellSearch {
   readonly #grouping: Grouping
@@ -22,11 +22,11 @@ export class CellSearch {
   #asked = new Map<PeerId, Descriptor>()
   readonly #words = new Map<PeerId, Word>()
   #foundRoundCount = 0
-  /** Who was asked in this round, and has not answered. */
+  /** The nodes asked in this round that have not replied. */
   readonly #awaited = new Map<PeerId, Descriptor>()
-  /** The last who had not when their round was over. They may be asked again, but are not waited for. */
+  /** Nodes that recently failed to reply. They can be asked again but are not waited for. */
   #silent: readonly PeerId[] = []
-  /** The most bits that this node shares with one who is elsewhere, and how many have answered since and were no nearer. */
+  /** The longest prefix shared with a node in another cell. `#noProgressCount` counts replies since it last grew. */
   #elsewhereBits = -1
   #vainCount = 0
   #isOver = false
@@ -41,8 +41,9 @@ export class CellSearch {
   }
 
   /**
-   * The coarsest that was said of the cell. Who makes it out to be finer would be alone with this node in it; what is too coarse splits by itself.
-   * Beside witnesses, a newcomer's guess does not stretch the cell over those who say that they are elsewhere.
+   * The smallest depth reported. Overstating it would let an attacker isolate this node, whereas an oversized cell
+   * splits by itself. If established members have replied, a new node's guess cannot extend the cell over nodes that
+   * say they are outside it.
    */
   get depth(): number {
     const apartDepth = this.#elsewhereBits + 1
@@ -52,8 +53,9 @@ export class CellSearch {
   }
 
   /**
-   * Who is to tell the cell of this node, once it is over; undefined where nobody is there. The nearest witness: the cell may have split since they spoke,
-   * as this very node makes it where it is full. Among newcomers, each of whom knows only some of the others, the one that came first.
+   * The member that should announce this node, or undefined if there is none. It is the closest established member,
+   * since the cell may have split, possibly because of this node. Among new nodes only, it is the oldest, which knows
+   * the most.
    */
   get introducer(): PeerId | undefined {
     const [nearest] = this.#witnesses.sort((one, other) => this.#bitsOf(other.of) - this.#bitsOf(one.of))
@@ -61,7 +63,7 @@ export class CellSearch {
     return (nearest ?? eldest)?.of.peer
   }
 
-  /** The words of those who have been in the cell long enough to know it. */
+  /** The confirmations from members that have been in the cell long enough to know it. */
   get #witnesses(): Word[] {
     return [...this.#words.values()].filter(({ isNew }) => !isNew)
   }
@@ -70,19 +72,19 @@ export class CellSearch {
     return this.#witnesses.length >= WITNESS_COUNT
   }
 
-  /** Says how many are to be asked at once. */
+  /** Starts a round and returns how many nodes to ask in parallel. */
   beginRound(): number {
     const atOnceCount = this.#awaited.size > 0 ? AT_ONCE_COUNT : 1
     this.#silent = [...this.#silent, ...this.#awaited.keys()].slice(-ASKED_COUNT_MAX)
     this.#awaited.clear()
     if (this.#words.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) this.#isOver = true
-    // Who has said nothing is not asked again as long as there are others: it may be gone, and nobody stands nearer.
+    // Retry unresponsive nodes only after all others, or a dead closest node would block the lookup.
     else if (this.#asked.size >= ASKED_COUNT_MAX || this.#nearestUnasked() === undefined)
       this.#asked = new Map([...this.#words].map(([peer, { of }]) => [peer, of]))
     return atOnceCount
   }
 
-  /** Who is to be asked now, and counts as asked from now on; undefined where nobody is left for this round. */
+  /** Returns the next node to ask and marks it as asked, or returns undefined if this round has none left. */
   takeNext(): PeerId | undefined {
     const next = this.#asked.size < ASKED_COUNT_MAX ? this.#nearestUnasked() : undefined
     if (next === undefined) return undefined
@@ -91,7 +93,7 @@ export class CellSearch {
     return next.peer
   }
 
-  /** Somebody has named nearer nodes, being elsewhere itself. */
+  /** Records a referral from a node in another cell. */
   noteElsewhere(peer: PeerId): void {
     const asked = this.#awaited.get(peer)
     if (asked === undefined) return
@@ -105,19 +107,20 @@ export class CellSearch {
     this.#isOver = unheard.every((one) => one === undefined || this.#bitsOf(one) <= this.#elsewhereBits)
   }
 
-  /** Somebody says to be in the cell. Says whether that one was asked: the word of others does not count. */
+  /** Records a member's confirmation. Returns false and ignores it if it was unsolicited. */
   noteFound(peer: PeerId, { depth, isNew = false }: SelectionMessage & { readonly type: 'found' }): boolean {
     const asked = this.#asked.get(peer)
     if (asked === undefined) return false
     this.#awaited.delete(peer)
     this.#words.set(peer, { of: asked, depth, isNew })
-    // To a newcomer any grid seems one cell at first. On its word alone this node would never ask its true neighbours, nor they hear of it.
+    // Every grid looks like one cell to a new node. Trusting that alone would keep this node from finding its
+    // neighbours.
     const isLastWord = depth === 0 && (!isNew || this.#hasHeardAll())
     this.#isOver = isLastWord || this.#words.size >= (this.#hasWitnesses ? FOUND_COUNT : FOUND_COUNT_MAX)
     return true
   }
 
-  /** As the first nodes of a grid soon have, none of which can say more. */
+  /** Returns whether every known node has confirmed, as happens among the first nodes of a grid. */
   #hasHeardAll(): boolean {
     return this.#words.size === this.#asked.size && this.#nearestUnasked() === undefined
   }
@@ -144,14 +147,14 @@ export class CellSearch {
 
 /** Nodes asked before any is asked again. */
 const ASKED_COUNT_MAX = 32
-/** Kademlia's alpha. Alone, each node that is gone would cost a round. */
+/** Kademlia's alpha. Without parallel requests, each dead node would cost a round. */
 const AT_ONCE_COUNT = 3
-/** Members that a node wants to hear of its cell, and for how many more rounds it waits once it has heard one. */
+/** The number of confirmations wanted. The lookup ends at most `FOUND_ROUND_COUNT` rounds after the first. */
 const FOUND_COUNT = 5
 const FOUND_ROUND_COUNT = 2
-/** So many of them are to have been there for a while. */
+/** The number of confirmations wanted from established members. */
 const WITNESS_COUNT = 2
-/** Members that it hears at most while it asks on for those. */
+/** The limit on confirmations while waiting for established members. */
 const FOUND_COUNT_MAX = 10
-/** Answers that lead to nobody nearer who lives, before a node takes itself to be alone. */
+/** The number of replies without progress after which a node concludes that it is alone. */
 const VAIN_COUNT = 8

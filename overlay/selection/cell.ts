@@ -4,18 +4,18 @@ import { Block, placeOf } from './block.ts'
 import { BUCKET_COUNT } from './messages.ts'
 
 /**
- * The descriptors of everyone in one cell, and digests of them that two members compare cheaply. They stand in the order of their places
- * (`placeOf`: the bits that lead differ in every kind of cell), in as many blocks as there are buckets, by the leading bits. A bucket's digest is
- * the exclusive-or of its members' hashes (a flat Merkle tree). News is handed on by parts of the same order.
+ * The descriptors of a cell's members, with digests for anti-entropy. They are sorted by `positionOf` and split by its
+ * leading bits into one block per bucket. A bucket's digest is the XOR of its members' hashes (a flat Merkle tree).
+ * `Relay` forms its subgroups from the same order.
  */
 export class Cell implements Holder {
   readonly #blocks: Block[] = new Array<Block>(BUCKET_COUNT).fill(Block.EMPTY)
   readonly #pool: Interning<Block> | undefined
   #count = 0
-  /** A bit for each of the 32 buckets whose block the pool has not seen. */
+  /** A bit mask of the buckets whose blocks have not been interned. */
   #unshared = 0
 
-  /** Cells with the same `pool` share what they have in common. */
+  /** Cells with the same `pool` share identical blocks. */
   constructor(pool?: Interning<Block>) {
     this.#pool = pool
   }
@@ -31,12 +31,12 @@ export class Cell implements Holder {
     return index < 0 ? undefined : block.held[index]
   }
 
-  /** In an order that says nothing. */
+  /** Returns all members in no meaningful order. */
   descriptors(): readonly Descriptor[] {
     return this.partAt(0, 0)
   }
 
-  /** Any, each as likely; undefined where there is none. */
+  /** Returns a uniformly random member, or undefined if the cell is empty. */
   pick(rng: Rng): Descriptor | undefined {
     if (this.#count === 0) return undefined
     let index = rng.below(this.#count)
@@ -47,7 +47,7 @@ export class Cell implements Holder {
     return undefined
   }
 
-  /** Keeps a descriptor unless it is no news. */
+  /** Stores a descriptor unless the same or a newer one is known. */
   put(descriptor: Descriptor): 'new' | 'newer' | 'old' {
     const key = keyOf(descriptor)
     const bucket = bucketOf(key)
@@ -62,7 +62,7 @@ export class Cell implements Holder {
     return 'newer'
   }
 
-  /** Whether `put` would say that it is old. */
+  /** Returns whether the same or a newer descriptor is known. */
   hasHeard(descriptor: Descriptor): boolean {
     const key = keyOf(descriptor)
     const block = this.#blocks[bucketOf(key)]!
@@ -80,7 +80,7 @@ export class Cell implements Holder {
     return block.held[index]
   }
 
-  /** Those for which `stays` is false go, and are returned. */
+  /** Removes and returns the members that fail the filter. */
   keepOnly(stays: (descriptor: Descriptor) => boolean): Descriptor[] {
     const gone: Descriptor[] = []
     const judge = (descriptor: Descriptor): boolean => {
@@ -92,19 +92,19 @@ export class Cell implements Holder {
     return gone
   }
 
-  /** Holds from now on whom the other does. */
+  /** Replaces the members with those of another cell. */
   become(other: Cell): void {
     for (const [bucket, block] of other.#blocks.entries()) this.#set(bucket, block)
   }
 
-  /** A cell of those for which `belongs` holds. */
+  /** Returns a new cell with the members that pass the filter. */
   part(belongs: (descriptor: Descriptor) => boolean): Cell {
     const part = new Cell()
     for (const [bucket, block] of this.#blocks.entries()) part.#set(bucket, block.only(belongs))
     return part
   }
 
-  /** How many members stand before the peer, or would. */
+  /** Returns the number of members that sort before the peer, which need not be a member. */
   rankOf(peer: PeerId): number {
     const key = peerKey(peer)
     const own = bucketOf(key)
@@ -114,20 +114,20 @@ export class Cell implements Holder {
     return rank
   }
 
-  /** How many members stand between the two, in the order of the cell taken as a ring; either may be missing. */
+  /** Returns the distance between two peers in the member order, treated as a ring. Neither needs to be a member. */
   distance(one: PeerId, other: PeerId): number {
     const apart = Math.abs(this.rankOf(one) - this.rankOf(other))
     return Math.min(apart, this.#count - apart)
   }
 
-  // The cell in parts, by the leading bits of places.
+  // Subgroups by position prefix
 
-  /** How many parts of `bits` leading bits there are: so that there are about as many as members in each. */
+  /** The prefix length that divides n members into about sqrt(n) subgroups. */
   get partBits(): number {
     return Math.min(BUCKET_BITS, Math.round(Math.log2(this.#count) / 2))
   }
 
-  /** The members whose places begin with these bits. */
+  /** Returns the members whose positions start with these bits. */
   partAt(part: number, bits: number): Descriptor[] {
     if (bits > BUCKET_BITS) return this.#pieceAt(part, bits)
     const members: Descriptor[] = []
@@ -137,12 +137,12 @@ export class Cell implements Holder {
     return members
   }
 
-  /** The members in the part of a node with this key. */
+  /** Returns the subgroup of the node with this key. */
   partOf(key: number, bits: number): Descriptor[] {
     return this.partAt(leadingBits(placeOf(key), bits), bits)
   }
 
-  /** The same of a part of a bucket: nobody tells news of so few, but some say that they did. */
+  /** Returns a subgroup smaller than a bucket. Honest nodes never use one, but a peer's message can ask for it. */
   #pieceAt(piece: number, bits: number): Descriptor[] {
     const { held } = this.#blocks[piece >>> (bits - BUCKET_BITS)]!
     return held.filter((member) => leadingBits(placeOf(keyOf(member)), bits) === piece)
@@ -150,12 +150,12 @@ export class Cell implements Holder {
 
   // Digests.
 
-  /** One digest for each bucket, as whole numbers of 32 bits with sign. */
+  /** Returns a signed 32-bit digest for each bucket. */
   summary(): number[] {
     return this.#blocks.map(({ digest }) => digest)
   }
 
-  /** Buckets in which somebody with this summary holds something else. */
+  /** Returns the buckets whose digests differ from a peer's summary. */
   differing(summary: readonly number[]): number[] {
     const buckets: number[] = []
     for (let bucket = 0; bucket < BUCKET_COUNT; bucket++)
@@ -170,7 +170,10 @@ export class Cell implements Holder {
     return hashes
   }
 
-  /** Against the hashes that another holds in these buckets: what is only here, and the hashes that are only there. */
+  /**
+   * Compares buckets with a peer's hashes. Returns the members that only this side has, and the hashes that only the
+   * peer has.
+   */
   compare(buckets: readonly number[], hashes: readonly number[]): { ours: Descriptor[]; theirs: number[] } {
     const theirs = new Set(hashes)
     const ours: Descriptor[] = []
@@ -179,13 +182,13 @@ export class Cell implements Holder {
     return { ours, theirs: [...theirs] }
   }
 
-  /** Those whose hashes are wanted. */
+  /** Returns the members with these hashes. */
   withHashes(hashes: readonly number[]): Descriptor[] {
     const wanted = new Set(hashes)
     return this.descriptors().filter((member) => wanted.has(hashOf(member)))
   }
 
-  /** Shows the pool all blocks once more: see `Interning.one`. */
+  /** Interns all blocks again; see `Interning.intern`. */
   shareAgain(): void {
     if (this.#pool === undefined) return
     this.#unshared = ALL_BUCKETS
@@ -217,7 +220,7 @@ function bucketOf(key: number): number {
   return leadingBits(placeOf(key), BUCKET_BITS)
 }
 
-/** Places are whole numbers with sign: the lowest comes first. */
+/** Returns a position's leading bits, flipping the sign bit to preserve the signed order. */
 function leadingBits(place: number, bits: number): number {
   return bits === 0 ? 0 : (place ^ SIGN) >>> (32 - bits)
 }

@@ -4,7 +4,7 @@ import type { CellGossip } from './cell-gossip.ts'
 import type { CellName } from './messages.ts'
 import type { SelectionEnv } from './selection.ts'
 
-/** Every cell that a node is in: its home cell, and those of the layouts that it goes by. */
+/** All of a node's cells: its home cell and one per grouping of each active layout. */
 export class Cells {
   readonly home: CellGossip
   #all: readonly CellGossip[]
@@ -19,7 +19,7 @@ export class Cells {
     return this.#all
   }
 
-  /** From now on these, and the home cell. */
+  /** Replaces all cells except the home cell. */
   replaceOthers(others: readonly CellGossip[]): void {
     this.#all = [this.home].concat(others)
   }
@@ -28,17 +28,17 @@ export class Cells {
     return this.#all.find(({ name }) => name.grouping === grouping && name.layout === layout)
   }
 
-  /** Whether a node belongs to the home cell, as far as this one sees. */
+  /** Returns whether a node falls within this node's home cell. */
   isHome(descriptor: Descriptor): boolean {
     return this.home.grouping.encloses(keyOf(descriptor))
   }
 
-  /** The same of one of which only the name is known. */
+  /** Returns whether a peer id falls within this node's home cell. */
   isHomePeer(peer: PeerId): boolean {
     return this.home.grouping.encloses(peerKey(peer))
   }
 
-  /** The newest word of a node that this one has. */
+  /** Returns a peer's newest descriptor among all cells. */
   get(peer: PeerId): Descriptor | undefined {
     let newest: Descriptor | undefined
     for (const { grouping } of this.#all) {
@@ -48,12 +48,12 @@ export class Cells {
     return newest
   }
 
-  /** Of every cell; one who is in several stands as often. */
+  /** Returns the members of all cells, with duplicates. */
   members(): Descriptor[] {
     return this.#all.flatMap(({ grouping }) => grouping.cell.descriptors())
   }
 
-  /** All that is held of other nodes, the newest word of each, in no order: a contact may be heard of in one cell and not in another. */
+  /** Returns the newest descriptor of every member and contact, unordered. Cells can hold different versions. */
   held(): Descriptor[] {
     const newest = new Map<PeerId, Descriptor>()
     for (const { grouping } of this.#all)
@@ -63,12 +63,12 @@ export class Cells {
     return [...newest.values()]
   }
 
-  /** One descriptor counts as often as it stands. */
+  /** The number of members and contacts, summed over all cells. */
   get entryCount(): number {
     return this.#all.reduce((sum, { grouping }) => sum + grouping.cell.count + grouping.contacts.count, 0)
   }
 
-  /** Does something that may make the home cell another, and says so to the host where it did. */
+  /** Runs `act` and emits `rehomed` if it changed the home cell's depth. */
   watchingHome<Result>(env: SelectionEnv, act: () => Result): Result {
     const { depth } = this.home.grouping
     const result = act()

@@ -1,13 +1,13 @@
 import { descriptorsIn, isNewer, isSameNode, plainColumns, type Column, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId, Rng } from '../env/index.ts'
 
-/** Slots at one level: the three bits of a key that follow the one in which it differs from ours. */
+/** A contact's slot within a level is the three key bits after the first one that differs from this node's. */
 export const SLOT_BITS = 3
 export const SLOT_COUNT = 1 << SLOT_BITS
-/** Contacts in one slot: one to ask, and one to ask when it is silent. */
+/** Each slot holds a contact and a fallback. */
 export const SLOT_SIZE = 2
 
-/** Contacts, and the cycle in which each was last known to live. */
+/** Contacts, each with the cycle in which it was last known to be alive. */
 export interface Heard {
   readonly descriptors: Descriptor[]
   readonly heardAt: number[]
@@ -20,13 +20,15 @@ export interface Slots {
 const ALL_SLOTS: Slots = { first: 0, slotCount: SLOT_COUNT }
 
 /**
- * Whom a node knows in the other cells of a grouping, by how far off they are: at level L stand nodes whose keys share the first L bits
- * with ours and differ in the next (the buckets of Kademlia: Maymounkov and Mazieres 2002, section 2.2), in eight slots by the three
- * bits that follow, so that each step towards a key settles four bits of it. With each stands the cycle in which it was last known to
- * live, by its own word or by report; of three for a slot the two heard of last stay.
+ * A routing table of nodes in a grouping's other cells. Level L holds nodes whose keys share exactly L leading bits
+ * with this node's, like Kademlia's buckets (Maymounkov and Mazieres 2002, section 2.2). Each level has eight slots for
+ * the next three bits, so a hop resolves four bits. A slot keeps the two contacts most recently known to be alive,
+ * directly or by report.
  */
 export class Contacts {
-  /** Noted of each is when it was heard of: cycles since `#firstCycle`, in two bytes, for a simulation holds a hundred million. */
+  /**
+   * Each note is the last-seen cycle relative to `#firstCycle`. It has two bytes, since a simulation holds 100 million.
+   */
   readonly #held: Column
   #firstCycle = -CYCLES_KEPT
 
@@ -34,7 +36,7 @@ export class Contacts {
     this.#held = columns(2)
   }
 
-  /** Levels below this one have slots. */
+  /** The number of allocated levels. */
   get levelCount(): number {
     return this.#held.length / LEVEL_SIZE
   }
@@ -63,7 +65,7 @@ export class Contacts {
     }
   }
 
-  /** Those in one slot, the one heard of last first. */
+  /** Returns the contacts in a slot, most recently seen first. */
   slot(level: number, slot: number): Descriptor[] {
     const start = level * LEVEL_SIZE + slot * SLOT_SIZE
     const [one, other] = [this.#held.at(start), this.#held.at(start + 1)]
@@ -71,12 +73,12 @@ export class Contacts {
     return this.#held.noteAt(start) >= this.#held.noteAt(start + 1) ? [one, other] : [other, one]
   }
 
-  /** All at one level. */
+  /** Returns all contacts at a level. */
   level(level: number): Descriptor[] {
     return descriptorsIn(this.#held, level * LEVEL_SIZE, (level + 1) * LEVEL_SIZE)
   }
 
-  /** The same, or those of some slots side by side, by when they were last known to live. */
+  /** Returns the contacts at a level or in a range of its slots, most recently seen first. */
   lastHeardFirst(level: number, slots?: Slots): Descriptor[] {
     return this.#byLastHeard(level, slots).map((index) => this.#held.at(index)!)
   }
@@ -96,7 +98,7 @@ export class Contacts {
     return false
   }
 
-  /** Any; undefined where none was hit in a few tries. */
+  /** Returns a random contact, or undefined if a few draws hit only empty slots. */
   pick(rng: Rng): Descriptor | undefined {
     for (let tries = 0; tries < PICK_TRIES && this.#held.length > 0; tries++) {
       const descriptor = this.#held.at(rng.below(this.#held.length))
@@ -105,7 +107,7 @@ export class Contacts {
     return undefined
   }
 
-  /** A few by chance that were heard of since `sinceCycle`, with the cycle of each. */
+  /** Returns up to `count` random contacts seen since `sinceCycle`. */
   pickFresh(count: number, sinceCycle: number, rng: Rng): Heard {
     const descriptors: Descriptor[] = []
     const heardAt: number[] = []
@@ -122,21 +124,21 @@ export class Contacts {
     return { descriptors, heardAt }
   }
 
-  /** Whether nobody stands at a level, or nobody who was heard of since `sinceCycle`. */
+  /** Returns whether a level has no contact seen since `sinceCycle`. */
   isVacant(level: number, sinceCycle = -Infinity): boolean {
     for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++)
       if (this.#held.at(index) !== undefined && this.#cycleAt(index) >= sinceCycle) return false
     return true
   }
 
-  /** The levels below `depth` that are so, a bit for each, the lowest for level 0. */
+  /** Returns a mask of the vacant levels below `depth`, with bit 0 for level 0. */
   vacantBelow(depth: number, sinceCycle: number): number {
     let vacant = 0
     for (let level = 0; level < depth; level++) if (this.isVacant(level, sinceCycle)) vacant |= 1 << level
     return vacant
   }
 
-  /** For each of these levels the one heard of last, if that was since `sinceCycle`; up to `count`, the nearest first. */
+  /** Returns the freshest contact of up to `count` levels in the mask, deepest first, if seen since `sinceCycle`. */
   oneOfEach(levels: number, count: number, sinceCycle: number): Heard {
     const heard: Heard = { descriptors: [], heardAt: [] }
     for (let level = this.levelCount - 1; level >= 0 && heard.descriptors.length < count; level--) {
@@ -148,7 +150,7 @@ export class Contacts {
     return heard
   }
 
-  /** Everyone from this level on. */
+  /** Returns the contacts at this level and deeper. */
   from(level: number): Descriptor[] {
     return descriptorsIn(this.#held, level * LEVEL_SIZE)
   }
@@ -158,7 +160,7 @@ export class Contacts {
     return this.descriptors().slice(-count)
   }
 
-  /** They go, and are returned: the cell grew to take them in. */
+  /** Removes and returns the contacts at this level and deeper, when the cell merges with them. */
   takeFrom(level: number): Descriptor[] {
     const taken = this.from(level)
     this.#held.resize(Math.min(level, this.levelCount) * LEVEL_SIZE)
@@ -169,7 +171,7 @@ export class Contacts {
     return this.#firstCycle + this.#held.noteAt(index)
   }
 
-  /** Whoever was last heard of before this cycle counts as heard of in it. */
+  /** Rebases the notes on `cycle`, clamping older ones to it. */
   #countFrom(cycle: number): void {
     for (let index = 0; index < this.#held.length; index++)
       this.#held.setNote(index, Math.max(this.#cycleAt(index) - cycle, 0))
@@ -190,8 +192,8 @@ export class Contacts {
 
 const LEVEL_SIZE = SLOT_COUNT * SLOT_SIZE
 const CYCLES_MAX = 0xffff
-/** So far back, nearly two days, it is always known who was heard of later than whom. */
+/** Last-seen times stay exact for at least this many cycles, nearly two days. */
 const CYCLES_KEPT = 0x8000
 const PICK_TRIES = 8
-/** Odd, so that stepping by it visits every slot of a table whose size is a power of two times a few levels, and mixes levels. */
+/** A prime that is coprime to every table size, so stepping by it visits all slots and mixes the levels. */
 const STRIDE = 37

@@ -4,15 +4,15 @@ import { SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
 import type { Selection } from './selection.ts'
 
 /**
- * Which parts of a grouping are likely to be more than one cell, judged by a sample of the grid: attributes that go together leave some parts
- * nearly empty and others so full that cells there are many times finer than one's own.
+ * Estimates from a sample which regions of a grouping contain several cells. Correlated attributes leave some regions
+ * almost empty and make the cells in others much deeper than this node's.
  */
 export class Density {
   readonly #keys: readonly number[]
   readonly #nodeCount: number
   readonly #cellCountMax: number
 
-  /** `keys` are those of nodes drawn from all, each as likely; with more members than `cellCountMax` a cell splits. */
+  /** `keys` is a uniform sample of the grid, and `cellCountMax` is the size above which a cell splits. */
   constructor(
     keys: readonly number[],
     { nodeCount, cellCountMax }: { readonly nodeCount: number; readonly cellCountMax: number },
@@ -22,16 +22,16 @@ export class Density {
     this.#cellCountMax = cellCountMax
   }
 
-  /** About how many cells there are, to who lies in one of this depth: where nodes crowd, its depth alone would make them far too many. */
+  /** Estimates the number of cells. The grid's size caps it, because depth alone overestimates in a dense region. */
   cellCount(depth: number): number {
     return Math.min(2 ** depth, this.#nodeCount / (this.#cellCountMax / 2))
   }
 
-  /** Whether more nodes are to be expected with these leading bits than one cell holds. */
+  /** Returns whether a prefix is expected to contain more nodes than one cell holds. */
   exceedsCell(key: number, depth: number): boolean {
     let within = this.#keys
     let expected = this.#nodeCount
-    // Each half is taken for one until it is seen to be more or less: that is all there is to go by where hardly anybody was sampled.
+    // Laplace smoothing assumes an even split where the sample has few keys.
     for (let bits = 1; bits <= depth && expected > this.#cellCountMax; bits++) {
       const half = within.filter((other) => prefixMatches(other, key, bits))
       expected *= (half.length + 1) / (within.length + 2)
@@ -41,7 +41,7 @@ export class Density {
   }
 }
 
-/** For each cell of a node what it knows of the others in that grouping. */
+/** Returns a function that estimates the density of a cell's grouping. */
 export function densitiesOf(
   selection: Selection,
   options: Partial<SelectionOptions> = {},

@@ -2,12 +2,12 @@ import { keyOf, peerKey, wordHash, type Descriptor } from '../descriptor/index.t
 import type { PeerId } from '../env/index.ts'
 import type { Claim } from './messages.ts'
 
-/** Nodes remembered as gone; beyond it the one heard of longest ago is forgotten. */
+/** The maximum number of tombstones. The oldest is overwritten first. */
 export const GONE_COUNT_MAX = 128
 
 /**
- * Who was said to be gone, and as of which word: so that word from before does not bring them back from those who have not heard. A ring,
- * searched from end to end by key.
+ * A ring buffer of the nodes reported dead, with their sequence numbers, so that stale gossip does not resurrect them.
+ * It is searched linearly by key.
  */
 export class Gone {
   readonly #keys: number[] = []
@@ -15,7 +15,7 @@ export class Gone {
   readonly #sequences: number[] = []
   #next = 0
 
-  /** Whether that is news. */
+  /** Adds a tombstone and returns whether it is new. */
   add({ peer, sequence }: Claim): boolean {
     const key = peerKey(peer)
     const index = this.#keys.indexOf(key)
@@ -28,14 +28,14 @@ export class Gone {
     return true
   }
 
-  /** Whether its node was said to be gone after this word. */
+  /** Returns whether a tombstone covers this descriptor. */
   has(descriptor: Descriptor): boolean {
     if (this.#keys.length === 0) return false
     const index = this.#keys.indexOf(keyOf(descriptor))
     return index >= 0 && this.#sequences[index]! >= descriptor.sequence
   }
 
-  /** What is claimed of the descriptors whose hashes another holds. */
+  /** Returns the tombstones by descriptor hash, for matching against a peer's holdings. */
   claimsByHash(): ReadonlyMap<number, Claim> {
     const claims = new Map<number, Claim>()
     for (const [index, peer] of this.#peers.entries()) {

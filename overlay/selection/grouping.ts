@@ -9,35 +9,36 @@ import { Rest } from './rest.ts'
 export interface GroupingOptions {
   /** A cell with more members than this splits. */
   readonly cellCountMax: number
-  /** One with fewer takes in its sibling. */
+  /** A cell with fewer members than this merges with its sibling. */
   readonly cellCountMin: number
-  /** After a cell had to split again, so long (in cycles) before it may grow again; doubled each time. */
+  /** The cooldown between merges, in cycles. It doubles each time a merge is undone by a split. */
   readonly growRestCycles: number
 }
 
-/** How the nodes of one process hold their cells and contacts in less memory. */
+/** Storage shared by the nodes of one process to save memory. */
 export interface SharedRoom {
   readonly blocks?: Interning<Block> | undefined
   readonly columns?: Columns | undefined
 }
 
-/** Where a descriptor belongs, and whether that was known. */
+/** The result of adding a descriptor. */
 export type Placing = 'new' | 'newer' | 'contact' | 'old'
 
-/** Between two times that a node takes the sibling in: being in a small cell, alone in one, and because others did. */
+/** Separate cooldowns for merging because the cell is small, nearly empty, or merged by other nodes. */
 type Rests = Partial<Record<'grow' | 'alone' | 'join', Rest>>
 
-/** No key has more bits, and no cell a longer prefix. */
+/** The length of a key, and thus the longest cell prefix. */
 export const DEPTH_MAX = 32
 
 /**
- * One way to cut the grid into cells, as one node sees it: its own cell, of which it knows everyone, and a few contacts in the
- * others. A cell is all nodes whose keys share their first `depth` bits with ours. Nobody agrees on depths: a node whose cell
- * grows too large keeps the half that is nearer to it, one whose cell grows small takes the other half back in, and
- * neighbours that stand a level apart for a while only know more of each other than they need.
+ * A node's view of one partition of the grid: all members of its own cell, and a few contacts in the others. Its cell
+ * is the set of nodes whose keys share the first `depth` bits with its own.
+ *
+ * Nodes choose their depth independently. A node keeps its own half when the cell grows too large, and merges with the
+ * sibling when it becomes too small. If neighbours temporarily differ by a level, one just stores more than it needs.
  */
 export class Grouping {
-  /** Of a descriptor, in this grouping. */
+  /** Returns a node's key in this grouping. */
   readonly keyOf: (descriptor: Descriptor) => number
   readonly cell: Cell
   readonly contacts: Contacts
@@ -46,7 +47,7 @@ export class Grouping {
   #depth = 0
   #wholeDepth = 0
   #parted: readonly Descriptor[] = NOBODY
-  /** Made when one begins: most cells never take their sibling in. */
+  /** Created lazily, because most cells never merge. */
   #rests: Rests | undefined
 
   constructor(
@@ -71,27 +72,28 @@ export class Grouping {
     return this.#depth
   }
 
-  /** Whether the cell is one of several, and has fewer members than such a cell should. */
+  /** Whether the cell is below its minimum size and has a sibling. */
   get isSmall(): boolean {
     return this.#depth > 0 && this.cell.count < this.#options.cellCountMin
   }
 
-  /** Whether it has so few that they are no cell at all. */
+  /** Whether the cell is nearly empty. */
   get isAlone(): boolean {
     return this.cell.count <= ALONE_COUNT
   }
 
   /**
-   * How many bits those share with this node of whom it knows everyone: one more than the cell has while a half that it took in is being
-   * learned or keeps to itself, one more still where that has happened twice, and any number more in a newcomer whose neighbours are finer.
+   * The length of the prefix within which this node knows every member. It exceeds `depth` by one for each merged half
+   * that is still being learned or has not merged back. It can be higher still in a new node whose neighbours are
+   * deeper.
    */
   get wholeDepth(): number {
     return Math.max(this.#wholeDepth, this.#depth)
   }
 
   /**
-   * Somebody with this key, in a cell of this depth, holds the same of it: if that one is of the half that was taken in last, and has taken this one in too,
-   * that half is known now, and its news will come here. Halves in which nobody is known are empty.
+   * Records that this node is in sync with a peer. If the peer is in the most recently merged half and has merged too,
+   * that half is now known and its updates will arrive here. Halves with no known member count as empty.
    */
   noteLevel(key: number, depth: number): void {
     const { wholeDepth } = this
@@ -105,15 +107,17 @@ export class Grouping {
   }
 
   /**
-   * Somebody of the cell, with this key, is in a cell of this depth. Where that leaves this node out, its news does not come here: this node no longer
-   * speaks for that part. Not on anybody's word, though, that so few were split as would not make a cell.
+   * Records a member's own cell. If that cell excludes this node, its updates do not arrive here, so this node stops
+   * answering for it. A claimed split of fewer nodes than a cell's minimum is ignored.
    */
   noteApart(key: number, depth: number): void {
     const level = commonPrefix(key, this.#ownKey)
     if (depth > level) this.#noteSplit(level)
   }
 
-  /** The same where that cell holds this node. For a newcomer that is all it has been told of, however much more it takes for its cell. */
+  /**
+   * Records a member's cell that includes this node. A new node knows only that part, even if its own cell is wider.
+   */
   noteWithin(key: number, depth: number): void {
     if (prefixMatches(key, this.#ownKey, depth)) this.#noteSplit(depth - 1)
   }
@@ -129,7 +133,7 @@ export class Grouping {
     return prefixMatches(key, this.#ownKey, this.#depth)
   }
 
-  /** Puts a descriptor where it belongs by its key in this grouping. */
+  /** Adds a descriptor as a member or a contact, depending on its key. */
   put(descriptor: Descriptor, key: number, heardAt: number): Placing {
     const level = commonPrefix(key, this.#ownKey)
     if (level < this.#depth) {
@@ -139,14 +143,14 @@ export class Grouping {
     return this.putMember(descriptor, heardAt)
   }
 
-  /** Puts one of the cell. */
+  /** Adds a member, and splits the cell if it becomes too large. */
   putMember(descriptor: Descriptor, heardAt: number): Placing {
     const placing = this.cell.put(descriptor)
     if (placing === 'new') this.#split(heardAt)
     return placing
   }
 
-  /** This node's own descriptor, where it changed: its key may have, and then all that is known is placed anew. */
+  /** Updates this node's descriptor. If its key changed, reclassifies all known nodes and returns true. */
   putOwn(own: Descriptor, cycle: number): boolean {
     this.cell.put(own)
     const key = this.keyOf(own)
@@ -166,8 +170,8 @@ export class Grouping {
   }
 
   /**
-   * Up to `count` that are nearer to this key than this node is: of its own cell where the key lies in it, otherwise contacts that share
-   * more of it, those that share most first.
+   * Returns up to `count` next hops towards a key: random members if it is in this cell, and otherwise the closest
+   * contacts.
    */
   nearer(key: number, count: number, rng: Rng): Descriptor[] {
     const level = commonPrefix(key, this.#ownKey)
@@ -182,7 +186,7 @@ export class Grouping {
     return nearest.slice(0, count)
   }
 
-  /** Up to `count` of the cell who share most bits with this node, itself among them. */
+  /** Returns the `count` members closest to this node, including itself. */
   nearestMembers(count: number): Descriptor[] {
     const bitsOf = (member: Descriptor): number => commonPrefix(this.keyOf(member), this.#ownKey)
     return this.cell
@@ -191,18 +195,19 @@ export class Grouping {
       .slice(0, count)
   }
 
-  /** How many nodes there are, judged by this cell. */
+  /** Estimates the grid's size from this cell. */
   estimatedCount(): number {
     return this.cell.count * 2 ** this.#depth
   }
 
   /**
-   * Takes the sibling in where the cell has become small: first whom we know of it, the rest comes with the next exchanges. Where that
-   * proved too many before, not for a while; but nobody stays alone in a cell for long, as who was told of one that there is not would.
+   * Merges a small cell with its sibling. Known contacts become members, and later exchanges bring the rest. A cooldown
+   * prevents flapping; it is short for a nearly empty cell, which may be a fake one.
    */
   grow(cycle: number): boolean {
     if (!this.isSmall || !this.#beginRest(this.isAlone ? 'alone' : 'grow', cycle)) return false
-    // Who was told of a cell that there is not would be alone for many levels. A sibling that is too large for one cell ends it: with it the cell splits again.
+    // A fake cell can be many levels too deep, so keep merging. An oversized sibling splits the cell again and ends the
+    // loop.
     let before: number
     do {
       before = this.#depth
@@ -212,10 +217,9 @@ export class Grouping {
   }
 
   /**
-   * Somebody of the sibling has taken this half in, one of the two being too small to stand alone. So does this node take the sibling in:
-   * as long as it does not, what it says and hears is passed on in its half only, and they miss it. Whoever told it is taken in at once,
-   * who else is there comes with the next exchange: contacts may be gone. Where the teller is of this half, the contact heard of last leads
-   * there until then.
+   * Merges with the sibling because another node has, one half being too small. Until this node does so too, its
+   * updates reach only its own half. Contacts may be dead, so only one is promoted and the next exchange brings the
+   * rest. That one is the sender if it is in the sibling, and otherwise the most recently seen contact.
    */
   join(teller: PeerId, cycle: number): boolean {
     if (this.#depth === 0 || !this.#beginRest('join', cycle)) return false
@@ -225,7 +229,7 @@ export class Grouping {
     return true
   }
 
-  /** False where it is on already. */
+  /** Starts a cooldown. Returns false if it is already running. */
   #beginRest(kind: keyof Rests, cycle: number): boolean {
     const rests = (this.#rests ??= {})
     const rest = (rests[kind] ??= new Rest(kind === 'alone' ? ALONE_REST_CYCLES : this.#options.growRestCycles))
@@ -241,7 +245,7 @@ export class Grouping {
     this.#split(cycle)
   }
 
-  /** Takes on the depth that others of the cell have: who joins a large grid need not get to know all of it first. */
+  /** Adopts the depth reported by other members, so that a joining node need not learn the whole grid first. */
   deepen(depth: number, cycle: number): void {
     if (depth <= this.#depth) return
     this.#depth = Math.min(depth, DEPTH_MAX)
@@ -249,9 +253,9 @@ export class Grouping {
   }
 
   /**
-   * Some of the cell have split it. So does this node, where both halves are large enough to last: as long as some know the whole and some
-   * know a half, news of one half misses those in the other who know the whole. Says whether the cell is to stay whole, which only who
-   * knows both halves can tell.
+   * Follows other members' split if both halves are large enough to last. While members disagree, those that have not
+   * split miss updates from the other half. Returns true if the cell should stay merged, which requires knowing both
+   * halves.
    */
   follow(depth: number, cycle: number, knowsBoth: boolean): boolean {
     if (depth <= this.#depth) return false
@@ -261,7 +265,7 @@ export class Grouping {
     return !lasts && knowsBoth
   }
 
-  /** Who was of the cell until it last grew too large, and may not know that it has. Each is given once. */
+  /** Returns and clears the members removed by the last split, which may not know about it. */
   takeParted(): readonly Descriptor[] {
     const parted = this.#parted
     this.#parted = NOBODY
@@ -273,7 +277,7 @@ export class Grouping {
     return this.cell.descriptors().filter((member) => commonPrefix(this.keyOf(member), this.#ownKey) === this.#depth)
   }
 
-  /** How many members the half of the cell has that has fewer. */
+  /** Returns the size of the cell's smaller half. */
   #smallerHalf(): number {
     const { length } = this.otherHalf()
     return Math.min(length, this.cell.count - length)
@@ -293,7 +297,7 @@ export class Grouping {
     }
   }
 
-  /** Members who are outside of the cell now become contacts. */
+  /** Turns the members that are now outside the cell into contacts, and returns them. */
   #release(cycle: number): Descriptor[] {
     const outside = this.cell.keepOnly((member) => this.encloses(this.keyOf(member)))
     for (const descriptor of outside) this.#addContact(descriptor, this.keyOf(descriptor), cycle)
@@ -301,14 +305,14 @@ export class Grouping {
   }
 }
 
-/** The bits of a key that follow the one in which it differs from ours. */
+/** Returns a key's slot at a level: the bits after the first one that differs from this node's key. */
 export function slotOf(key: number, level: number): number {
   return level >= DEPTH_MAX - 1 ? 0 : ((key << (level + 1)) >>> (DEPTH_MAX - SLOT_BITS)) & (SLOT_COUNT - 1)
 }
 
 const NOBODY: readonly Descriptor[] = []
-/** So many are alone, whatever the bounds of a cell are; and for how long (in cycles) to wait before the next is taken in too. */
+/** A cell of up to this size is nearly empty, whatever the limits, and merges every `ALONE_COOLDOWN_CYCLES`. */
 const ALONE_COUNT = 4
 const ALONE_REST_CYCLES = 2
-/** Times the least that a cell may have: one that was just split should not grow at once. */
+/** The margin above the minimum size that each half needs, so that a split is not undone immediately. */
 const LASTING = 1.1

@@ -14,24 +14,24 @@ export interface IntakeDependencies {
   readonly cells: Cells
   readonly gone: Gone
   readonly checker: DescriptorChecker
-  /** Whether membership has nothing against this word of the node. */
+  /** Returns false if membership has a tombstone for this descriptor. */
   readonly mayLive: (descriptor: Descriptor) => boolean
-  /** The cycle that it is, for ages. */
+  /** Returns the current cycle number, the unit of contact ages. */
   readonly cycle: (env: SelectionEnv) => number
 }
 
-/** From whom a descriptor was heard, who else is to hear of it, and when its node was last known to live: now, where that is not said. */
+/** How a descriptor arrived: its sender, its relay scope, and when its node was last seen alive (default: now). */
 interface Hearing {
   readonly from: PeerId
   readonly within: number
   readonly heardAt?: number
-  /** Whether it was relayed, and so came to others too. */
+  /** Whether it was pushed, in which case other members received it too. */
   readonly isPushed?: boolean
   /** Whether its node is said to be alone in its cell. */
   readonly isLone?: boolean | undefined
 }
 
-/** How descriptors come in: checked, not of a node that is gone since, and put where they belong. */
+/** Verifies incoming descriptors, drops those of dead nodes, and adds the rest to the right tables. */
 export class Intake {
   readonly #cells: Cells
   readonly #gone: Gone
@@ -47,7 +47,7 @@ export class Intake {
     this.#cycle = dependencies.cycle
   }
 
-  /** Takes in a checked descriptor that came another way, and tells nobody. */
+  /** Adds a verified descriptor from another protocol, without forwarding it. */
   learn(descriptor: Descriptor, tables: readonly Table[], env: SelectionEnv): void {
     if (!this.#isWelcome(descriptor)) return
     const cycle = this.#cycle(env)
@@ -58,12 +58,12 @@ export class Intake {
     }
   }
 
-  /** The same of one that membership watches: in the home cell, that is. The others are told of it by their own members. */
+  /** Adds a watched node's descriptor to the home cell only. Its other cells learn it from their own members. */
   learnHome(descriptor: Descriptor, env: SelectionEnv): void {
     if (!this.#gone.has(descriptor)) this.#putHome(descriptor, this.#cycle(env), env)
   }
 
-  /** What is told in a cell concerns that cell: in the others that a node is in it is told by their own members. Says how much of it is news. */
+  /** Applies a message's descriptors to the cell that it names, and to no other. Returns how many were new. */
   takeNews(
     message: SelectionMessage & { readonly type: 'push' | 'give' },
     cell: CellGossip,
@@ -74,7 +74,7 @@ export class Intake {
     const isVouchedFor = GivePage.isVouchedFor(message, this.#checker, { key: ownKey, depth })
     let newsCount = 0
     for (const descriptor of message.descriptors) {
-      // As long as the cell has not split under way.
+      // The fast path is valid only if the cell has not split during this loop.
       const isNews =
         isVouchedFor && cell.grouping.depth <= depth
           ? this.#takeMember(descriptor, cell, how, env)
@@ -84,7 +84,7 @@ export class Intake {
     return newsCount
   }
 
-  /** The sender itself. */
+  /** Adds the sender's own descriptor. */
   takeOwn(own: Descriptor, cell: CellGossip, from: PeerId, env: SelectionEnv): void {
     this.#take(own, cell, { from, within: NOBODY }, env)
   }
@@ -100,7 +100,7 @@ export class Intake {
       this.#take(descriptor, cell, { from, heardAt: cycle - (ages[index] ?? 0) - 1, within: NOBODY, isLone }, env)
   }
 
-  /** One cell now and then, in turn: an expiry is hours away, and looking at everyone is dear. */
+  /** Occasionally removes expired members from one cell, in rotation. Expiry takes hours, and a scan is expensive. */
   dropExpired(env: SelectionEnv): void {
     const cycle = this.#cycle(env)
     if (cycle % EXPIRY_CYCLE_COUNT !== 0) return
@@ -111,7 +111,7 @@ export class Intake {
       if (descriptor.peer !== env.self) grouping.remove(descriptor)
   }
 
-  /** Says whether it is news in the cell. */
+  /** Verifies and adds a descriptor. Returns whether it updated the cell's members. */
   #take(descriptor: Descriptor, cell: CellGossip, how: Hearing, env: SelectionEnv): boolean {
     const known = this.#checked(descriptor, how.from, env)
     if (known === undefined) return false
@@ -124,7 +124,7 @@ export class Intake {
     return false
   }
 
-  /** The same of one that is checked, and of the cell. */
+  /** Adds a verified member. Returns whether the descriptor was new. */
   #takeMember(
     descriptor: Descriptor,
     cell: CellGossip,
@@ -134,13 +134,13 @@ export class Intake {
     const { grouping } = cell
     if (grouping.cell.hasHeard(descriptor)) {
       if (isPushed) cell.noteTold(descriptor)
-      // Whoever is to tell others tells them, whether it was news here or not: exchanges bring some of it earlier.
+      // A relay forwards even a known update, because anti-entropy may have delivered it here first.
       if (within !== NOBODY && isYoung(descriptor, env.wallMs)) cell.pass(descriptor, within, env)
       return false
     }
     if (!this.#isWelcome(descriptor)) return false
     if (this.#isOwn(descriptor, from, env)) return false
-    // First passed on, as of the cell that it is news in: putting it may split that.
+    // Queue the update before adding it, which may split the cell.
     cell.pass(descriptor, within, env)
     if (!isPushed && isYoung(descriptor, env.wallMs)) cell.noteOverheard(descriptor, env)
     this.#cells.watchingHome(env, () => grouping.putMember(descriptor, heardAt ?? this.#cycle(env)))
@@ -148,7 +148,7 @@ export class Intake {
     return true
   }
 
-  /** What stands verified for it; undefined where it is refused, or of this node itself. */
+  /** Returns the verified descriptor, or undefined if it is invalid or this node's own. */
   #checked(descriptor: Descriptor, from: PeerId, env: SelectionEnv): Descriptor | undefined {
     if (this.#isOwn(descriptor, from, env)) return undefined
     if (this.#checker.hasChecked(descriptor, env.wallMs)) return descriptor
@@ -158,14 +158,14 @@ export class Intake {
     return undefined
   }
 
-  /** Whether it is this node's; the host looks into what others hold for that. Keys first: of most the name need not be fetched. */
+  /** Returns whether a descriptor is this node's, and if so reports it to the host. Compares keys first for speed. */
   #isOwn(descriptor: Descriptor, from: PeerId, env: SelectionEnv): boolean {
     if (keyOf(descriptor) !== this.#cells.home.grouping.ownKey || descriptor.peer !== env.self) return false
     env.emit({ type: 'heard', descriptor, from })
     return true
   }
 
-  /** Nobody has said that its node is gone since; of nodes elsewhere membership knows nothing. */
+  /** Returns whether no tombstone covers a descriptor. Membership has tombstones only for the home cell. */
   #isWelcome(descriptor: Descriptor): boolean {
     if (this.#gone.has(descriptor)) return false
     return !this.#cells.isHome(descriptor) || this.#mayLive(descriptor)
@@ -177,5 +177,5 @@ export class Intake {
   }
 }
 
-/** Cycles between two looks for what has expired. */
+/** The number of cycles between expiry scans. */
 const EXPIRY_CYCLE_COUNT = 12

@@ -15,7 +15,7 @@ import {
 import type { CellGossip } from './cell-gossip.ts'
 import type { SelectionOptions } from './options.ts'
 
-/** The cells that this node is in by one layout, in the order of its groupings. */
+/** This node's cells under one layout, in the order of its groupings. */
 export interface Table {
   readonly id: number
   readonly layout: Layout
@@ -23,15 +23,15 @@ export interface Table {
   readonly cells: readonly CellGossip[]
 }
 
-/** What is to be done with a layout that somebody sent. */
+/** The decision on a layout received from a peer. `leave` means to ignore it. */
 export type Verdict =
   | { readonly type: 'take'; readonly layout: Layout }
   | { readonly type: 'refuse'; readonly reason: string }
   | { readonly type: 'leave' }
 
 /**
- * Which layouts this node goes by. The newest fills while the one before answers, and then stands alone. Whether another is due, and whether
- * one that others propose is likely, follows from a sample of the grid and from what people ask for.
+ * Manages the active layouts. The previous layout answers queries while a new one fills, and is then retired. A sample
+ * of the grid and the popularity of attributes decide when to propose a layout and whether a peer's is plausible.
  */
 export class LayoutKeeper {
   readonly #checker: LayoutChecker
@@ -59,7 +59,7 @@ export class LayoutKeeper {
     return this.newest?.layout.epoch ?? 0
   }
 
-  /** The newest table that has had time to fill, or whose cells this node knows whole though it came late; undefined where there is none. */
+  /** Returns the newest table that has had time to fill, or that was adopted late but is already complete. */
   tableForQueries({ nowMs, wallMs }: Runtime): Table | undefined {
     const { layoutSettleMs } = this.#options
     return this.#tables.find(
@@ -69,7 +69,7 @@ export class LayoutKeeper {
     )
   }
 
-  /** Random nodes of the whole grid, met lately. */
+  /** Returns a recent random sample of the grid. */
   sampled(): readonly Descriptor[] {
     return this.#sample.descriptors()
   }
@@ -78,7 +78,7 @@ export class LayoutKeeper {
     this.#sample.add(descriptor)
   }
 
-  /** Somebody asked for nodes by these attributes (lower case). */
+  /** Records a query on these lower-case attribute names. */
   notePopular(attributes: readonly string[]): void {
     this.#popularity.add(attributes)
   }
@@ -87,12 +87,12 @@ export class LayoutKeeper {
     this.#popularity.merge(summary)
   }
 
-  /** What people ask for, where anything is known of that. */
+  /** Returns the attribute popularity statistics, if there are any. */
   asked(): PopularitySummary | undefined {
     return this.#popularity.weight > 0 ? this.#popularity.summary() : undefined
   }
 
-  /** A layout that is due, signed by this node. Of all who see that, a few propose one each cycle. */
+  /** Returns a new signed layout if one is due. Only a few random nodes propose one in each cycle. */
   propose(nodeCount: number, runtime: Runtime): Layout | undefined {
     const { newest } = this
     const { sampleCountMin, layoutRestMs, groupingCount, attributesPerGrouping } = this.#options
@@ -112,7 +112,7 @@ export class LayoutKeeper {
     return layout.groupings.length > 0 ? layout : undefined
   }
 
-  /** A later epoch goes before an earlier one, and of two proposals for one all come to take the same. */
+  /** Decides whether to adopt a layout. The higher epoch wins, and all nodes break ties in the same way. */
   judge(layout: Layout, runtime: Runtime): Verdict {
     if (this.newest !== undefined && !supersedes(layout, this.newest.layout)) return { type: 'leave' }
     const checked = this.#checker.check(layout, runtime)
@@ -121,14 +121,14 @@ export class LayoutKeeper {
     return reason === undefined ? { type: 'take', layout: checked } : { type: 'refuse', reason }
   }
 
-  /** Goes by a layout from now on. Of two proposals for one epoch the first was hardly begun, and goes. */
+  /** Adopts a layout. It replaces a rival with the same epoch, which has barely started to fill. */
   adopt(layout: Layout, cells: readonly CellGossip[], nowMs: number): void {
     const stays = this.#tables.filter((table) => table.layout.epoch < layout.epoch)
     const table = { id: layoutId(layout), layout, adoptedAtMs: nowMs, cells }
     this.#tables = [table, ...stays].slice(0, TABLE_COUNT_MAX)
   }
 
-  /** The layout before the newest answers no longer, once that has stood for long enough. Says whether one went. */
+  /** Drops the previous layout after `layoutRetireMs`. Returns whether it did. */
   retire(nowMs: number): boolean {
     const [newest, ...older] = this.#tables
     if (newest === undefined || older.length === 0) return false
@@ -137,7 +137,7 @@ export class LayoutKeeper {
     return true
   }
 
-  /** Layouts must not chase each other, nor be far from what this node has seen of the grid. */
+  /** Returns a reason to reject a layout that comes too soon, skips too many epochs or contradicts the local sample. */
   #faultOf(layout: Layout, nowMs: number): string | undefined {
     const { newest, epoch } = this
     const restMs = this.#options.layoutRestMs / 4
@@ -148,16 +148,16 @@ export class LayoutKeeper {
   }
 }
 
-/** Expected proposals a cycle in the whole grid, while one is due. */
+/** The expected number of proposals per cycle across the grid while a layout is due. */
 const PROPOSER_COUNT = 4
-/** How far ahead of ours an epoch may be. */
+/** How far a layout's epoch may be ahead of the current one. */
 const EPOCH_LEAP_MAX = 16
 /**
- * And where we have none: more than any grid comes to, and far from the end of all numbers, where a stranger's layout would stay for ever
- * since nothing comes after it.
+ * The highest epoch accepted for a node's first layout. No real grid reaches it, and it stops an attacker from using an
+ * epoch too high to be superseded.
  */
 const EPOCH_FIRST_MAX = 2 ** 31
-/** How far a layout may be from what we have seen: see `driftOf`. */
+/** The maximum difference between a layout and the local sample; see `driftOf`. */
 const DRIFT_MAX = 0.3
-/** Layouts at once: the newest, and the one that answers while it fills. */
+/** The number of active layouts: the newest, and the one that answers queries while it fills. */
 const TABLE_COUNT_MAX = 2

@@ -8,52 +8,52 @@ import {
   type PopularitySummary,
 } from '../placement/index.ts'
 
-/** A node is gone, as of this word of its own. */
+/** A claim that a node is gone as of this sequence number. */
 export interface Claim {
   readonly peer: PeerId
   readonly sequence: number
 }
 
-/** Which cell is spoken of: a grouping of a layout, by its number from 1, or the home cells: number 0 of layout 0. */
+/** Identifies a grouping of a layout, numbered from 1. Home cells are grouping 0 of layout 0. */
 export interface CellName {
   /** `layoutId` of the layout. */
   readonly layout: number
   readonly grouping: number
 }
 
-/** What is told in a cell. */
+/** A batch of updates for a cell. */
 export type News = CellName & { readonly descriptors: readonly Descriptor[]; readonly gone: readonly Claim[] }
 
-/** Who of its cell is to hear of news from whoever is told: those who share so many leading bits of their places with it. */
+/** Relay scopes. The recipient forwards an update to the members that share this many leading position bits with it. */
 export const EVERYONE = 0
 export const NOBODY = 32
 
 /**
- * `push` brings news, to be passed on to those `within` so many bits; `give` brings what was asked for or may help. The others level what two nodes hold, in turns: A sends a
- * `summary` of its cell; B, where it differs, its `holdings` in the buckets that differ; A gives what B has not, and asks for what it
- * has not itself (`want`). `seek` finds the cell of a key: who is not in it gives nearer nodes, who is says `found`. `forward` goes
- * from contact to contact to a member of the cell of a key, with news of a node for those who know it.
+ * `push` carries updates to forward within a relay scope, and `give` carries requested descriptors or referrals. For
+ * anti-entropy, A sends a `summary`, and B replies with its `holdings` in any buckets that differ. A then gives what B
+ * lacks and sends `want` for the rest. `seek` looks up a key's cell: a member replies `found`, and other nodes give
+ * closer contacts. `forward` routes a claim about a node to a member of a key's cell.
  */
 export type SelectionMessage =
   | (News & { readonly type: 'push'; readonly within: number })
   | (News & { readonly type: 'give' })
   | (CellName & {
       readonly type: 'summary'
-      /** The newest layout that the sender goes by; 0 and 0 where there is none. */
+      /** The epoch and id (`newest`) of the sender's newest layout. Both are 0 if it has none. */
       readonly epoch: number
       readonly newest: number
-      /** The sender's own key, and how many bits of it its cell shares. */
+      /** The sender's key. Its cell is the first `depth` bits. */
       readonly key: number
       readonly depth: number
-      /** Half of the cell would be too small to stand alone: those who are in a finer one should come back. */
+      /** Asks members that have split the cell to merge it again, because one half is too small. */
       readonly isWhole?: boolean | undefined
-      /** A digest of 32 bits, with sign, for each bucket. */
+      /** A signed 32-bit digest for each bucket. */
       readonly digests: readonly number[]
-      /** The levels at which the sender has not heard of anybody lately, a bit for each, the lowest for level 0. */
+      /** A mask of the levels at which the sender has no recent contact, with bit 0 for level 0. */
       readonly vacant?: number | undefined
-      /** For whoever is outside of the cell. */
+      /** The sender's descriptor, for a recipient outside its cell. */
       readonly own?: Descriptor | undefined
-      /** What people ask for, as far as the sender heard of it. */
+      /** The sender's attribute popularity statistics. */
       readonly asked?: PopularitySummary | undefined
     })
   | (CellName & {
@@ -67,9 +67,9 @@ export type SelectionMessage =
   | (CellName & {
       readonly type: 'contacts'
       readonly descriptors: readonly Descriptor[]
-      /** Cycles since each was last known to live. */
+      /** The number of cycles since each contact was last known to be alive. */
       readonly ages: readonly number[]
-      /** They have just come, and are alone in their cells: whoever else is known there is likely to be dead. */
+      /** These nodes are new and alone in their cells, so other contacts there are probably dead. */
       readonly isLone?: boolean | undefined
     })
   | (CellName & {
@@ -82,7 +82,7 @@ export type SelectionMessage =
   | (CellName & {
       readonly type: 'found'
       readonly depth: number
-      /** The sender has only just come, or is seeking itself: its depth may be a guess, and it may know few there. */
+      /** The sender is new or still searching, so its depth may be a guess and its member list incomplete. */
       readonly isNew?: boolean | undefined
     })
   | (CellName & {
@@ -95,13 +95,13 @@ export type SelectionMessage =
   | { readonly type: 'layout'; readonly layout: Layout }
 
 export const BUCKET_COUNT = 32
-/** Descriptors in one message, and claims; what is more goes in further ones. */
+/** The limits on descriptors and claims per message. More are split across messages. */
 export const DESCRIPTOR_COUNT_MAX = 16
 export const CLAIM_COUNT_MAX = 64
-/** Hashes in one page of holdings, and descriptors asked for at once. What does not fit waits for the next exchange. */
+/** The limits on hashes and requested descriptors per exchange. The remainder waits for the next one. */
 export const HASH_COUNT_MAX = 1_024
 export const WANT_COUNT_MAX = 512
-/** Steps from contact to contact; each settles four bits of a key. */
+/** The hop limit for forwarding. Each hop resolves four bits of the key. */
 export const HOP_COUNT_MAX = 12
 export const CONTACT_AGE_MAX = 255
 

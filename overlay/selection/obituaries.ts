@@ -7,8 +7,9 @@ import { EVERYONE, HOP_COUNT_MAX, type Claim, type SelectionMessage } from './me
 import type { SelectionEnv } from './selection.ts'
 
 /**
- * How the cells of a node learn that it is gone. Membership watches home cells; who finds a node of its own gone tells the other
- * cells that it was in, from contact to contact. Who misses an answer of a node elsewhere asks its home cell in the same way.
+ * Notifies a dead node's cells. Membership watches only home cells, so the nodes that detect a failure route a notice
+ * to the dead node's other cells. In the other direction, a node that gets no reply from a remote peer asks that peer's
+ * home cell to probe it.
  */
 export class Obituaries {
   readonly #cells: Cells
@@ -22,8 +23,8 @@ export class Obituaries {
   }
 
   /**
-   * A node of the home cell is gone: it is offered no more. Its nearest neighbours there tell its other cells, each by itself, so that one
-   * message lost does not matter.
+   * Removes a dead home cell member from all tables. Its closest neighbours each notify its other cells, so that one
+   * lost message does not matter.
    */
   bury(descriptor: Descriptor, env: SelectionEnv): void {
     const { peer, sequence } = descriptor
@@ -40,7 +41,7 @@ export class Obituaries {
     }
   }
 
-  /** Tells all cells of a node of the home cell that is gone once more: somebody has not heard of it. */
+  /** Repeats the notices for a dead home cell member, because a node has missed them. */
   tellAgain(descriptor: Descriptor, env: SelectionEnv): void {
     const { peer, sequence } = descriptor
     const { home, all } = this.#cells
@@ -49,12 +50,12 @@ export class Obituaries {
         this.#forward(cell, 'gone', cell.grouping.keyOf(descriptor), { peer, sequence }, HOP_COUNT_MAX, env)
   }
 
-  /** Asks the home cell of a node whether it lives. */
+  /** Asks a node's home cell to probe it. */
   doubt(peer: PeerId, env: SelectionEnv): void {
     this.#forward(this.#cells.home, 'doubt', peerKey(peer), { peer, sequence: 0 }, HOP_COUNT_MAX, env)
   }
 
-  /** Somebody says that a node of this cell is gone. Of one of the home cell nobody else's word is taken. */
+  /** Handles a death notice for a cell member. A home cell member is probed instead of being removed on hearsay. */
   take(claim: Claim, cell: CellGossip, within: number, env: SelectionEnv): void {
     const { peer, sequence } = claim
     if (peer === env.self) {
@@ -93,5 +94,5 @@ export class Obituaries {
   }
 }
 
-/** Home neighbours on each side of a dead node that tell its other cells. */
+/** The number of home cell neighbours on each side of a dead node that send the notices. */
 const TELLER_DISTANCE = 2

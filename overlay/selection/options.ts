@@ -1,45 +1,51 @@
 export interface SelectionOptions {
-  /** A cell with more members than this splits; one with fewer takes its sibling in. */
+  /** A cell splits above this size, and merges with its sibling below `cellCountMin`. */
   readonly cellCountMax: number
   readonly cellCountMin: number
-  /** What share of both goes for cells by attributes: each node is in several of them, and in one home cell. */
+  /** Scales both size limits for attribute cells, since a node is in several of those but in only one home cell. */
   readonly groupingCellShare: number
-  /** Between two exchanges that a node starts in its home cell, in each other cell, and in any while the last one brought much; from that it doubles to the others. */
+  /**
+   * The anti-entropy interval in the home cell; other cells use `groupingExchangeMs`. While a node catches up, the
+   * interval drops to `exchangeAgainMs` and then doubles back.
+   */
   readonly exchangeMs: number
   readonly groupingExchangeMs: number
   readonly exchangeAgainMs: number
-  /** Between two tries to find the cell where one belongs. */
+  /** The interval between rounds of a cell lookup. */
   readonly seekMs: number
-  /** How long after it found its cell a node is taken to know everyone there. */
+  /** How long after finding its cell a node is assumed to know all members. */
   readonly readyMs: number
-  /** How long news is gathered before it is pushed, in the home cell of a small grid and in cells of a large one, and how much may wait; what does not fit is left to the exchanges. */
+  /**
+   * How long to batch updates in an unsplit cell; others use `groupingPushMs`. Updates beyond `pushCountMax` are left
+   * to anti-entropy.
+   */
   readonly pushMs: number
   readonly groupingPushMs: number
   readonly pushCountMax: number
-  /** How long news that an exchange brought may take to come by the heads too: two pushes, and three ways through the network. */
+  /** How long to wait for a relay head to deliver an update: two batching delays and three network hops. */
   readonly overdueMs: number
-  /** How long the same members hand on the news of a cell before it is others' turn. */
+  /** The interval at which relay heads rotate. */
   readonly headTurnMs: number
-  /** Contacts of other cells that one exchange passes on, and how old (in cycles) word of them may be. */
+  /** The number of contacts sent per exchange. They must have been seen within `contactAgeMax` cycles. */
   readonly contactCount: number
   readonly contactAgeMax: number
-  /** What counts as one cycle for ages. */
+  /** The length of a cycle, the unit of contact ages. */
   readonly cycleMs: number
   /**
-   * How long a new layout fills before queries use it, how long the one before still answers, and how long a layout stands at least before
-   * this node proposes another; another's, it takes after a quarter of that.
+   * How long a new layout fills before queries use it. The previous one answers until `layoutRetireMs`. This node
+   * proposes a successor after `layoutRestMs` at the earliest, and accepts one after 25% of that.
    */
   readonly layoutSettleMs: number
   readonly layoutRetireMs: number
   readonly layoutRestMs: number
-  /** Random descriptors met before layouts are made or judged. */
+  /** The sample size needed to propose a layout or check its plausibility. */
   readonly sampleCountMin: number
-  /** Ways in which a large grid is cut by attributes, and attributes in each. */
+  /** The number of attribute groupings in a layout. */
   readonly groupingCount: number
   readonly attributesPerGrouping: number
 }
 
-/** Cells of some hundreds: DESIGN's static models were computed with 390 members a cell and four groupings of four attributes. */
+/** Tuned on a model with 390 members per cell and four groupings of four attributes. */
 export const SELECTION_DEFAULTS: SelectionOptions = {
   cellCountMax: 512,
   cellCountMin: 128,

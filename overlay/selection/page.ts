@@ -11,16 +11,16 @@ import {
 
 /** Where a page comes from. */
 export interface PageSource extends CellName {
-  /** Who has checked all that is in it. */
+  /** The checker that verified the page's descriptors. */
   readonly checkedBy: object
-  /** All of its descriptors share so many bits of their keys, in that grouping, with this key. */
+  /** All descriptors' keys in this grouping share the first `depth` bits of this key. */
   readonly key: number
   readonly depth: number
 }
 
 /**
- * A message that gives descriptors, as the node made it that sends it. A node of the same process, with the same checker, finds in
- * it what it would otherwise have to work out of each descriptor; whoever gets it over a network finds the message only.
+ * A descriptor message with private metadata. A receiver in the same process and with the same checker can use it to
+ * skip verification and key computation. The metadata is not sent over the network.
  */
 export class GivePage implements News {
   readonly type: 'give' | 'push' = 'give'
@@ -38,7 +38,7 @@ export class GivePage implements News {
     this.#source = source
   }
 
-  /** Whether it is known that all of its descriptors were checked by the same checker, and share `depth` bits with `key`. */
+  /** Returns whether all descriptors are known to be verified by this checker and to lie within the prefix. */
   static isVouchedFor(
     message: News,
     checkedBy: object,
@@ -60,7 +60,7 @@ export class PushPage extends GivePage {
   }
 }
 
-/** The news as so many messages, claims with the first ones. */
+/** Splits updates into messages, with the claims in the first ones. */
 export function givePages(
   source: PageSource,
   descriptors: readonly Descriptor[],

@@ -1,14 +1,14 @@
 import { parseExpression } from '../classad/index.ts'
 import { planQuery, type Plan } from '../placement/index.ts'
 
-/** Plans that are kept; beyond it the one made longest ago is made anew when its query comes again. */
+/** The size of the cache. The oldest entry is evicted first. */
 const PLAN_COUNT_MAX = 64
 
-/** Plans by the text of the query: one query asks many nodes the same. */
+/** Caches plans by query text, since many nodes receive the same query. */
 export class PlanCache {
   readonly #plans = new Map<string, Plan>()
 
-  /** `EXPRESSION_MALFORMED` or `EXPRESSION_TOO_LARGE` where the text is no expression. */
+  /** Parses and plans a query. Throws `EXPRESSION_MALFORMED` or `EXPRESSION_TOO_LARGE`. */
   plan(where: string): Plan {
     let plan = this.#plans.get(where)
     if (plan === undefined) {

@@ -3,26 +3,26 @@ import { shape, type CallWire } from '../env/index.ts'
 import { GROUPING_COUNT_MAX } from '../placement/index.ts'
 import type { CellName } from './messages.ts'
 
-/** The part of a grouping that a question is about: keys with this prefix, but for some of the eight parts by the next three bits. */
+/** A key prefix in a grouping, minus some of the eight parts defined by the next three bits. */
 export interface Region {
-  /** A key, of which the first `depth` bits count. */
+  /** The prefix is the first `depth` bits of this key. */
   readonly key: number
   readonly depth: number
-  /** One bit for each part that is not asked for. */
+  /** A mask of the excluded parts. */
   readonly skip: number
 }
 
-/** Asks a node for nodes that `where` may be true for, as far as their descriptors tell, in a region. */
+/** Requests the nodes in a region whose descriptors may satisfy `where`. */
 export type Question = CellName &
   Region & {
     readonly where: string
-    /** How many of the cell are wanted at most, those counted that the asker has already: it cannot tell which they are. Beyond `ALL_COUNT` that is all. */
+    /** The most cell members to return, including any that the caller already has. Above `ALL_COUNT` it means all. */
     readonly wanted: number
-    /** How many the asker still lacks: up to so many the asked gives of what it knows elsewhere, where its cell has too few. */
+    /** The number of matches that the caller still needs. The receiver tops up to it from its other tables. */
     readonly lacking: number
   }
 
-/** Who is asked for a region next: the first, or the others where it is silent. */
+/** A region and the contacts to ask about it, in order of preference. */
 export interface Referral extends Region {
   readonly contacts: readonly Descriptor[]
 }
@@ -31,28 +31,30 @@ export type Answer =
   | {
       readonly type: 'answer'
       readonly descriptors: readonly Descriptor[]
-      /** How many bits of its key the answering node's cell shares. */
+      /** The depth of the responder's cell. */
       readonly depth: number
-      /** Members of the answering node's cell in the region that match; more than were given where these did not fit. */
+      /** The number of matching cell members in the region, including those that were not returned. */
       readonly matchCount: number
       /** Members of its cell in the region. */
       readonly memberCount: number
       /** The rest of the region. */
       readonly referrals: readonly Referral[]
-      /** Over the question, the counts, and peer and sequence of all that was given, under the context `selection-answer`. */
+      /**
+       * Covers the query, the counts and each returned id and sequence number, under the context `selection-answer`.
+       */
       readonly signature: Uint8Array
     }
-  /** The asked goes by other layouts, or has joined the cell only now. */
+  /** The responder does not have this layout or has only just joined the cell. */
   | { readonly type: 'not-ready' }
 
 export const QUESTION_WHERE_CHARS_MAX = 16_384
-/** More is not counted out: whoever wants more gets all that there are in the cell. */
+/** A request for more than this returns all matches in the cell. */
 export const ALL_COUNT = 1_024
-/** More than a cell has members. */
+/** The limit on descriptors per answer, which exceeds the size of any cell. */
 export const ANSWER_COUNT_MAX = 1_024
 export const REFERRAL_COUNT_MAX = 256
 export const REFERRAL_CONTACT_COUNT_MAX = 2
-/** As far as an answer is filled; a usual descriptor has some 500 bytes. What does not fit is counted and left out. */
+/** The size limit of an answer; a typical descriptor takes 500 bytes. Excess matches are only counted. */
 export const ANSWER_CHARS_MAX = 524_288
 
 const int32 = shape.integer(-0x8000_0000, 0x7fff_ffff)
@@ -82,7 +84,7 @@ const readAnswer = shape.union({
 
 export const questionWire: CallWire<Question, Answer> = {
   id: '/roost/selection-question/1',
-  // The longest that a network carries.
+  // The transport's maximum.
   messageBytesMax: 1_048_576,
   parseRequest: (value) => readQuestion(value, 'question'),
   parseReply: (value) => readAnswer(value, 'answer'),

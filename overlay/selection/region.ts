@@ -8,12 +8,12 @@ export function isInRegion(key: number, region: Region): boolean {
   return prefixMatches(key, region.key, region.depth) && ((region.skip >>> partOf(key, region.depth)) & 1) === 0
 }
 
-/** Which of its eight parts a key lies in that lies in the region. */
+/** Returns which of a region's eight parts contains a key. */
 function partOf(key: number, depth: number): number {
   return slotOf(key, depth - 1)
 }
 
-/** Which of the eight parts of a prefix nobody asks for, or no match can be in. */
+/** Returns a mask of a prefix's parts that are outside the region or cannot contain a match. */
 export function skipped(key: number, depth: number, region: Region, regions: Regions): number {
   let skip = 0
   for (let part = 0; part < SLOT_COUNT; part++) {
@@ -31,5 +31,5 @@ export function keyOfPart(key: number, depth: number, part: number): number {
   return (key & ~((SLOT_COUNT - 1) << shift)) | (part << shift)
 }
 
-/** The `skip` of a region of which nothing is asked for. */
+/** The `skip` mask that excludes an entire region. */
 export const ALL_PARTS = (1 << SLOT_COUNT) - 1

@@ -3,7 +3,7 @@ import type { PeerId } from '../env/index.ts'
 import type { Cell } from './cell.ts'
 import { EVERYONE, NOBODY, type Claim } from './messages.ts'
 
-/** What a message of news says, to whom it goes, and who is to hear of it from there. */
+/** A batch of updates, its recipients, and the scope within which they forward it. */
 export interface Told {
   readonly hearers: readonly PeerId[]
   readonly descriptors: readonly Descriptor[]
@@ -12,23 +12,23 @@ export interface Told {
 }
 
 /**
- * How news goes around a cell in two steps. A cell falls into about as many parts as each has members. Who has news first tells
- * one member of each part, its head; each head gathers what it is told for a moment, and tells its part. So everyone hears once, of
- * several things at a time, where a rumour passed on by all who had not heard it comes two or three times to most and never to a few. All go by
- * the same heads for a while, which is what makes news of many come together.
+ * Broadcasts updates to a cell in two hops. A cell of n members is divided into about sqrt(n) subgroups. The origin
+ * sends an update to one member of each, the *head*, which batches updates briefly and sends them to its subgroup. Each
+ * member thus gets an update once, whereas rumour spreading reaches most members two or three times and a few never.
+ * All members use the same heads for a while, which makes the batching effective.
  *
- * What is lost with a head, an exchange soon brings to somebody of its part. That one waits for the head's word, and where none comes tells the part
- * itself, which ends the wait of others (the suppression of Floyd et al., "A Reliable Multicast Framework for Light-weight Sessions and Application
- * Level Framing", 1997).
+ * If a head fails, anti-entropy soon delivers the update to a member of its subgroup. That member waits for the head
+ * and then broadcasts the update itself, which suppresses the others (Floyd et al., "A Reliable Multicast Framework for
+ * Light-weight Sessions and Application Level Framing", 1997).
  */
 export class Relay {
   readonly #cell: Cell
   readonly #countMax: number
-  /** News first told here, and news handed to this node as a head; most cells have none at most times. */
+  /** The updates that originate here; `#asHead` holds those to forward as a head. Both are usually empty. */
   #first: News | undefined
   #handed: News | undefined
   #within = NOBODY
-  /** News that came another way, and of which no head has told: by hash, in the order in which it is due. */
+  /** Updates received by anti-entropy but not yet from a head, by hash and in deadline order. */
   #expected: Map<number, { readonly descriptor: Descriptor; readonly dueMs: number }> | undefined
 
   constructor(cell: Cell, options: { readonly countMax: number }) {
@@ -36,7 +36,7 @@ export class Relay {
     this.#countMax = options.countMax
   }
 
-  /** What does not fit is left to the exchanges. */
+  /** Queues an update. If the batch is full, it is left to anti-entropy. */
   tell(descriptor: Descriptor, within: number): void {
     const { descriptors } = this.#newsFor(within)
     if (descriptors.length < this.#countMax) descriptors.push(descriptor)
@@ -47,7 +47,7 @@ export class Relay {
     if (gone.length < this.#countMax) gone.push(claim)
   }
 
-  /** All that is to be sent now. Members take turns as heads, by the number of the turn that it is. */
+  /** Returns and clears the pending batches. `turn` selects the current heads. */
   take(own: Descriptor, turn: number): Told[] {
     const told: Told[] = []
     if (this.#first !== undefined) told.push(this.#toHeads(own, this.#first, turn))
@@ -58,7 +58,7 @@ export class Relay {
     return told
   }
 
-  /** Waits until `dueMs` to be told of this, and says whether it does: what does not fit is left to the exchanges. */
+  /** Expects a head to deliver this update by `dueMs`. Returns false if too many are expected already. */
   expect(descriptor: Descriptor, dueMs: number): boolean {
     const expected = (this.#expected ??= new Map())
     if (expected.size >= EXPECTED_COUNT_MAX) return false
@@ -70,7 +70,7 @@ export class Relay {
     this.#expected?.delete(hashOf(descriptor))
   }
 
-  /** What was waited for in vain and still holds, for all of this node's part. */
+  /** Returns a broadcast to this node's subgroup of the overdue updates that are still current. */
   takeOverdue(own: Descriptor, nowMs: number): Told[] {
     const cell = this.#cell
     const overdue: Descriptor[] = []
@@ -110,7 +110,7 @@ export class Relay {
   }
 }
 
-/** Old words are not passed on again: who repeats them would have whole cells send. */
+/** Returns whether a descriptor is recent enough to forward again. Replaying old ones could flood whole cells. */
 export function isYoung({ expiresMs }: Descriptor, wallMs: number): boolean {
   return expiresMs > wallMs + DESCRIPTOR_LIFE_MS - YOUNG_MS
 }
@@ -124,19 +124,19 @@ function nothing(): News {
   return { descriptors: [], gone: [] }
 }
 
-/** Whose turn it is, or the next where the news is of that one: who has just come knows few of its part. */
+/** Returns a subgroup's current head. Skips the subject of the update, which may be new and know few members. */
 function headOf(members: readonly Descriptor[], turn: number, { descriptors }: News): Descriptor | undefined {
   const due = members[turn % members.length]
   return descriptors.some(({ peer }) => peer === due?.peer) ? members[(turn + 1) % members.length] : due
 }
 
-/** Each of these but oneself, who is to tell nobody. */
+/** Addresses a batch to all these members except this node, with no further forwarding. */
 function toEach(members: readonly Descriptor[], own: Descriptor, news: News): Told {
   return { hearers: members.map(({ peer }) => peer).filter((peer) => peer !== own.peer), ...news, within: NOBODY }
 }
 
-/** In a cell as small as that, whoever has news tells everyone. */
+/** Up to this cell size, the origin sends updates directly to all members. */
 const DIRECT_COUNT = 24
-/** News that is waited for at once. */
+/** The limit on updates expected from heads. */
 const EXPECTED_COUNT_MAX = 16
 const YOUNG_MS = 60_000

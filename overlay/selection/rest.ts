@@ -1,4 +1,4 @@
-/** After something was done it rests for some cycles; where it was undone meanwhile, for twice as many as the last time. */
+/** A cooldown in cycles. Its length doubles if the action is undone while it is running. */
 export class Rest {
   readonly #leastCycles: number
   #cycles: number
@@ -28,5 +28,5 @@ export class Rest {
   }
 }
 
-/** In cycles: an hour and a half. */
+/** About 1.5 hours. */
 const REST_CYCLES_MAX = 1_024

@@ -17,12 +17,12 @@ export interface SelectionDependencies extends SharedRoom {
   /** This node's newest descriptor. */
   readonly own: () => Descriptor
   readonly checker: DescriptorChecker
-  /** Whether membership has nothing against this word of the node. */
+  /** Returns false if membership has a tombstone for this descriptor. */
   readonly mayLive: (descriptor: Descriptor) => boolean
   readonly layouts: LayoutChecker
 }
 
-/** What a node knows of a grid that it has long been in. */
+/** A node's view of a converged grid. */
 export interface KnownGrid {
   /** Undefined in a grid of one cell. */
   readonly layout: Layout | undefined
@@ -37,42 +37,43 @@ export type SelectionTimer =
   | { readonly type: 'cycle' }
 
 export type SelectionEvent =
-  /** A checked descriptor that is news in the home cell, or whatever someone holds for our own. */
+  /** A verified update for the home cell, or an unverified copy of this node's own descriptor. */
   | { readonly type: 'heard'; readonly descriptor: Descriptor; readonly from: PeerId }
   | { readonly type: 'refused'; readonly peer: PeerId; readonly reason: string }
-  /** A contact gave no sign of life; somebody doubts that a node of the home cell lives. */
+  /** `silent`: a contact did not reply. `doubted`: another node asks for a home cell member to be probed. */
   | { readonly type: 'silent'; readonly peer: PeerId }
   | { readonly type: 'doubted'; readonly peer: PeerId }
-  /** Others believe that this node is gone, as of this word of it. */
+  /** Other nodes believe that this node is dead as of this sequence number. */
   | { readonly type: 'buried'; readonly sequence: number }
-  /** The home cell is another: some who were in it are others' to watch, or some who were not are this node's. */
+  /** The home cell has split or merged, which changes the set of nodes to watch. */
   | { readonly type: 'rehomed' }
-  /** Queries go by another layout from now on. */
+  /** This node has adopted a new layout. */
   | { readonly type: 'layout'; readonly layout: Layout }
 
 export type SelectionEnv = Env<SelectionMessage, SelectionTimer, SelectionEvent>
 
 /**
- * Selection keeps the tables by which nodes are found by what they are. Every node has a home cell, of nodes whose names are near its
- * own; in a grid of some hundreds that is everyone, and a query is answered on the spot. A larger one is also cut by attributes, in
- * several groupings, as a layout says; a node is in one cell of each, and keeps the descriptors of everyone there.
+ * Maintains the tables for finding nodes by their attributes. Every node has a home cell of nodes with nearby id
+ * hashes. In a grid of a few hundred nodes that is the whole grid, and queries are answered locally. A larger grid is
+ * also partitioned by attributes, in several groupings defined by a layout. A node belongs to one cell per grouping and
+ * stores the descriptors of all its members.
  *
- * Layouts follow what machines there are and what people ask for: any node that sees the borders drift from a sample of the grid
- * proposes another, under the next epoch; of two with the same epoch all come to take the same one. While a new one fills, the one
- * before answers.
+ * Layouts adapt to the machines and the queries. Any node whose sample has drifted from the layout can propose one with
+ * the next epoch, and all nodes break ties in the same way. The previous layout answers queries while the new one
+ * fills.
  */
 export class Selection implements Protocol<SelectionMessage, SelectionTimer, SelectionEvent> {
   readonly #dependencies: SelectionDependencies
   readonly #options: SelectionOptions
   readonly #gone = new Gone()
   readonly #awaited = new Set<PeerId>()
-  /** What its cells ask of it. */
+  /** The dependencies shared by all cells. */
   readonly #gossip: CellGossipDependencies
   readonly #cells: Cells
   readonly #intake: Intake
   readonly #obituaries: Obituaries
   readonly #layouts: LayoutKeeper
-  /** Asking costs us more than the asker. */
+  /** Requests are rate-limited because they cost more to answer than to send. */
   readonly #rateLimit: RateLimit
 
   constructor(dependencies: SelectionDependencies, options?: Partial<SelectionOptions>) {
@@ -95,14 +96,14 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     this.#rateLimit = new RateLimit({ intervalMs: this.#options.exchangeAgainMs / 2, burstCount: 16 })
   }
 
-  // What others of this node ask.
+  // Accessors
 
-  /** Where this node is, and what it holds there. */
+  /** This node's cells and their contents. */
   get cells(): Cells {
     return this.#cells
   }
 
-  /** Everyone in the home cell, this node included. */
+  /** Returns the members of the home cell, including this node. */
   members(): readonly Descriptor[] {
     return this.#home.grouping.cell.descriptors()
   }
@@ -111,7 +112,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     return this.#home.grouping.depth === 0
   }
 
-  /** The table that queries go by; undefined where there is none, and only home cells to ask. */
+  /** Returns the table to use for queries, or undefined if only home cells are available. */
   queryTable(runtime: Runtime): Table | undefined {
     return this.#layouts.tableForQueries(runtime)
   }
@@ -124,7 +125,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     return this.#layouts.tables.find((table) => table.id === id)
   }
 
-  /** Random nodes of the whole grid, met lately. */
+  /** Returns a recent random sample of the grid. */
   sampled(): readonly Descriptor[] {
     return this.#layouts.sampled()
   }
@@ -133,51 +134,51 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     return this.#home.grouping.estimatedCount()
   }
 
-  // What it is told.
+  // Input from other protocols
 
-  /** Takes in a checked descriptor that came another way, and tells nobody. */
+  /** Adds a verified descriptor from another protocol, without forwarding it. */
   learn(descriptor: Descriptor, env: SelectionEnv): void {
     this.#intake.learn(descriptor, this.#layouts.tables, env)
   }
 
-  /** The same of one that membership watches. */
+  /** Adds a watched node's descriptor to the home cell, without forwarding it. */
   learnHome(descriptor: Descriptor, env: SelectionEnv): void {
     this.#intake.learnHome(descriptor, env)
   }
 
-  /** A descriptor that came by chance, as all are equally likely to: what layouts are learned from. */
+  /** Adds a uniformly random descriptor to the sample from which layouts are learned. */
   observe(descriptor: Descriptor): void {
     this.#layouts.observe(descriptor)
   }
 
-  /** Somebody asked for nodes by these attributes (lower case). */
+  /** Records a query on these lower-case attribute names. */
   notePopular(attributes: readonly string[]): void {
     this.#layouts.notePopular(attributes)
   }
 
-  /** Begins in the midst of a grid, as one that has long been there. */
+  /** Starts in a converged state. */
   settle({ layout, cells, sample }: KnownGrid, env: SelectionEnv): void {
     for (const descriptor of sample) this.observe(descriptor)
     if (layout !== undefined) this.#adopt(layout, env)
     for (const [index, cell] of this.#cells.all.entries()) cell.settleAmong(cells[index]!, env)
   }
 
-  /** This node says something new of itself. */
+  /** Spreads this node's new descriptor in all its cells. */
   announce(descriptor: Descriptor, env: SelectionEnv): void {
     for (const cell of this.#cells.all) cell.announce(descriptor, env)
   }
 
-  /** Membership found a node of the home cell gone. */
+  /** Removes a home cell member that membership has declared dead, and notifies its other cells. */
   bury(descriptor: Descriptor, env: SelectionEnv): void {
     this.#obituaries.bury(descriptor, env)
   }
 
-  /** Somebody has not heard that a node of the home cell is gone. */
+  /** Repeats the death notices for a home cell member. */
   tellGone(descriptor: Descriptor, env: SelectionEnv): void {
     this.#obituaries.tellAgain(descriptor, env)
   }
 
-  /** A node gave no answer. */
+  /** Asks an unresponsive node's home cell to probe it. */
   doubt(peer: PeerId, env: SelectionEnv): void {
     this.#obituaries.doubt(peer, env)
   }
@@ -239,14 +240,14 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
 
   // Layouts.
 
-  /** A grid of one cell needs none. */
+  /** Proposes a layout if one is due. A one-cell grid needs none. */
   #considerLayout(env: SelectionEnv): void {
     if (this.isOneCell || !this.#home.isSettled) return
     const layout = this.#layouts.propose(this.estimatedNodeCount(), env)
     if (layout !== undefined) this.#adopt(layout, env)
   }
 
-  /** Whoever goes by an older layout, or by another of the same epoch, hears of ours; what is older of the two it leaves. */
+  /** Sends this node's layout to a peer with an older or rival one, or prompts a peer with a newer one to send it. */
   #compareLayouts(peer: PeerId, theirs: { readonly epoch: number; readonly newest: number }, env: SelectionEnv): void {
     const { newest, epoch } = this.#layouts
     if (theirs.newest === (newest?.id ?? 0)) return
@@ -265,7 +266,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     const cells = cellKindsOf(layout).map((kind) => this.#createCell(kind, bounds))
     const cycle = this.#cycle(env)
     const held = this.#cells.held()
-    // One cell after another: each shares its blocks once, when the next begins.
+    // Fill one cell at a time, so that each interns its blocks only once.
     for (const { grouping } of cells)
       for (const descriptor of held) grouping.put(descriptor, grouping.keyOf(descriptor), cycle - 1)
     this.#layouts.adopt(layout, cells, env.nowMs)
@@ -290,14 +291,14 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     this.#awaited.clear()
   }
 
-  // Small things.
+  // Helpers
 
   #createCell({ name, keyOf }: CellKind, bounds: GroupingOptions): CellGossip {
     const grouping = new Grouping(this.#dependencies.own(), keyOf, bounds, this.#dependencies)
     return new CellGossip(name, grouping, this.#gossip, this.#options)
   }
 
-  /** Of cells that are this share of a home cell. */
+  /** Returns the size limits for a cell that is this fraction of a home cell. */
   #boundsFor(share: number): GroupingOptions {
     const { cellCountMax, cellCountMin } = this.#options
     return { cellCountMax: cellCountMax * share, cellCountMin: cellCountMin * share, growRestCycles: GROW_REST_CYCLES }
@@ -312,7 +313,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 }
 
-/** What comes because it was asked for, or may well come unasked: it is cheap to take. */
+/** Replies and pushes, which are cheap to process and so are not rate-limited. */
 type AnswerMessage = SelectionMessage & { readonly type: 'push' | 'give' | 'contacts' | 'found' }
 
 function isAnswer(message: SelectionMessage): message is AnswerMessage {
@@ -321,7 +322,7 @@ function isAnswer(message: SelectionMessage): message is AnswerMessage {
 }
 
 const CYCLE: SelectionTimer = { type: 'cycle' }
-/** Tries to draw a hearer for a new layout from the home cell, and from the contacts. */
+/** A new layout is sent to up to this many home cell members and as many contacts. */
 const LAYOUT_FANOUT = 3
-/** Cycles before a cell grows again that had to split after it grew. */
+/** The initial cooldown between merges, in cycles. */
 const GROW_REST_CYCLES = 16

@@ -5,7 +5,7 @@ import { DEPTH_MAX } from './grouping.ts'
 import type { Referral, Region } from './question.ts'
 import { ALL_PARTS, skipped } from './region.ts'
 
-/** A region and whom to ask for it, but for parts that others are asked for. */
+/** A referral, minus the subregions assigned to other contacts. */
 export interface Assignment extends Referral {
   readonly except: readonly Region[]
 }
@@ -14,26 +14,27 @@ export interface ShortcutsDependencies {
   readonly keyOf: (descriptor: Descriptor) => number
   readonly regions: Regions
   readonly density: Density
-  /** False of who has turned out to be of no help. */
+  /** Returns false for nodes that have already failed in this search. */
   readonly isAble: (descriptor: Descriptor) => boolean
 }
 
 /**
- * Contacts lead four bits nearer with each step, and where machines are alike cells lie twenty bits deep. But a node holds some
- * 1,800 descriptors for its other groupings, each of which has a place in this one too: among 100,000 nodes it knows somebody in most
- * cells, and asks there at once. Whoever is nearest is asked also for the parts in which nobody is known.
+ * Skips routing hops. A contact resolves four bits per hop, and cells can be 20 bits deep where machines are similar.
+ * However, a node holds about 1,800 descriptors for its other groupings, and each has a key in this grouping too. Among
+ * 100,000 nodes it thus knows a member of most cells and can ask it directly. Regions without a known member are
+ * assigned to the closest known node.
  */
 export class Shortcuts {
   readonly #dependencies: ShortcutsDependencies
   readonly #known: readonly Placed[]
 
-  /** Of two in one cell the earlier in `known` is asked first. */
+  /** Within a cell, nodes are asked in the order of `known`. */
   constructor(dependencies: ShortcutsDependencies, known: readonly Descriptor[]) {
     this.#dependencies = dependencies
     this.#known = this.#placed(known)
   }
 
-  /** In parts of about a cell, as far as somebody is known in each. What the query touches of the whole is in exactly one of them. */
+  /** Splits a region into cell-sized parts with known members. The parts cover the query's overlap exactly once. */
   divide(whole: Assignment): Assignment[] {
     if (isExcepted(whole, whole.except)) return []
     const known = inside(whole, [...this.#known, ...this.#placed(whole.contacts)])
@@ -41,7 +42,7 @@ export class Shortcuts {
     return this.#cut(whole, able, whole, undefined)
   }
 
-  /** Of those who are known and `others`, the fit one who shares most bits with a key. */
+  /** Returns the eligible node closest to a key, among the known nodes and `others`. */
   nearest(key: number, others: readonly Descriptor[], isFit: (one: Descriptor) => boolean): Descriptor | undefined {
     let best: Descriptor | undefined
     let bestBits = -1
@@ -52,7 +53,7 @@ export class Shortcuts {
     return best
   }
 
-  /** `wider` is what has parts in which nobody is known, and falls to one of those in `part`. */
+  /** Splits `part` recursively. `wider` is an enclosing region with gaps, which one node in `part` must also cover. */
   #cut(part: Region, known: readonly Placed[], whole: Assignment, wider: Assignment | undefined): Assignment[] {
     const halves = this.#halves(part, whole).map((half) => ({ half, known: inside(half, known) }))
     const [one, other] = halves.filter((half) => half.known.length > 0)
@@ -65,7 +66,7 @@ export class Shortcuts {
     ]
   }
 
-  /** Those that are asked for; none where the part is likely to be one cell. */
+  /** Returns the halves that the query overlaps, or none if the region is probably one cell. */
   #halves({ key, depth }: Region, whole: Assignment): Region[] {
     const { regions, density } = this.#dependencies
     if (depth >= DEPTH_MAX || !density.exceedsCell(key, depth)) return []
@@ -74,7 +75,7 @@ export class Shortcuts {
       .filter((half) => half.skip !== ALL_PARTS && !isExcepted(half, whole.except))
   }
 
-  /** Should the part be several cells after all, who lies where the query does is in one that has to be asked anyway. */
+  /** Prefers nodes inside the query. If the part turns out to be several cells, theirs must be asked anyway. */
   #touchedFirst(known: readonly Placed[]): Descriptor[] {
     const isTouched = ({ key }: Placed): boolean => this.#dependencies.regions.overlaps(key, DEPTH_MAX) !== 'none'
     return [...known.filter(isTouched), ...known.filter((one) => !isTouched(one))]
@@ -100,5 +101,5 @@ function isExcepted(region: Region, except: readonly Region[]): boolean {
   return except.some(({ key, depth }) => depth <= region.depth && prefixMatches(region.key, key, depth))
 }
 
-/** Named for one part; after them comes whoever is nearest to it. */
+/** The number of contacts per part. After them, the closest known nodes are tried. */
 const KNOWN_COUNT_MAX = 3
