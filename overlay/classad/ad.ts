@@ -3,17 +3,18 @@ import type { AdEntry, AdNode, Expression } from './syntax.ts'
 import type { Value } from './value.ts'
 
 /**
- * What names resolve in: an ad, or a host's own table of attributes. `lookup` gets the name in lower case and gives a value,
- * an expression to be evaluated in this scope, or undefined where there is no such attribute (one that is there and
- * undefined is the expression `{ kind: 'literal', value: undefined }`). It is called once a reference: make it a map.
+ * A namespace for attribute references: an ad or a host's attribute table. `lookup` receives a lower-case name and
+ * returns a value, an expression to evaluate in this scope, or undefined if the attribute is missing. An attribute that
+ * exists but is undefined is `{ kind: 'literal', value: undefined }`. It is called for every reference, so keep it
+ * fast.
  */
 export interface Scope {
   lookup(nameLowerCase: string): Value | Expression
 }
 
 /**
- * A classified advertisement: named expressions, names without regard to case. Immutable. An ad that an expression makes
- * remembers what stands around it, so that its attributes can name those of the ads around.
+ * An immutable ClassAd: expressions with case-insensitive names. A nested ad remembers its enclosing frame, so that its
+ * attributes can refer to outer ones.
  */
 export class Ad implements Scope {
   readonly #entries: ReadonlyMap<string, AdEntry>
@@ -24,7 +25,7 @@ export class Ad implements Scope {
     this.#home = home
   }
 
-  /** An ad with these attributes, in this order; of two names that differ in case alone the later wins. */
+  /** Creates an ad with these attributes, in order. If two names differ only in case, the later one wins. */
   static of(attributes: Iterable<readonly [name: string, expression: Expression]>): Ad {
     const entries = new Map<string, AdEntry>()
     for (const [name, expression] of attributes) entries.set(name.toLowerCase(), { name, expression })
@@ -35,17 +36,17 @@ export class Ad implements Scope {
     return this.#entries.size
   }
 
-  /** Its attributes in the order in which they were given, with names as they were written. */
+  /** The attributes in their original order and spelling. */
   get entries(): Iterable<AdEntry> {
     return this.#entries.values()
   }
 
-  /** The ad as a part of an expression; what stood around it is not part of that. */
+  /** The ad as a syntax node, without its enclosing frame. */
   get node(): AdNode {
     return { kind: 'ad', entries: [...this.#entries.values()] }
   }
 
-  /** Where the ad stands: undefined for one that is nobody's part. */
+  /** The enclosing frame, or undefined for a top-level ad. */
   get home(): Frame | undefined {
     return this.#home
   }
@@ -55,7 +56,7 @@ export class Ad implements Scope {
   }
 }
 
-/** One table for all ads that one place in an expression makes. */
+/** All ads created from one syntax node share a lookup table. */
 const TABLES = new WeakMap<AdNode, ReadonlyMap<string, AdEntry>>()
 
 function entriesOf(node: AdNode): ReadonlyMap<string, AdEntry> {

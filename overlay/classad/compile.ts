@@ -26,9 +26,9 @@ import {
 import { asBoolean, ErrorValue, isList, typeOf, type Value } from './value.ts'
 
 /**
- * Trees to closures, once an expression: names are folded, functions found and constants made when it is first evaluated,
- * and kept as long as the tree is. Whole trees are paid for when they are entered (`size` steps, `height` of depth), so that
- * the closures themselves need not count.
+ * An expression compiled to closures on first use and cached with its tree. Compilation lower-cases names, resolves
+ * functions and creates constants. The whole tree's `size` and `height` are charged on entry, so the closures need not
+ * count steps.
  */
 export interface Compiled {
   readonly code: Code
@@ -53,7 +53,7 @@ export function compile(expression: Expression): Compiled {
   return compiled
 }
 
-/** Evaluates what stands in `frame`, within what the run may still cost. */
+/** Evaluates an expression in `frame`, within the run's remaining budget. */
 function enter(expression: Expression, frame: Frame, run: Run): Value {
   if (expression.kind === 'literal') return expression.value
   const { code, size, height } = compile(expression)
@@ -147,7 +147,7 @@ function binaryCode({ operator, left, right }: BinaryNode): Code {
 function callCode({ name, arguments: values }: CallNode): Code {
   const found = findFunction(name)
   if (found === undefined) {
-    const unknown = new ErrorValue(`there is no function ${name}`)
+    const unknown = new ErrorValue(`unknown function ${name}`)
     return () => unknown
   }
   if (values.length < found.countMin || values.length > found.countMax) {
@@ -223,7 +223,7 @@ function scopeAsValue(frame: Frame | undefined): Value {
   return new ErrorValue('this scope is not an ad; name one of its attributes')
 }
 
-// Parts
+// Selection and subscripts
 
 function select(from: Value, key: string, run: Run): Value {
   if (from instanceof Ad) {
@@ -233,9 +233,9 @@ function select(from: Value, key: string, run: Run): Value {
   }
   if (isList(from)) {
     if (!run.charge(from.length)) return OUT_OF_STEPS
-    if (from.length > LIST_ITEMS_MAX) return new ErrorValue('a list is too long')
+    if (from.length > LIST_ITEMS_MAX) return new ErrorValue('the list is too long')
     return from.map((item) =>
-      isList(item) ? new ErrorValue('a list in a list has no attributes') : select(item, key, run),
+      isList(item) ? new ErrorValue('a nested list has no attributes') : select(item, key, run),
     )
   }
   if (from === undefined || from instanceof ErrorValue) return from
@@ -247,7 +247,9 @@ function subscript(from: Value, index: Value, run: Run): Value {
   if (index instanceof ErrorValue) return index
   if (from === undefined || index === undefined) return undefined
   if (isList(from) && typeof index === 'bigint')
-    return index >= 0n && index < from.length ? from[Number(index)] : new ErrorValue(`a list has no item ${index}`)
+    return index >= 0n && index < from.length
+      ? from[Number(index)]
+      : new ErrorValue(`list index ${index} is out of range`)
   if (from instanceof Ad && typeof index === 'string') {
     const found = from.lookup(index.toLowerCase())
     return found === undefined ? new ErrorValue(`the ad has no attribute ${index}`) : enter(found, frameIn(from), run)

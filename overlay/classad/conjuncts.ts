@@ -2,13 +2,13 @@ import type { Expression } from './syntax.ts'
 
 /** One of the conditions that must all hold. */
 export interface Conjunct {
-  /** As it stands in the whole. */
+  /** The condition as written. */
   readonly written: Expression
-  /** In the form that is `true` where it holds: beside an `&&` a number other than zero does too, while alone it does not. */
+  /** The condition with `&& true` appended if needed, since a non-zero number is true only as an operand of `&&`. */
   readonly condition: Expression
 }
 
-/** The conditions that `&&` joins, in the order in which they are written; of an expression without `&&` the whole. */
+/** Splits an expression at its top-level `&&` operators, in source order. */
 export function conjunctsOf(expression: Expression): Conjunct[] {
   const parts: Expression[] = []
   const open = [expression]

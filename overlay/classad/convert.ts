@@ -4,10 +4,10 @@ import type { Expression } from './syntax.ts'
 import { formatAbsoluteTime, formatRelativeTime } from './time-text.ts'
 import { AbsoluteTime, ErrorValue, RelativeTime, type Value } from './value.ts'
 
-/** How values become integers, reals and text; undefined and errors stay what they are. */
+/** Conversions to integers, reals and strings. Undefined and error values pass through. */
 
-const NO_NUMBER = new ErrorValue('this is not a number')
-const NO_INTEGER = new ErrorValue('this real does not fit into 64 bits')
+const NO_NUMBER = new ErrorValue('the value is not a number')
+const NO_INTEGER = new ErrorValue('the real does not fit in a 64-bit integer')
 
 export function asInteger(value: Value): bigint | undefined | ErrorValue {
   if (typeof value === 'bigint') return value
@@ -21,7 +21,7 @@ export function asInteger(value: Value): bigint | undefined | ErrorValue {
   return real >= -(2 ** 63) && real < 2 ** 63 ? BigInt(Math.trunc(real)) : NO_INTEGER
 }
 
-/** Of a string its longest beginning that is a number, as C's `strtod` takes it. */
+/** Converts a value to a real. Like C's `strtod`, it uses a string's longest numeric prefix. */
 export function asReal(value: Value): number | undefined | ErrorValue {
   switch (typeof value) {
     case 'number':
@@ -68,7 +68,7 @@ export function asSource(expression: Expression): string | ErrorValue {
   return writtenOrError(() => formatExpression(expression))
 }
 
-/** A tree that was built too high has no text. */
+/** Returns an error value if a tree is too deep to format. */
 function writtenOrError(write: () => string): string | ErrorValue {
   try {
     return write()

@@ -2,8 +2,8 @@ import type { Expression } from './syntax.ts'
 import { AbsoluteTime, ErrorValue, RelativeTime, type LiteralValue } from './value.ts'
 
 /**
- * Whether two trees say the same: names without regard to case, attributes of an ad in any order. A meter is charged a step
- * a node, and when it is used up the answer is false.
+ * Compares two trees, ignoring the case of names and the order of an ad's attributes. Charges the meter one step per
+ * node, and returns false if it runs out.
  */
 export function isExpressionEqual(
   left: Expression,
@@ -20,7 +20,7 @@ export function isExpressionEqual(
   return true
 }
 
-/** The pairs of parts that must be equal for two nodes to be; undefined where the nodes themselves differ. */
+/** Returns the pairs of children to compare, or undefined if the nodes themselves differ. */
 function partsIfAlike(left: Expression, right: Expression): readonly [Expression, Expression][] | undefined {
   if (left.kind === 'literal' && right.kind === 'literal')
     return isSameLiteral(left.value, right.value) ? [] : undefined
@@ -68,7 +68,7 @@ function isSameName(left: string, right: string): boolean {
   return left === right || left.toLowerCase() === right.toLowerCase()
 }
 
-/** Unlike `=?=` this takes two NaN for the same. */
+/** Compares two literals. Unlike with `=?=`, NaN equals NaN. */
 export function isSameLiteral(left: LiteralValue, right: LiteralValue): boolean {
   if (typeof left === 'number' && typeof right === 'number') return Object.is(left, right)
   if (left instanceof ErrorValue) return right instanceof ErrorValue

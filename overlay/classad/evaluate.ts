@@ -5,18 +5,18 @@ import type { Expression } from './syntax.ts'
 import type { Value } from './value.ts'
 
 export interface Scopes {
-  /** What bare names and `MY.` are looked up in. */
+  /** The scope for bare names and `MY.`. */
   readonly my?: Scope
-  /** What `TARGET.` and `other.` are looked up in, and bare names that `my` does not have. */
+  /** The scope for `TARGET.`, `other.` and bare names missing from `my`. */
   readonly target?: Scope
 }
 
 const NO_CONTEXT: EvaluationContext = {}
 
 /**
- * The value of an expression. Never throws, whatever the expression: what goes wrong, takes more than
- * `EVALUATION_STEPS_MAX` or refers to itself is an error value with a reason. To ask a node whether it fits a `where`, in
- * which a person may write `Cores`, `TARGET.Cores` or `other.Cores` alike, give its attributes as both scopes.
+ * Evaluates an expression. Never throws: failures, circular references and exceeding `EVALUATION_STEPS_MAX` produce an
+ * error value. To match a node against a `where`, pass its attributes as both scopes, so that `Cores`, `TARGET.Cores`
+ * and `other.Cores` all work.
  */
 export function evaluate(expression: Expression, scopes: Scopes = {}, context: EvaluationContext = NO_CONTEXT): Value {
   const run = new Run(context, COMPILER)
@@ -26,7 +26,7 @@ export function evaluate(expression: Expression, scopes: Scopes = {}, context: E
   return value
 }
 
-/** The value of one attribute of an ad, in front of another one or alone; undefined where it has none of this name. */
+/** Evaluates an ad's attribute, optionally against a target. Returns undefined if the attribute is missing. */
 export function evaluateAttribute(
   ad: Ad,
   name: string,
@@ -37,7 +37,7 @@ export function evaluateAttribute(
   return expression === undefined ? undefined : evaluate(expression, { ...scopes, my: ad }, context)
 }
 
-/** Two frames that are each other's other side, so that an attribute of the target finds its own target here. */
+/** Builds two linked frames, so that `TARGET` within the target refers back to `my`. */
 function frameOf({ my, target }: Scopes): Frame {
   const home = my instanceof Ad ? my.home : undefined
   if (target === undefined) return { scope: my, parent: home, other: home?.other }

@@ -2,12 +2,12 @@ import type { CallNode, LiteralNode } from './syntax.ts'
 import { parseAbsoluteTime, parseRelativeTime } from './time-text.ts'
 import { ErrorValue, momentAt, spanOf, type LiteralValue } from './value.ts'
 
-/** What the word `error` in an expression stands for. */
-export const WRITTEN_ERROR = new ErrorValue('the expression says error')
+/** The value of the literal `error`. */
+export const WRITTEN_ERROR = new ErrorValue('the expression evaluates to the literal error')
 
 /**
- * Times and the odd reals have no spelling of their own but a call: as in HTCondor such a call is the literal,
- * so that what was formatted parses back to the same. A call that makes no sense stays a call, and evaluates to an error.
+ * Folds a call that denotes a time or a non-finite real into a literal, as HTCondor does. These values have no other
+ * syntax, so this makes formatting round-trip. An invalid call is left alone and evaluates to an error.
  */
 export function foldCall(call: CallNode): CallNode | LiteralNode {
   const values = call.arguments.map((argument) => (argument.kind === 'literal' ? argument.value : undefined))

@@ -5,15 +5,15 @@ import { formatAbsoluteTime, formatRelativeTime, parseAbsoluteTime, parseRelativ
 import { AbsoluteTime, ErrorValue, isList, RelativeTime, type LiteralValue, type Value } from './value.ts'
 
 /**
- * Text that parses back to the same tree, with no more brackets than that needs. Throws `EXPRESSION_TOO_LARGE` on a tree
- * higher than `EXPRESSION_HEIGHT_MAX`, which no text parses to.
+ * Formats an expression with minimal brackets, so that it parses back to the same tree. Throws `EXPRESSION_TOO_LARGE`
+ * for a hand-built tree above `EXPRESSION_HEIGHT_MAX`.
  */
 export function formatExpression(expression: Expression): string {
   refuseHighTree(expression)
   return format(expression, LOOSEST)
 }
 
-/** A value as the literal, list or ad that evaluates to it. An error loses its reason. */
+/** Formats a value as a literal, list or ad. An error's reason is dropped. */
 export function formatValue(value: Value): string {
   if (isList(value)) return value.length === 0 ? '{}' : `{ ${value.map(formatValue).join(', ')} }`
   return isLiteral(value) ? formatLiteral(value) : formatExpression(value.node)
@@ -27,14 +27,14 @@ function refuseHighTree(root: Expression): void {
   let level: readonly Expression[] = [root]
   for (let height = 0; level.length > 0; height++) {
     if (height > EXPRESSION_HEIGHT_MAX)
-      throw new RoostError('EXPRESSION_TOO_LARGE', 'the expression is too large: its tree is too high to be written', {
+      throw new RoostError('EXPRESSION_TOO_LARGE', 'the expression is too large: it is nested too deeply to format', {
         data: { limit: EXPRESSION_HEIGHT_MAX },
       })
     level = level.flatMap(childrenOf)
   }
 }
 
-/** How tightly a place in the text binds what stands there: a node that binds looser than its place goes into brackets. */
+/** Precedence levels. A node is bracketed if its precedence is lower than its context's. */
 const LOOSEST = -1
 const UNARY_LEVEL = 100
 const POSTFIX_LEVEL = 101
@@ -93,13 +93,13 @@ function formatItems(items: readonly Expression[]): string {
   return items.map((item) => format(item, LOOSEST)).join(', ')
 }
 
-/** A minus before a number would become part of it. */
+/** Brackets a numeric operand, which would otherwise absorb a preceding minus sign. */
 function formatOperand(operand: Expression): string {
   const text = format(operand, UNARY_LEVEL)
   return /^[0-9.-]/.test(text) ? `(${text})` : text
 }
 
-/** Before a dot a bare `my` would be a scope, and a number would go on. */
+/** Formats the left side of a dot. A bare `my` would parse as a scope, and a number would absorb the dot. */
 function formatSelected(from: Expression): string {
   if (from.kind === 'attribute' && from.scope === 'near' && SCOPE_NAMES.has(from.name.toLowerCase()))
     return quoteName(from.name)
@@ -142,7 +142,7 @@ function formatLiteral(value: LiteralValue): string {
   return value instanceof AbsoluteTime ? formatMoment(value) : formatSpan(value)
 }
 
-/** The shortest digits that parse back to the same real, with a point or an exponent so that it stays one. */
+/** Formats a real with the fewest digits that round-trip, always including a point or an exponent. */
 export function formatReal(value: number): string {
   if (Number.isNaN(value)) return 'real("NaN")'
   if (!Number.isFinite(value)) return value > 0 ? 'real("INF")' : 'real("-INF")'
@@ -150,7 +150,7 @@ export function formatReal(value: number): string {
   return /[.e]/.test(digits) ? digits : `${digits}.0`
 }
 
-/** Calls stand for what their text cannot say: a fraction of a second, an offset of seconds. */
+/** Formats an absolute time, using the numeric form if the text would lose fractional or offset seconds. */
 function formatMoment(time: AbsoluteTime): string {
   const text = formatAbsoluteTime(time)
   const read = parseAbsoluteTime(text)

@@ -4,44 +4,44 @@ import type { Rng } from '../env/index.ts'
 import type { Expression } from './syntax.ts'
 import { ErrorValue, type Value } from './value.ts'
 
-/** Where an expression stands while it is evaluated. */
+/** The scopes in which an expression is evaluated. */
 export interface Frame {
-  /** What its bare names are looked up in first. */
+  /** The first scope searched for bare names. */
   readonly scope: Scope | undefined
-  /** Where the ad stands that is `scope`, if it is part of another. */
+  /** The enclosing frame, if `scope` is a nested ad. */
   readonly parent: Frame | undefined
   /** The other side of a match. */
   readonly other: Frame | undefined
 }
 
-/** What evaluation may know of the world, for the functions that ask. Without it they are errors. */
+/** External inputs to an evaluation. A function that needs a missing input returns an error. */
 export interface EvaluationContext {
-  /** Unix time in milliseconds, for `time()` and its kin. */
+  /** Unix time, for `time()` and related functions. */
   readonly wallMs?: number
   /** For `random`. */
   readonly rng?: Rng
-  /** At most `EVALUATION_STEPS_MAX`, which it is by default. */
+  /** The step budget. The default and maximum is `EVALUATION_STEPS_MAX`. */
   readonly stepsMax?: number
-  /** Told what it took, for who evaluates many in one go. */
+  /** Receives the number of steps used, so that a caller can budget a series of evaluations. */
   readonly spent?: (steps: number) => void
 }
 
 export const OUT_OF_STEPS = new ErrorValue(`the evaluation took more than ${EVALUATION_STEPS_MAX} steps`)
-export const TOO_DEEP = new ErrorValue('attributes refer to each other too deep')
+export const TOO_DEEP = new ErrorValue('attribute references are nested too deeply')
 export const CIRCULAR = new ErrorValue('an attribute refers to itself')
 
-/** A compiled expression: its value in a frame, within what is left of a run. */
+/** A compiled expression, evaluated in a frame within a run's budget. */
 export type Code = (frame: Frame, run: Run) => Value
 
-/** How a run evaluates what it meets on its way: given to it, since functions are below what compiles them. */
+/** The compiler's interface. It is injected because built-in functions cannot import the compiler that imports them. */
 export interface Evaluator {
-  /** The value of an expression that stands in `frame`, within what the run may still cost. */
+  /** Evaluates an expression in `frame`, within the run's remaining budget. */
   enter(expression: Expression, frame: Frame, run: Run): Value
-  /** The nodes of its tree. */
+  /** Returns the number of nodes in an expression. */
   sizeOf(expression: Expression): number
 }
 
-/** The state of one evaluation: what it may still cost, and what is being evaluated at this moment. */
+/** The state of one evaluation: its remaining budget and the stack of active expressions. */
 export class Run {
   readonly context: EvaluationContext
   stepsLeft: number
@@ -55,7 +55,7 @@ export class Run {
     this.stepsLeft = Math.min(context.stepsMax ?? EVALUATION_STEPS_MAX, EVALUATION_STEPS_MAX)
   }
 
-  /** Takes steps; false when they are used up, and then everything that follows is an error. */
+  /** Deducts steps. Returns false if the budget is exhausted, after which everything evaluates to an error. */
   charge(steps: number): boolean {
     this.stepsLeft -= steps
     return this.stepsLeft >= 0
@@ -65,12 +65,12 @@ export class Run {
     return this.#evaluator.enter(expression, frame, this)
   }
 
-  /** Takes the steps of going through a tree once. */
+  /** Deducts one step per node of an expression. */
   chargeFor(expression: Expression): boolean {
     return this.charge(this.#evaluator.sizeOf(expression))
   }
 
-  /** False where this expression is being evaluated in this scope already. */
+  /** Pushes an expression. Returns false if it is already active in this scope, which is a circular reference. */
   enter(expression: Expression, scope: Scope | undefined): boolean {
     const active = this.#active
     this.stepsLeft -= active.length >> 4
@@ -85,7 +85,7 @@ export class Run {
   }
 }
 
-/** The frame of what stands in an ad. */
+/** Returns the frame for evaluating an ad's attributes. */
 export function frameIn(ad: Ad): Frame {
   return { scope: ad, parent: ad.home, other: ad.home?.other }
 }
@@ -95,7 +95,7 @@ export interface Found {
   readonly frame: Frame
 }
 
-/** The nearest ad outwards that has the attribute, and what stands there. */
+/** Finds an attribute in the innermost enclosing ad that defines it. */
 export function findNear(frame: Frame, key: string): Found | undefined {
   for (let at: Frame | undefined = frame; at !== undefined; at = at.parent) {
     const item = at.scope?.lookup(key)
@@ -110,7 +110,7 @@ export function rootOf(frame: Frame): Frame {
   return root
 }
 
-/** Of all that a scope may give, only expressions have a `kind`. */
+/** Distinguishes expressions from values, which have no `kind`. */
 export function isExpression(item: Value | Expression): item is Expression {
   return typeof item === 'object' && 'kind' in item
 }

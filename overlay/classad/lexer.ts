@@ -2,16 +2,16 @@ import { RoostError } from '../error/index.ts'
 import { scaleNumber } from './suffixes.ts'
 
 /**
- * Text to tokens, as HTCondor's lexer cuts them: a minus directly before digits belongs to the number unless a value stands
- * before it, adjacent strings join, `?` and `:` with only space between are one token. Where we deviate: `16GiB` and the like
- * are numbers (suffixes.ts), and a whole number beyond 64 bits is refused instead of becoming 0.
+ * A token. As in HTCondor, a minus sign before digits is part of the number unless it follows a value, adjacent strings
+ * are concatenated, and `? :` is one token. Unlike in HTCondor, numbers can have suffixes such as `16GiB`, and an
+ * integer beyond 64 bits is an error rather than 0.
  */
 export interface Token {
   readonly type: TokenType
-  /** A name or string without its quotes and escapes, or an operator in its first spelling (`is` is `=?=`). */
+  /** The unescaped name or string, or an operator's canonical spelling (`=?=` for `is`). */
   readonly text: string
   readonly value?: bigint | number | boolean
-  /** Where it begins, from 0. */
+  /** The zero-based start offset. */
   readonly offset: number
   /** A name between single quotes: never a scope, never a keyword. */
   readonly quoted?: true
@@ -19,15 +19,15 @@ export interface Token {
 
 export type TokenType = 'integer' | 'real' | 'boolean' | 'undefined' | 'error' | 'string' | 'name' | 'operator' | 'end'
 
-/** `old`: a backslash stands for itself but before a quote, strings do not join, numbers have no leading zeros. */
+/** In `old` syntax a backslash escapes only quotes, strings are not concatenated, and leading zeros are invalid. */
 export type Syntax = 'new' | 'old'
 
-/** Cuts `text` from `start` to `end` into tokens, the last of type `end`; a string may reach to `end`, not beyond. */
+/** Tokenises the range [start, end) of `text`. The last token has type `end`. */
 export function tokenize(text: string, syntax: Syntax = 'new', start = 0, end = text.length): Token[] {
   return new Lexer(text, syntax, start, end).run()
 }
 
-/** `EXPRESSION_MALFORMED` at an offset of a text: line and column from 1, and what would have been right there. */
+/** Creates an `EXPRESSION_MALFORMED` error with the 1-based position of `offset` and what was expected there. */
 export function malformedAt(text: string, offset: number, found: string, expected: string): RoostError {
   const before = text.slice(0, offset)
   const line = before.split('\n').length
@@ -70,7 +70,7 @@ const DECIMAL = /(?:[0-9]+(?:\.[0-9]+)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?/y
 const LETTERS = /[A-Za-z]+(?![A-Za-z0-9_])/y
 const INTEGER_MAX = 2n ** 63n - 1n
 
-/** 64 bits take 22 octal digits and the 0 before them; reading very many digits takes very long. */
+/** A 64-bit integer needs at most 23 octal digits. Longer input is rejected early because parsing it is slow. */
 const INTEGER_DIGITS_MAX = 24
 
 class Lexer {
@@ -123,7 +123,7 @@ class Lexer {
     if (character === '"') return { type: 'string', text: this.#quoted('"'), offset }
     if (character === "'") {
       const text = this.#quoted("'")
-      if (text === '') throw this.#fail(offset, 'an empty one', 'a name between the quotes')
+      if (text === '') throw this.#fail(offset, 'an empty name', 'a name between the quotes')
       return { type: 'name', text, offset, quoted: true }
     }
     if (this.#startsNumber()) return this.#number()
@@ -150,7 +150,7 @@ class Lexer {
     return isDigit(second) || (second === '.' && isDigit(third))
   }
 
-  /** After a value a minus subtracts. */
+  /** Returns whether the previous token ends a value, which makes a minus sign a subtraction. */
   #followsValue(): boolean {
     const last = this.#tokens.at(-1)
     if (last === undefined) return false
@@ -164,8 +164,7 @@ class Lexer {
     const hexadecimal = this.#match(HEXADECIMAL)
     const digits = hexadecimal ?? this.#match(DECIMAL)!
     const isInteger = hexadecimal !== undefined || /^[0-9]+$/.test(digits)
-    if (isInteger && digits.length > INTEGER_DIGITS_MAX)
-      throw this.#fail(offset, 'more digits', 'an integer of 64 bits')
+    if (isInteger && digits.length > INTEGER_DIGITS_MAX) throw this.#fail(offset, 'too many digits', 'a 64-bit integer')
     const following = this.#text[this.#at]
     if (
       following === '.' ||
@@ -179,7 +178,7 @@ class Lexer {
       ? BigInt(hexadecimal ?? `0o${digits}`)
       : (this.#suffixed(digits, isInteger) ?? (isInteger ? BigInt(digits) : Number(digits)))
     if (typeof value === 'number') return { type: 'real', text: digits, value: negative ? -value : value, offset }
-    if (value > (negative ? INTEGER_MAX + 1n : INTEGER_MAX)) throw this.#fail(offset, digits, 'an integer of 64 bits')
+    if (value > (negative ? INTEGER_MAX + 1n : INTEGER_MAX)) throw this.#fail(offset, digits, 'a 64-bit integer')
     return { type: 'integer', text: digits, value: negative ? -value : value, offset }
   }
 
@@ -227,10 +226,10 @@ class Lexer {
       at += octal?.length ?? 1
       from = at + 1
     }
-    throw this.#fail(this.#end, 'the end', `\`${quote}\` to end the text that begins at offset ${offset}`)
+    throw this.#fail(this.#end, 'the end', `\`${quote}\` to close the string that starts at offset ${offset}`)
   }
 
-  /** A quote after a backslash is content, unless it is the last character: then the backslash is. */
+  /** Reads an old-syntax string. A backslash escapes a quote unless that quote is the last character. */
   #quotedOld(quote: string): string {
     const offset = this.#at
     let content = ''
@@ -244,7 +243,7 @@ class Lexer {
         return content
       } else content += character
     }
-    throw this.#fail(this.#end, 'the end', `\`${quote}\` to end the text that begins at offset ${offset}`)
+    throw this.#fail(this.#end, 'the end', `\`${quote}\` to close the string that starts at offset ${offset}`)
   }
 
   #match(pattern: RegExp): string | undefined {

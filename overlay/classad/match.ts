@@ -3,7 +3,7 @@ import { evaluateAttribute } from './evaluate.ts'
 import type { EvaluationContext } from './frame.ts'
 import { isTrue } from './value.ts'
 
-/** Whether the `Requirements` of `wanting` hold with `offered` as its target. Without any an ad wants nothing. */
+/** Returns whether `offered` satisfies the `Requirements` of `wanting`. False if there are none. */
 export function isAcceptedBy(wanting: Ad, offered: Ad, context?: EvaluationContext): boolean {
   return isTrue(evaluateAttribute(wanting, 'requirements', { target: offered }, context))
 }

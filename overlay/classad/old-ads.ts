@@ -5,8 +5,8 @@ import { parseExpressionWithin, refuseLongText, type ParseOptions } from './pars
 import type { Expression } from './syntax.ts'
 
 /**
- * Ads in the old syntax: a line an attribute, `name = expression`; empty lines stand between ads, and lines that begin
- * with `#` are skipped. In strings a backslash is itself but before a quote.
+ * Parses old-syntax ads: one `name = expression` per line, with blank lines between ads and `#` comments. In strings, a
+ * backslash escapes only quotes.
  */
 export function parseOldAds(text: string, options: Omit<ParseOptions, 'syntax'> = {}): Ad[] {
   refuseLongText(text, AD_CHARS_MAX)
@@ -28,7 +28,7 @@ export function parseOldAds(text: string, options: Omit<ParseOptions, 'syntax'> 
   return ads
 }
 
-/** The one ad of a text in the old syntax, empty where there is none. Throws as `parseExpression` does. */
+/** Parses old-syntax text as a single, possibly empty, ad. Throws like `parseExpression`. */
 export function parseOldAd(text: string, options: Omit<ParseOptions, 'syntax'> = {}): Ad {
   const ads = parseOldAds(text, options)
   return ads.length === 1
@@ -52,7 +52,7 @@ function parseLine(text: string, start: number, end: number, options: ParseOptio
   return [named[1]!, expression]
 }
 
-/** Space at the end of a line, a carriage return too, is no part of it. */
+/** Returns the end of a line without trailing white space or a carriage return. */
 function trimmedEnd(text: string, start: number, end: number): number {
   return start + text.slice(start, end).trimEnd().length
 }

@@ -15,18 +15,17 @@ import {
 } from './value.ts'
 
 /**
- * The operators on values. All but `&&`, `||`, `?:`, `=?=` and `=!=` are strict: an error on either side is the result, or
- * else undefined on either side. Integers are 64 bits and wrap; an integer beside a real becomes one; true and false beside
- * a number are 1 and 0.
+ * A binary operator. All except `&&`, `||`, `?:`, `=?=` and `=!=` are strict: they propagate an error operand, or else
+ * an undefined one. Integers wrap at 64 bits. In mixed arithmetic, integers become reals and booleans become 1 and 0.
  */
 export type BinaryFunction = (left: Value, right: Value, meter?: Meter) => Value
 
-/** What long texts, lists and ads are charged to when they are compared; a run is one. */
+/** The budget charged for comparing long strings, lists and ads. `Run` implements it. */
 export interface Meter {
   charge(steps: number): boolean
 }
 
-/** Characters that are compared for one step. */
+/** The number of compared characters that cost one step. */
 const COMPARED_CHARS_PER_STEP = 64
 
 const WRAP_BITS = 64
@@ -36,7 +35,7 @@ const INTEGER_MAX = 2n ** 63n - 1n
 const DIVISION_BY_ZERO = new ErrorValue('division by zero')
 const REAL_MODULO = new ErrorValue('% takes integers')
 const REAL_OVERFLOW = new ErrorValue('the real result is not finite')
-const BEYOND_TIME = new ErrorValue('the time is beyond what times can be')
+const BEYOND_TIME = new ErrorValue('the time is out of range')
 const BAD_SHIFT = new ErrorValue('a shift count is negative')
 
 function notFor(operator: string, left: Value, right?: Value): ErrorValue {
@@ -44,7 +43,7 @@ function notFor(operator: string, left: Value, right?: Value): ErrorValue {
   return new ErrorValue(`${operator} does not take ${kinds}`)
 }
 
-/** The side that a strict operator gives as it is: an error first, else undefined; `null` where both sides are proper. */
+/** Returns the error or undefined that a strict operator propagates, or `null` if both operands are ordinary. */
 function exceptional(left: Value, right: Value): ErrorValue | undefined | null {
   if (left instanceof ErrorValue) return left
   if (right instanceof ErrorValue) return right
@@ -75,7 +74,7 @@ function isNumber(value: Value): value is bigint | number {
   return typeof value === 'bigint' || typeof value === 'number'
 }
 
-/** The number that stands for `value` in a comparison with `other`; undefined where the two kinds do not compare. */
+/** Converts `value` to a number for comparison with `other`, or returns undefined if the types are incompatible. */
 function asComparable(value: Value, other: Value): bigint | number | undefined {
   if (value instanceof AbsoluteTime) return other instanceof AbsoluteTime ? value.unixS : undefined
   if (value instanceof RelativeTime) return other instanceof RelativeTime ? value.seconds : undefined
@@ -87,7 +86,7 @@ function asNumber(value: Value): bigint | number | undefined {
   return isNumber(value) ? value : undefined
 }
 
-/** Order without regard to case: below, at or above 0. */
+/** Compares strings, ignoring case. Returns -1, 0 or 1. */
 export function compareFolded(left: string, right: string): number {
   if (left === right) return 0
   const [first, second] = [left.toLowerCase(), right.toLowerCase()]
@@ -95,8 +94,8 @@ export function compareFolded(left: string, right: string): number {
 }
 
 /**
- * Whether two values are the same in kind and content; never undefined, never an error. Strings with regard to case. When
- * the meter is used up the answer is false, and does not matter.
+ * Implements `=?=`: compares type and content, with case-sensitive strings. If the meter runs out it returns false, and
+ * the evaluation fails anyway.
  */
 export function isIdentical(left: Value, right: Value, meter?: Meter): boolean {
   if (typeof left !== 'object' || typeof right !== 'object') return left === right
@@ -139,7 +138,7 @@ function finite(result: number): Value {
   return result === Infinity || result === -Infinity ? REAL_OVERFLOW : result
 }
 
-/** Undefined where the operator does not take these; sums beyond what times can be are errors. */
+/** Applies an operator to times. Returns undefined for unsupported operands, and an error if out of range. */
 function timeArithmetic(operator: string, left: Value, right: Value): Value {
   if (left instanceof AbsoluteTime && right instanceof AbsoluteTime)
     return operator === '-' ? span(left.unixS - right.unixS) : undefined
@@ -187,7 +186,7 @@ function shift(operator: string, apply: (left: bigint, count: bigint) => bigint)
 
 // Logic
 
-/** What is left of `&&` once the left side is true or undefined. */
+/** Implements three-valued `&&`. */
 function and(left: Value, right: Value): Value {
   return logical('&&', false, left, right)
 }
@@ -196,7 +195,7 @@ function or(left: Value, right: Value): Value {
   return logical('||', true, left, right)
 }
 
-/** `&&` and `||` in one: `deciding` is the truth value that decides alone. Only the left side keeps the right from counting. */
+/** Implements `&&` and `||`. `deciding` is the value on which the left operand short-circuits. */
 function logical(operator: string, deciding: boolean, left: Value, right: Value): Value {
   const first = asLogical(operator, left)
   if (first === deciding || first instanceof ErrorValue) return first
@@ -210,7 +209,7 @@ function asLogical(operator: string, value: Value): boolean | undefined | ErrorV
   return asBoolean(value) ?? notFor(operator, value)
 }
 
-/** Whether the left side of `&&` or `||` decides without the right one. */
+/** Returns whether `&&` or `||` short-circuits on this left operand. */
 export function decidesAlone(operator: '&&' | '||', left: Value): boolean {
   return asBoolean(left) === (operator === '||') || (left !== undefined && asBoolean(left) === undefined)
 }
@@ -256,7 +255,7 @@ export const BINARY: Readonly<Record<BinaryOperator, BinaryFunction>> = {
   '>>>': shift('>>>', (left, count) => (count === 0n ? left : BigInt.asUintN(WRAP_BITS, left) >> count)),
 }
 
-/** Towards zero. The one quotient that does not fit is the largest integer, as in HTCondor. */
+/** Divides, truncating towards zero. The single overflowing case saturates, as in HTCondor. */
 function divide(left: bigint, right: bigint): Value {
   if (right === 0n) return DIVISION_BY_ZERO
   return left === INTEGER_MIN && right === -1n ? INTEGER_MAX : left / right

@@ -22,21 +22,21 @@ import {
 } from './syntax.ts'
 
 export interface ParseOptions {
-  /** `old` for expressions out of ads in the old syntax: a backslash in a string stands for itself. */
+  /** Use `old` for expressions from old-syntax ads, in which backslashes are literal. */
   readonly syntax?: Syntax
-  /** Refuse calls of functions that are not in this set (in lower case), as an expression typed by a person should. */
+  /** If set, calls to functions outside this lower-case set are syntax errors. Use it for user input. */
   readonly functions?: ReadonlySet<string>
-  /** Is told where in the text the name of each attribute of an ad begins, from 0, by its expression. */
+  /** Receives the zero-based offset of each ad attribute's name, keyed by its expression. */
   readonly offsets?: WeakMap<Expression, number>
 }
 
 export interface ParseAdOptions extends ParseOptions {
-  /** Also take an ad without its outermost brackets, as JDL files write it. */
+  /** `optional` accepts an ad without its outer brackets, as in JDL files. */
   readonly brackets?: 'required' | 'optional'
 }
 
 /**
- * One whole expression. Throws `EXPRESSION_MALFORMED` with line and column from 1 and `data.expected`, or
+ * Parses an expression. Throws `EXPRESSION_MALFORMED` with a 1-based position and `data.expected`, or
  * `EXPRESSION_TOO_LARGE` beyond `EXPRESSION_CHARS_MAX`, `EXPRESSION_NODES_MAX`, `EXPRESSION_HEIGHT_MAX` or
  * `NESTING_DEPTH_MAX`.
  */
@@ -45,7 +45,7 @@ export function parseExpression(text: string, options: ParseOptions = {}): Expre
   return parseExpressionWithin(text, 0, text.length, options)
 }
 
-/** The expression that fills `text` from `start` to `end`; errors are placed in the whole text. */
+/** Parses the range [start, end) as an expression. Error positions refer to the whole text. */
 export function parseExpressionWithin(text: string, start: number, end: number, options: ParseOptions): Expression {
   const parser = new Parser(text, tokenize(text, options.syntax, start, end), options)
   const expression = parser.expression()
@@ -53,7 +53,7 @@ export function parseExpressionWithin(text: string, start: number, end: number, 
   return expression
 }
 
-/** One ad in the new syntax, `[ a = 1; b = a + 1 ]`. Throws as `parseExpression` does; the text may be `AD_CHARS_MAX` long. */
+/** Parses an ad such as `[ a = 1; b = a + 1 ]`, up to `AD_CHARS_MAX` long. Throws like `parseExpression`. */
 export function parseAd(text: string, options: ParseAdOptions = {}): Ad {
   refuseLongText(text, AD_CHARS_MAX)
   const parser = new Parser(text, tokenize(text, options.syntax), options, AD_NODES_MAX)
@@ -64,7 +64,7 @@ export function parseAd(text: string, options: ParseAdOptions = {}): Ad {
   return new Ad(ad)
 }
 
-/** Any number of ads in the new syntax, one after the other, with or without commas between them. */
+/** Parses a sequence of new-syntax ads, optionally separated by commas. */
 export function parseAds(text: string, options: ParseOptions = {}): Ad[] {
   refuseLongText(text, AD_CHARS_MAX)
   const parser = new Parser(text, tokenize(text, options.syntax), options, AD_NODES_MAX)
@@ -77,16 +77,16 @@ export function parseAds(text: string, options: ParseOptions = {}): Ad[] {
 }
 
 export function refuseLongText(text: string, charsMax: number): void {
-  if (text.length > charsMax) throw tooLarge(`its text has ${text.length} characters`, charsMax)
+  if (text.length > charsMax) throw tooLarge(`it has ${text.length} characters`, charsMax)
 }
 
 function tooLarge(what: string, limit: number): RoostError {
-  return new RoostError('EXPRESSION_TOO_LARGE', `the expression is too large: ${what}, at most ${limit} are allowed`, {
+  return new RoostError('EXPRESSION_TOO_LARGE', `the expression is too large: ${what} (limit: ${limit})`, {
     data: { limit },
   })
 }
 
-/** What an error message shows of a token. */
+/** Tokens in error messages are truncated to this length. */
 const FOUND_CHARS_MAX = 40
 
 /** Recursive descent with precedence climbing; `#heights` keeps the height of every node on the way up. */
@@ -286,7 +286,7 @@ class Parser {
   }
 
   #nested<Result>(parse: () => Result): Result {
-    if (++this.#nestingDepth > NESTING_DEPTH_MAX) throw tooLarge('it is nested too deep', NESTING_DEPTH_MAX)
+    if (++this.#nestingDepth > NESTING_DEPTH_MAX) throw tooLarge('it is nested too deeply', NESTING_DEPTH_MAX)
     const result = parse()
     this.#nestingDepth--
     return result

@@ -1,8 +1,8 @@
 import { childrenOf, SCOPE_NAMES, type AdNode, type AttributeScope, type Expression } from './syntax.ts'
 
 /**
- * The attributes that an expression reads from outside itself, in lower case: bare names, `MY.`, `TARGET.` and root ones.
- * Names that an ad within the expression gives are not among them, nor those that `eval` makes from text.
+ * Returns the lower-case names of the external attributes that an expression reads, whether bare, `MY.`, `TARGET.` or
+ * root. Excludes names defined by nested ads and names inside `eval` strings.
  */
 export function referencedNames(expression: Expression): ReadonlySet<string> {
   const names = new Set<string>()
@@ -22,11 +22,11 @@ export function referencedNames(expression: Expression): ReadonlySet<string> {
 
 interface Place {
   readonly expression: Expression
-  /** The ads within the whole expression that this part stands in, outermost first. */
+  /** The ads that enclose this subexpression, outermost first. */
   readonly around: readonly AdNode[]
 }
 
-/** Whether an ad that is part of the expression has the attribute. Outside all ads `MY` is the evaluating scope. */
+/** Returns whether a reference resolves within the expression. Outside any nested ad, `MY` is external. */
 function isInner(scope: AttributeScope, key: string, around: readonly AdNode[]): boolean {
   const has = (ad: AdNode | undefined): boolean =>
     ad !== undefined && ad.entries.some((entry) => entry.name.toLowerCase() === key)

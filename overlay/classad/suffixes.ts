@@ -1,7 +1,7 @@
 /**
- * Size suffixes, an extension: letters directly after a decimal number, in any case. Bytes give an integer, rounded where the
- * number is a fraction; frequencies give a real in MHz, the unit of `CpuSpeed`. As everywhere in computing `KiB` is 1,024 and
- * `KB` 1,000; the single letters are those of the first ClassAd implementation, 1,024 like its sizes.
+ * Unit suffixes, an extension to ClassAds: case-insensitive letters directly after a decimal number. Sizes are rounded
+ * to an integer number of bytes, and frequencies become a real in MHz, the unit of `CpuSpeed`. `KiB` is 1,024 and `KB`
+ * is 1,000. Single letters are powers of 1,024, as in the original ClassAd implementation.
  */
 const BYTE_SUFFIXES: ReadonlyMap<string, bigint> = new Map([
   ['b', 1n],
@@ -23,7 +23,7 @@ const MHZ_SUFFIXES: ReadonlyMap<string, number> = new Map([
   ['thz', 1e6],
 ])
 
-/** The value of `digits` with a suffix, or undefined where the letters are none. `isWhole` says that digits are all it has. */
+/** Applies a unit suffix to a number. Returns undefined for an unknown suffix. */
 export function scaleNumber(digits: string, isInteger: boolean, letters: string): bigint | number | undefined {
   const suffix = letters.toLowerCase()
   const mhz = MHZ_SUFFIXES.get(suffix)
@@ -36,8 +36,8 @@ export function scaleNumber(digits: string, isInteger: boolean, letters: string)
 }
 
 /**
- * The same of a whole text, for options, configuration and job files: `8GiB`, `1.5 GB`, or a plain number of bytes. Undefined where it is neither, negative, or
- * beyond what a number holds exactly.
+ * Parses a size in a flag, setting or job file: `8GiB`, `1.5 GB` or a number of bytes. Returns undefined if it is
+ * invalid, negative or not a safe integer.
  */
 export function parseBytes(value: unknown): number | undefined {
   if (typeof value !== 'string' && typeof value !== 'number') return undefined

@@ -1,8 +1,8 @@
 import type { LiteralValue } from './value.ts'
 
 /**
- * The syntax tree: plain data, for whoever makes, reads or splits expressions. Brackets are not in it; `formatExpression`
- * puts them where they are needed. A tree built by hand is under the same bounds as a parsed one when it is evaluated.
+ * The syntax tree, as plain data. It has no bracket nodes; `formatExpression` adds brackets as needed. Evaluation
+ * applies the same limits to hand-built and parsed trees.
  */
 export type Expression =
   | LiteralNode
@@ -22,11 +22,11 @@ export interface LiteralNode {
 }
 
 /**
- * Where an attribute is looked for:
- * - `near` (a bare name): in the ad that it stands in, then in the ads around that, then in the target;
- * - `my` (`MY.x`, `self.x`): in the ad that it stands in, and nowhere else;
+ * Where an attribute reference is resolved:
+ * - `near` (a bare name): in the current ad, then the enclosing ads, then the target;
+ * - `my` (`MY.x`, `self.x`): only in the current ad;
  * - `target` (`TARGET.x`, `other.x`): in the other ad of a match;
- * - `parent` (`parent.x`): in the ad around the one that it stands in;
+ * - `parent` (`parent.x`): in the enclosing ad;
  * - `root` (`.x`, `root.x`, `toplevel.x`): in the outermost ad.
  */
 export type AttributeScope = 'near' | 'my' | 'target' | 'parent' | 'root'
@@ -34,11 +34,11 @@ export type AttributeScope = 'near' | 'my' | 'target' | 'parent' | 'root'
 export interface AttributeNode {
   readonly kind: 'attribute'
   readonly scope: AttributeScope
-  /** As it was written; looked up in lower case. */
+  /** The name as written. Lookup ignores case. */
   readonly name: string
 }
 
-/** `from.name`, where `from` is an ad, or a list of ads to take the attribute of each. */
+/** `from.name`. If `from` is a list of ads, the attribute is selected from each. */
 export interface SelectNode {
   readonly kind: 'select'
   readonly from: Expression
@@ -59,7 +59,7 @@ export interface UnaryNode {
   readonly operand: Expression
 }
 
-/** `=?=` is also written `is`, `=!=` also `isnt`. `?:` gives its right side where its left is undefined. */
+/** `is` and `isnt` are aliases of `=?=` and `=!=`. `?:` returns its right operand if the left is undefined. */
 export type BinaryOperator =
   | '||'
   | '&&'
@@ -100,7 +100,7 @@ export interface ConditionalNode {
 
 export interface CallNode {
   readonly kind: 'call'
-  /** As it was written; looked up in lower case. */
+  /** The name as written. Lookup ignores case. */
   readonly name: string
   readonly arguments: readonly Expression[]
 }
@@ -112,7 +112,7 @@ export interface ListNode {
 
 export interface AdNode {
   readonly kind: 'ad'
-  /** No two of them have names that are equal in lower case. */
+  /** The attributes. Their names are unique, ignoring case. */
   readonly entries: readonly AdEntry[]
 }
 
@@ -121,7 +121,7 @@ export interface AdEntry {
   readonly expression: Expression
 }
 
-/** How tightly the operators bind, loosest first, each level from the left; unary and postfix ones bind tighter than all. */
+/** Left-associative operators from lowest to highest precedence. Unary and postfix operators bind more tightly. */
 export const BINARY_LEVELS: readonly (readonly BinaryOperator[])[] = [
   ['||'],
   ['&&'],
@@ -135,12 +135,12 @@ export const BINARY_LEVELS: readonly (readonly BinaryOperator[])[] = [
   ['*', '/', '%'],
 ]
 
-/** The level of each operator but `?:`, which is a postfix one and takes a postfix expression on its right. */
+/** The precedence of each binary operator except `?:`, which is parsed as a postfix operator. */
 export const LEVEL_OF: ReadonlyMap<BinaryOperator, number> = new Map(
   BINARY_LEVELS.flatMap((operators, level) => operators.map((operator) => [operator, level] as const)),
 )
 
-/** Names that mean a scope when they stand before a dot. */
+/** The names that denote a scope when followed by a dot. */
 export const SCOPE_NAMES: ReadonlyMap<string, AttributeScope> = new Map<string, AttributeScope>([
   ['my', 'my'],
   ['self', 'my'],
@@ -151,7 +151,7 @@ export const SCOPE_NAMES: ReadonlyMap<string, AttributeScope> = new Map<string, 
   ['toplevel', 'root'],
 ])
 
-/** The parts of an expression, left to right. */
+/** Returns an expression's children, from left to right. */
 export function childrenOf(expression: Expression): readonly Expression[] {
   switch (expression.kind) {
     case 'literal':

@@ -1,13 +1,12 @@
 import { momentAt, spanOf, type AbsoluteTime, type RelativeTime } from './value.ts'
 
 /**
- * Times as text. A moment is `yyyy-mm-ddThh:mm:ss+hh:mm`, a span `[-]days+hh:mm:ss.fff` without leading parts that are zero.
- * Reading is as lenient as HTCondor's: any separators, `Z`, `+hhmm`, a `T` with a colon after it, `2d3h4m5s`. Where no
- * offset is given UTC is meant: protocol code knows no local zone.
+ * Parses `yyyy-mm-ddThh:mm:ss+hh:mm` as leniently as HTCondor: any separators, `Z`, `+hhmm` and `T:` are accepted. The
+ * default offset is UTC, because protocol code has no local time zone.
  */
 export function parseAbsoluteTime(text: string): AbsoluteTime | undefined {
   if (text.length > TIME_CHARS_MAX) return undefined
-  // The end of `2004-01-0101` could be an offset, that of a date alone cannot.
+  // The end of `2004-01-0101` can be an offset, but the end of a plain date cannot.
   const zone = DATE_ALONE.test(text) ? null : ZONE.exec(text)
   const found = DATE_AND_TIME.exec(zone ? text.slice(0, zone.index) : text)
   if (!found) return undefined
@@ -18,7 +17,7 @@ export function parseAbsoluteTime(text: string): AbsoluteTime | undefined {
   return momentAt(days * 86_400 + (hour ?? 0) * 3600 + (minute ?? 0) * 60 + (second ?? 0) - offsetS, offsetS)
 }
 
-/** No spelling of a time is longer; this also keeps the patterns below from long work. */
+/** No valid time is longer. The limit also bounds regex backtracking. */
 const TIME_CHARS_MAX = 64
 
 const DATE_ALONE = /^[^0-9]*[0-9]{4}-[0-9]{2}(?:-?[0-9]{2})?\s*$/
@@ -41,7 +40,7 @@ export function parseRelativeTime(text: string): RelativeTime | undefined {
   return spanOf(found[1] === '-' ? -total : total)
 }
 
-/** Without hours the first part before a colon is minutes. */
+/** Matches `[-]days+hh:mm:ss.fff`, where days and hours are optional. `LETTERED_SPAN` matches `2d3h4m5s`. */
 const CLOCK_SPAN =
   /^\s*(-?)\s*(?:([0-9]+)\s*[dD+])?\s*(?:([0-9]+)\s*:)?\s*([0-9]+)\s*:\s*([0-9]+(?:\.[0-9]*)?)\s*[sS]?\s*$/
 
@@ -72,7 +71,7 @@ export interface TimeFields {
   readonly second: number
 }
 
-/** The calendar fields of a moment as they are read at its offset. */
+/** Returns the calendar fields of an absolute time at its own offset. */
 export function fieldsOf(time: AbsoluteTime): TimeFields {
   const local = Math.floor(time.unixS) + time.offsetS
   const days = Math.floor(local / 86_400)

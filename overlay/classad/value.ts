@@ -1,9 +1,8 @@
 import type { Ad } from './ad.ts'
 
 /**
- * What an expression evaluates to. `undefined` and errors are values like any other: this is what lets one expression be
- * asked of machines that do not have the attribute at all. A `bigint` is a ClassAd integer (64 bits, wrapping), a `number`
- * is a ClassAd real.
+ * The result of an expression. Undefined and errors are ordinary values, so a query works on machines that lack an
+ * attribute. A `bigint` is a ClassAd integer (64-bit, wrapping) and a `number` is a real.
  */
 export type Value =
   | undefined
@@ -17,10 +16,10 @@ export type Value =
   | readonly Value[]
   | Ad
 
-/** The values that can stand in an expression as one literal. */
+/** A value that can be written as a single literal. */
 export type LiteralValue = Exclude<Value, readonly Value[] | Ad>
 
-/** The error value, and why; two errors are identical whatever their reasons. */
+/** The error value, with a reason. All errors compare as identical. */
 export class ErrorValue {
   readonly reason: string
 
@@ -29,7 +28,7 @@ export class ErrorValue {
   }
 }
 
-/** A moment: seconds since 1970 in UTC, and the offset in seconds east of Greenwich in which it is shown. */
+/** A point in time: Unix seconds, and the display offset in seconds east of UTC. */
 export class AbsoluteTime {
   readonly unixS: number
   readonly offsetS: number
@@ -49,7 +48,7 @@ export class RelativeTime {
   }
 }
 
-/** Moments lie in the years 0 to 9999, the ones that have a spelling; undefined for any other. */
+/** Creates an absolute time, or returns undefined outside the years 0 to 9999. */
 export function momentAt(unixS: number, offsetS: number): AbsoluteTime | undefined {
   const whole = Math.trunc(unixS)
   if (!(whole >= UNIX_S_MIN && whole <= UNIX_S_MAX && Math.abs(offsetS) < 86_400)) return undefined
@@ -59,7 +58,7 @@ export function momentAt(unixS: number, offsetS: number): AbsoluteTime | undefin
 const UNIX_S_MIN = -62_167_219_200
 const UNIX_S_MAX = 253_402_300_799
 
-/** Spans have a whole number of days that is exact; undefined for any other. */
+/** Creates a relative time, or returns undefined outside the safe integer range. */
 export function spanOf(seconds: number): RelativeTime | undefined {
   return Math.abs(seconds) <= Number.MAX_SAFE_INTEGER ? new RelativeTime(seconds) : undefined
 }
@@ -95,7 +94,7 @@ export function typeOf(value: Value): TypeName {
   return isList(value) ? 'list' : 'ad'
 }
 
-/** Whether a condition holds: the value is `true` itself, not merely defined or not zero. */
+/** Returns whether a value is exactly `true`, not merely defined or non-zero. */
 export function isTrue(value: Value): boolean {
   return value === true
 }
@@ -109,7 +108,7 @@ export function isList(value: Value): value is readonly Value[] {
   return Array.isArray(value)
 }
 
-/** What conditions take: a boolean as it is and a number as whether it is not zero; `undefined` for all else. */
+/** Converts a boolean or number to a condition. Returns undefined for other types. */
 export function asBoolean(value: Value): boolean | undefined {
   switch (typeof value) {
     case 'boolean':

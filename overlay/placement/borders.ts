@@ -2,16 +2,16 @@ import type { Intervals } from './intervals.ts'
 import { coverOf } from './intervals.ts'
 import { after, compareOrdered, type Bound, type Ordered } from './ordered.ts'
 
-/** Bits of a rank. 64 ranks an attribute: with four attributes in a grouping 24 of a key's 32 bits. */
+/** Each attribute has 64 ranks, so a grouping of four attributes uses 24 of a key's 32 bits. */
 export const RANK_BITS = 6
 export const RANK_COUNT = 1 << RANK_BITS
 /** Borders between ranks. */
 export const BORDER_COUNT_MAX = RANK_COUNT - 1
 
 /**
- * The borders of one attribute, which cut its values into ranks of about as many nodes each: ascending values, and how many
- * borders each of them stands for. Rank 0 is below the first border, rank k begins at the k-th. A value that many nodes have stands for
- * many borders, and its nodes are spread over as many ranks.
+ * The quantile borders that divide an attribute into ranks with about equally many nodes, as ascending values with
+ * multiplicities. Rank 0 is below the first border, and rank k starts at the k-th. A common value covers several
+ * borders, and its nodes are spread over as many ranks.
  */
 export interface Borders {
   readonly values: readonly Ordered[]
@@ -24,12 +24,12 @@ export interface RankRange {
   readonly last: number
 }
 
-/** Borders made ready for look-ups: before the border at an index stand so many, and it ends at so many. */
+/** Maps values to ranks, using the cumulative border counts before and after each border value. */
 export class RankTable {
   readonly #values: readonly Ordered[]
   readonly #before: readonly number[]
   readonly #until: readonly number[]
-  /** By the first rank, and by the first border of a value: the same few objects for all nodes. */
+  /** Preallocated ranges shared by all nodes: for values between borders and, in `#spread`, on a border. */
   readonly #between: readonly RankRange[]
   readonly #spread: readonly RankRange[]
   readonly #texts = new Map<string, RankRange>()
@@ -45,7 +45,7 @@ export class RankTable {
     this.#spread = until.map((last, index) => ({ first: this.#before[index]! + 1, last }))
   }
 
-  /** For each value that stands for borders, the ranks that its nodes are spread over. */
+  /** The ranks covered by each border value. */
   get spread(): readonly RankRange[] {
     return this.#spread
   }
@@ -64,7 +64,7 @@ export class RankTable {
     return isBorder ? this.#spread[low - 1]! : this.#between[low]!
   }
 
-  /** `rangeOf` a text that need not be in lower case. Texts repeat from node to node, and are remembered. */
+  /** Returns the ranks of a string in any case. Cached, because many nodes have the same strings. */
   rangeOfText(text: string): RankRange {
     let range = this.#texts.get(text)
     if (range === undefined) {
@@ -76,8 +76,8 @@ export class RankTable {
   }
 
   /**
-   * For each rank 0, 1 or 2: none, some or all of the values that stand there are among `intervals`. With `convert`, which must be
-   * monotonic, it is said of the converted values; a conversion that mixes up the order of the borders says nothing.
+   * Returns, for each rank, whether `intervals` contains `NONE`, `SOME` or `ALL` of its values. `convert` is applied to
+   * the borders first. If it does not preserve their order, every rank is `SOME`.
    */
   cover(intervals: Intervals, convert?: (value: Ordered) => Ordered): Uint8Array {
     const cover = new Uint8Array(RANK_COUNT)
@@ -95,7 +95,7 @@ export class RankTable {
   }
 }
 
-/** Texts whose ranks are remembered, of each attribute. */
+/** The size of each attribute's string cache. */
 const TEXT_COUNT_MAX = 512
 
 export const NONE = 0
@@ -103,7 +103,7 @@ export const SOME = 1
 export const ALL = 2
 const COVERS = { none: NONE, some: SOME, all: ALL } as const
 
-/** Below a border lie lesser values, but conversion may round some of them up to it. */
+/** Returns a rank's exclusive upper bound. Conversion can round smaller values up to the border itself. */
 function highEnd(border: Ordered, isConverted: boolean): Ordered {
   return isConverted ? after(border) : border
 }

@@ -3,12 +3,12 @@ import { equalIntervals, includes, intersect, unite, type Intervals } from './in
 import { OTHER, orderedOf, type Ordered } from './ordered.ts'
 
 /**
- * A box: for some names, in lower case and as they stand in the query, the values that they may have. A node lies in it if
- * each of them has one of those; an empty box holds every node.
+ * The allowed values of some attributes, keyed by their lower-case names in the query. A node is in the box if it
+ * satisfies every entry, so an empty box contains all nodes.
  */
 export type Box = ReadonlyMap<string, Intervals>
 
-/** Boxes of one query, any of which a node may lie in. More become one that holds them all. */
+/** The limit on alternative boxes per query. More are replaced by their bounding box. */
 export const BOX_COUNT_MAX = 16
 
 export const EVERYWHERE: readonly Box[] = [new Map()]
@@ -18,13 +18,13 @@ export function boxOf(name: string, intervals: Intervals): readonly Box[] {
   return intervals.length === 0 ? NOWHERE : [new Map([[name, intervals]])]
 }
 
-/** Whether attributes lie in a box. An alias has the value that expressions see. */
+/** Returns whether attributes lie in a box. Aliases have the values that expressions see. */
 export function isWithin(box: Box, attributes: Attributes): boolean {
   for (const [name, intervals] of box) if (!includes(intervals, orderedAt(attributes, name))) return false
   return true
 }
 
-/** The value of a name in lower case. */
+/** Returns the ordered value of a lower-case attribute name. */
 export function orderedAt(attributes: Attributes, name: string): Ordered {
   const value = orderedOf(attributeOf(attributes, name))
   if (value !== null) return value
@@ -45,7 +45,7 @@ export function bothOf(ours: readonly Box[], theirs: readonly Box[]): readonly B
   return all
 }
 
-/** Two boxes that differ in one name are one box: alternatives for one attribute, however many, cost one. */
+/** Adds a box, merging it with others if possible. Any number of alternatives for one attribute thus take one box. */
 function add(boxes: readonly Box[], box: Box): readonly Box[] {
   for (const [index, other] of boxes.entries()) {
     const joined = join(other, box)
@@ -54,7 +54,7 @@ function add(boxes: readonly Box[], box: Box): readonly Box[] {
   return boxes.length < BOX_COUNT_MAX ? [...boxes, box] : [hullOf([...boxes, box])]
 }
 
-/** One box that is exactly both, where there is one: they have the same names and differ in one at most, or one lies in the other. */
+/** Returns the exact union of two boxes if they differ in one attribute or one only adds constraints to the other. */
 function join(one: Box, other: Box): Box | undefined {
   const shared = [...one.keys()].filter((name) => other.has(name))
   const differing = shared.filter((name) => !equalIntervals(one.get(name)!, other.get(name)!))
@@ -64,7 +64,7 @@ function join(one: Box, other: Box): Box | undefined {
   return hullOf([one, other])
 }
 
-/** The least box around all of them. */
+/** Returns the bounding box. */
 function hullOf(boxes: readonly [Box, ...Box[]] | readonly Box[]): Box {
   const hull = new Map<string, Intervals>()
   for (const name of boxes[0]!.keys())

@@ -14,17 +14,17 @@ import { unite, type Interval, type Intervals } from './intervals.ts'
 import { after, OTHER, type Bound, type Ordered } from './ordered.ts'
 
 /**
- * Boxes that hold every table of attributes over which the expression is true. They may hold others too: what is not understood here
- * (arithmetic over attributes, functions, dynamic attributes) rules nobody out.
+ * Returns boxes that contain every node satisfying the expression, and possibly others. Anything that cannot be
+ * analysed (arithmetic on attributes, most functions, dynamic attributes) excludes no node.
  *
- * Expressions have a third truth value, so that what makes `!x` true is not all that does not make `x` true: each part is asked
- * for both truths on its own. A strict comparison with anything absent is neither.
+ * The logic is three-valued, so `!x` is not the complement of `x`: a strict comparison with a missing attribute is
+ * neither true nor false. Each subexpression is therefore analysed separately for each truth value.
  */
 export function boxesOf(where: Expression): readonly Box[] {
   return boxesWhere(where, true, EXPRESSION_HEIGHT_MAX)
 }
 
-/** Where the expression has this truth value, a number other than zero being true. */
+/** Returns the boxes in which the expression can have this truth value. A non-zero number is true. */
 function boxesWhere(expression: Expression, truth: boolean, heightLeft: number): readonly Box[] {
   if (heightLeft <= 0) return EVERYWHERE
   const within = (part: Expression, partTruth: boolean): readonly Box[] => boxesWhere(part, partTruth, heightLeft - 1)
@@ -61,13 +61,13 @@ function isTruth(value: Value, truth: boolean): boolean {
   return false
 }
 
-/** A name that an expression reads. One that it finds below another, `gpu.driver`, may be an error where that is no ad. */
+/** An attribute reference. A dotted one such as `gpu.driver` is an error if `gpu` is not an ad. */
 interface NamedValue {
   readonly name: string
   readonly isDotted: boolean
 }
 
-/** Undefined where it is no plain name, or where what it means here is not what it means at the node. */
+/** Returns the static attribute that an expression names, or undefined for anything else. */
 function nameIn(expression: Expression): NamedValue | undefined {
   const parts: string[] = []
   let at = expression
@@ -119,7 +119,7 @@ function whereComparison({ operator, left, right }: BinaryNode, truth: boolean):
   return boxesAt(named, valuesThat(asRead, evaluate(isMirrored ? left : right), named?.isDotted === true))
 }
 
-/** Literals, and arithmetic over them: `4 * 1024`. */
+/** Returns whether an expression consists of literals and operators, like `4 * 1024`. */
 function isConstant(expression: Expression): boolean {
   switch (expression.kind) {
     case 'literal':
@@ -132,11 +132,11 @@ function isConstant(expression: Expression): boolean {
   return false
 }
 
-/** The values that stand in this relation to a constant; undefined where that is not told by the order alone. */
+/** Returns the values that satisfy a comparison with a constant, or undefined if intervals cannot express them. */
 function valuesThat(operator: BinaryOperator, constant: Value, isDotted: boolean): Intervals | undefined {
   if (operator === '=?=') return valuesIdenticalTo(constant)
   if (operator === '=!=') {
-    // An error is identical to none of these.
+    // A dotted name can evaluate to an error, which satisfies `=!=` for all these constants.
     if (isDotted) return undefined
     if (constant === undefined) return [{ low: OTHER, high: undefined }]
     return typeof constant === 'boolean' ? allBut(constant) : undefined
@@ -147,7 +147,7 @@ function valuesThat(operator: BinaryOperator, constant: Value, isDotted: boolean
   return typeof number === 'number' && !Number.isNaN(number) ? numbersThat(operator, number) : undefined
 }
 
-/** Kinds and case matter to `=?=`, which here only means fewer values than these. */
+/** Returns a superset of the values identical to a constant, since `=?=` also compares type and case. */
 function valuesIdenticalTo(constant: Value): Intervals | undefined {
   if (constant === undefined) return only(null)
   if (typeof constant === 'boolean') return only(constant)
@@ -157,8 +157,8 @@ function valuesIdenticalTo(constant: Value): Intervals | undefined {
 }
 
 /**
- * Beside a number true and false are 1 and 0. An integer that no double is equal to lies between two of them: the nearer one is
- * kept in, whatever the relation.
+ * Returns the values that satisfy a numeric comparison, counting booleans as 1 and 0. If an integer has no exact
+ * double, the nearest one is always included.
  */
 function numbersThat(operator: BinaryOperator, constant: bigint | number): Intervals {
   const nearest = Number(constant)
@@ -183,7 +183,7 @@ function holds(operator: BinaryOperator, left: bigint, right: bigint | number): 
   return left == right
 }
 
-/** Among the values from `low` to below `high`. */
+/** Returns the values in [low, high) that satisfy a comparison. */
 function related(operator: BinaryOperator, value: Ordered, low: Ordered, high: Bound): Intervals {
   switch (operator) {
     case '<':
@@ -216,7 +216,7 @@ function allBut(value: Ordered): Intervals {
   ])
 }
 
-/** Of an attribute that stands as a condition by itself. */
+/** The values for which a bare attribute is true or false. */
 const TRUTHS: Readonly<Record<'true' | 'false', Intervals>> = {
   true: unite([...only(true), { low: -Infinity, high: 0 }, { low: after(0), high: '' }]),
   false: unite([...only(false), ...only(0)]),
@@ -255,7 +255,7 @@ function valuesAmong(items: readonly Expression[], operator: BinaryOperator): In
   return unite(all)
 }
 
-/** The items of a list that is kept in a text. */
+/** Splits a string list into lower-case items. */
 function textsIn(list: string): string[] {
   return list
     .split(/[ ,]/)

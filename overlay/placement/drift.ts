@@ -15,21 +15,21 @@ import type { Sample } from './sample.ts'
 import { statisticsOf, unsureIn } from './statistics.ts'
 
 /**
- * How often a population that has not changed may look as if it had, for one sample and all attributes together. A grid draws
- * samples for years, so that it is less than one in all of these.
+ * The probability of detecting drift in an unchanged grid, per sample and over all attributes. It is low enough for
+ * years of sampling.
  */
 const FALSE_ALARM_SHARE = 1e-12
-/** The same for the sample that a layout is made of, which is drawn once. */
+/** The accepted probability that a layout's own sample, which is drawn once, is unrepresentative. */
 const BAD_LAYOUT_SHARE = 1e-6
 
-/** Sampled nodes, and queries, from which on anything is concluded. A layout that says it was made of fewer is held to so many. */
+/** The minimum sample size for any conclusion. A layout that claims a smaller sample is treated as having this size. */
 const SAMPLE_COUNT_MIN = 64
 const ASKED_WEIGHT_MIN = 8
 
 /**
- * How far the nodes of a sample stand from where a layout has them, beyond what chance explains: over its attributes the greatest
- * difference between the share of nodes below a border and the share that the border stands for (Kolmogorov and Smirnov), less
- * the bounds for both samples (Dvoretzky, Kiefer, Wolfowitz, with Massart's constant). 0 where chance explains it, below 1.
+ * Returns how far a sample differs from a layout beyond sampling error, in [0, 1). It is the largest Kolmogorov-Smirnov
+ * statistic over the attributes, minus the error bounds of both samples (Dvoretzky-Kiefer-Wolfowitz, with Massart's
+ * constant).
  */
 export function driftOf(layout: Layout, sample: Sample): number {
   const { tables } = placesIn(layout)
@@ -47,14 +47,14 @@ export function driftOf(layout: Layout, sample: Sample): number {
   return Math.max(0, Math.max(...greatest) - chance)
 }
 
-/** What the shares of a sample deviate from those of the whole at most, but for this probability. */
+/** Returns the sampling error that is exceeded only with the given probability. */
 function chanceOf(count: number, probability: number): number {
   return Math.sqrt(Math.log(2 / probability) / (2 * count))
 }
 
 /**
- * Below a value that stands for the borders from the i-th to the j-th are (i - 1)/64 to i/64 of all nodes; with its own they are j/64
- * to (j + 1)/64. The latter is looked at for values of many nodes, which alone stand for several ranks.
+ * Returns an attribute's largest deviation. For a value covering borders i to j, a fraction (i - 1)/64 to i/64 of nodes
+ * should be below it, and j/64 to (j + 1)/64 at or below it. The second check applies only if it covers several ranks.
  */
 function deviationOf(table: RankTable, ranges: readonly RankRange[]): number {
   const lasts = new Uint16Array(RANK_COUNT)
@@ -84,13 +84,13 @@ function outside(share: number, min: number, max: number): number {
   return Math.max(0, min - share, share - max)
 }
 
-/** How much better all queries together must be served for it to be worth that everyone changes cells: of 1. */
+/** The improvement in query coverage, from 0 to 1, that justifies moving all nodes to new cells. */
 const SERVED_GAIN_MIN = 0.25
 
 /**
- * Whether all nodes should move to a new layout: clearly drifted populations, an attribute that has lost its one meaning, or
- * queries that groupings made now would serve clearly better. Chance alone never says so (see `driftOf`); a layout that was just made
- * from the same sample is never worth leaving.
+ * Returns whether a new layout is needed: the machines have drifted, an attribute has become ambiguous, or new
+ * groupings would serve queries clearly better. Sampling error alone does not trigger it, nor does the sample from
+ * which the layout was just built.
  */
 export function isWorthMoving(
   layout: Layout,

@@ -12,19 +12,19 @@ export interface GroupingChoice {
 }
 
 export interface ChoiceOptions {
-  /** How deep the cells of each grouping are about here: 2^depth of them stand for the whole. */
+  /** The local cell depth in each grouping, which suggests about 2^depth cells. */
   readonly depths: readonly number[]
   /**
-   * Nodes drawn from all. Attributes go together (who has many cores has much memory), so that far fewer parts of a grouping are
-   * inhabited than could be, and what nodes there are tells more than the ranks alone.
+   * A uniform sample of nodes. Attributes such as cores and memory are correlated, so much of a grouping is empty and a
+   * sample predicts better than the ranks.
    */
   readonly sampled?: readonly Descriptor[]
 }
 
-/** Under so many sampled nodes the ranks alone tell more. */
+/** A smaller sample is less reliable than the ranks alone. */
 const SAMPLED_COUNT_MIN = 32
 
-/** The groupings in which a query touches least, that first; empty where the layout has none. */
+/** Returns a layout's groupings, sorted by how little of them the query overlaps. */
 export function rankGroupings(layout: Layout, boxes: readonly Box[], options: ChoiceOptions): GroupingChoice[] {
   return layout.groupings
     .map((_, groupingIndex) => {
@@ -34,7 +34,9 @@ export function rankGroupings(layout: Layout, boxes: readonly Box[], options: Ch
     .sort((one, other) => one.share - other.share)
 }
 
-/** Sampled nodes stand for cells of equal size; the ranks break ties, and tell alone where too few nodes are sampled. */
+/**
+ * Estimates the overlap from the sample, assuming equal cell sizes. The ranks break ties and replace a small sample.
+ */
 function shareOf(
   layout: Layout,
   groupingIndex: number,

@@ -5,9 +5,9 @@ import { bitsOf, bordersOf, type Statistics } from './statistics.ts'
 /** An attribute that a grouping may have. */
 export interface Candidate {
   readonly name: string
-  /** What it is worth to a query that constrains it, 0 to 1. */
+  /** The attribute's value to a query that constrains it, from 0 to 1. */
   readonly worth: number
-  /** Where nobody asks for anything, the lowest first. */
+  /** The preference when there are no queries; lower is better. */
   readonly order: number
 }
 
@@ -16,17 +16,17 @@ export interface GroupingLimits {
   readonly attributesPerGrouping: number
 }
 
-/** More groupings cost each node a cell more; more attributes in one leave each of them fewer bits of a cell's name. */
+/** Each grouping costs every node another cell. More attributes in one leave fewer prefix bits for each. */
 export const GROUPING_DEFAULTS: GroupingLimits = { groupingCount: 4, attributesPerGrouping: 4 }
 
-/** An attribute under it has one value on practically all nodes. */
+/** Below this entropy, an attribute has the same value on practically all nodes. */
 const BITS_MIN = 0.05
-/** One over it tells nodes apart well enough to be worth a place without being asked for. */
+/** Above this entropy, an attribute is worth including even if no query uses it. */
 const BITS_FIT = 0.25
-/** Of the nodes that have a text, the share that differ, from which on it is a name: nobody asks for a range of it. */
+/** A string attribute with a higher fraction of distinct values is an identifier, which is not queried by range. */
 const NAME_LIKE_SHARE = 0.5
 
-/** The attributes of a sample that can stand in a grouping, best first. */
+/** Returns the sampled attributes that are eligible for a grouping, best first. */
 export function candidatesOf({ values, unsure }: Statistics): Candidate[] {
   const candidates: Candidate[] = []
   for (const [name, ascending] of values) {
@@ -42,8 +42,8 @@ export function candidatesOf({ values, unsure }: Statistics): Candidate[] {
 }
 
 /**
- * What jobs ask for before anyone has asked here: the resources that JSDL (GFD.136, section 6.4) and GLUE put side by side. All
- * together weigh less than one query.
+ * A prior for queries, from the resources that JSDL (GFD.136, section 6.4) and GLUE list together. Its total weight is
+ * less than one query.
  */
 const EXPECTED: readonly AskedSet[] = [
   ['cores', 'memory', 'disk'],
@@ -56,13 +56,13 @@ const EXPECTED: readonly AskedSet[] = [
   ['bandwidth', 'disk'],
 ].map((names) => ({ names, weight: 0.1 }))
 
-/** An attribute that would serve a grouping's queries less than this share of what its first one does only blunts the others. */
+/** An attribute that gains less than this fraction of a grouping's first attribute only dilutes the others. */
 const GAIN_SHARE_MIN = 0.05
 
 /**
- * Which attributes stand together. Each grouping begins with the attribute that is most wanted by the queries which the groupings
- * before serve worst, and takes those that these queries constrain with it. What is worth a place and was given none fills the rest:
- * further groupings first, then free places, so that attributes nobody asks for do not blunt those that are asked for.
+ * Chooses groupings greedily. Each starts with the attribute most wanted by the queries that earlier groupings serve
+ * worst, and adds those queried together with it. Other useful attributes go into new groupings before free slots, so
+ * that they do not dilute the queried ones.
  */
 export function designGroupings(
   candidates: readonly Candidate[],
@@ -88,7 +88,7 @@ export function designGroupings(
   return groupings
 }
 
-/** Attributes of one grouping, the most wanted first; none where no query is left that wants any. */
+/** Returns one grouping's attributes, most wanted first, or none if all queries are served. */
 function growGrouping(candidates: readonly Candidate[], open: readonly AskedSet[], countMax: number): string[] {
   const grouping: string[] = []
   let firstGain = 0
@@ -106,10 +106,10 @@ function growGrouping(candidates: readonly Candidate[], open: readonly AskedSet[
   return grouping
 }
 
-/** Rounding leaves a little of queries that are served in full. */
+/** Ignores the rounding residue of fully served queries. */
 const GAIN_MIN = 1e-6
 
-/** How much a set pulls one of its names into a grouping: by what it has there already. */
+/** Returns a query's weight, scaled by the fraction of its attributes already in the grouping. */
 function pull({ names, weight }: AskedSet, grouping: readonly string[]): number {
   if (grouping.length === 0) return weight
   return (weight * names.filter((name) => grouping.includes(name)).length) / names.length
@@ -137,10 +137,10 @@ function byLength(one: readonly string[], other: readonly string[]): number {
   return one.length - other.length
 }
 
-/** Above stand attributes that tell little, and names. */
+/** Excludes low-entropy attributes and identifiers from filling free slots. */
 const FILLER_ORDER_MAX = 8
 
-/** How well a set of names is served by the best of the groupings, of what one grouping could do for it: 0 to 1. */
+/** Returns how well the best grouping serves a query, from 0 to 1, relative to an ideal grouping. */
 export function servedShare(
   { names }: AskedSet,
   groupings: readonly (readonly string[])[],

@@ -1,6 +1,6 @@
 import { compareBounds, compareOrdered, type Bound, type Ordered } from './ordered.ts'
 
-/** All values from `low` to below `high`. Never empty. */
+/** A non-empty half-open interval [low, high). */
 export interface Interval {
   readonly low: Ordered
   readonly high: Bound
@@ -9,10 +9,10 @@ export interface Interval {
 /** A set of values: intervals in ascending order that neither overlap nor touch. */
 export type Intervals = readonly Interval[]
 
-/** Intervals of one set; of more the last ones become one, which takes in more values and leaves none out. */
+/** The limit on intervals per set. The last ones are merged beyond it, which can only enlarge the set. */
 export const INTERVAL_COUNT_MAX = 128
 
-/** What is in any of these; empty ones among them count for nothing. */
+/** Returns the union of some intervals, ignoring empty ones. */
 export function unite(intervals: Intervals): Intervals {
   const united: { low: Ordered; high: Bound }[] = []
   for (const { low, high } of intervals.toSorted((one, other) => compareOrdered(one.low, other.low))) {
@@ -25,7 +25,7 @@ export function unite(intervals: Intervals): Intervals {
   return united
 }
 
-/** What is in both. */
+/** Returns the intersection of two sets. */
 export function intersect(ours: Intervals, theirs: Intervals): Intervals {
   const common: Interval[] = []
   for (const one of ours)
@@ -41,7 +41,7 @@ export function includes(intervals: Intervals, value: Ordered): boolean {
   return intervals.some(({ low, high }) => compareOrdered(low, value) <= 0 && compareBounds(value, high) < 0)
 }
 
-/** How a set lies to all values from `low` to below `high`. */
+/** Returns how much of [low, high) a set covers. */
 export function coverOf(intervals: Intervals, low: Ordered, high: Bound): 'none' | 'some' | 'all' {
   for (const interval of intervals) {
     if (compareBounds(interval.low, high) >= 0 || compareBounds(low, interval.high) >= 0) continue

@@ -8,18 +8,18 @@ import { OTHER } from './ordered.ts'
 export const KEY_BITS = 32
 
 /**
- * Where a node stands in each grouping, as 32 bits from -2^31 to 2^31 - 1: the bits of its attributes' ranks in turn, most significant
- * first (Morton order), so that nodes with a prefix in common have a box of ranks in common; then bits of its id, which divide
- * nodes that are alike. Nodes with one value that stands for many ranks are spread over these by other bits of the id.
+ * Returns a node's signed 32-bit key in each grouping. A key interleaves the bits of the attribute ranks (Morton
+ * order), so each prefix is a box of ranks. The remaining bits come from the node's id and separate identical machines.
+ * Other id bits spread nodes over the ranks of a common value.
  */
 export function groupingKeys(layout: Layout, descriptor: Descriptor): readonly number[] {
   return standingOf(layout, descriptor).keys
 }
 
-/** What a layout makes of a node. */
+/** A node's coordinates in a layout. */
 export interface Standing {
   readonly keys: readonly number[]
-  /** For each table of `placesIn(layout)` the ranks that the node's value stands for. */
+  /** The ranks of the node's value in each table of `indexLayout(layout)`. */
   readonly ranges: readonly RankRange[]
 }
 
@@ -47,7 +47,7 @@ function workOut(descriptor: Descriptor, layout: Layout): Standing {
   return { keys, ranges }
 }
 
-/** A name stands for itself, and beside labels below it, for the ad of these. */
+/** Ranks an attribute. A dotted label also marks each of its prefixes as present. */
 function take(
   ranges: (RankRange | undefined)[],
   { own, above }: Place,
@@ -61,7 +61,7 @@ function take(
     typeof value === 'string' ? table.rangeOfText(value) : table.rangeOf(typeof value === 'object' ? OTHER : value)
 }
 
-/** Ranks in turn, most significant bits first, filled up with the high bits of `rest`. */
+/** Interleaves ranks, most significant bits first, and pads the key with the high bits of `rest`. */
 function interleave(ranks: readonly number[], rest: number): number {
   let key = 0
   for (let bit = RANK_BITS - 1; bit >= 0; bit--) for (const rank of ranks) key = (key << 1) | ((rank >>> bit) & 1)
@@ -69,12 +69,12 @@ function interleave(ranks: readonly number[], rest: number): number {
   return restBits === KEY_BITS ? rest : (key << restBits) | (rest >>> (KEY_BITS - restBits))
 }
 
-/** A number below `count`, each as likely, and unrelated for different `purpose`. */
+/** Hashes an id to a uniform number below `count`, independently for each `purpose`. */
 function spread(id: number, purpose: number, count: number): number {
   return Math.floor(((mixed(id, purpose) >>> 0) / 0x1_0000_0000) * count)
 }
 
-/** The bits of an id mixed anew for each purpose (the finishing step of MurmurHash3). */
+/** Rehashes an id for each purpose, using MurmurHash3's finaliser. */
 function mixed(id: number, purpose: number): number {
   let hash = Math.imul(id ^ Math.imul(purpose + 1, 0x9e3779b9), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)

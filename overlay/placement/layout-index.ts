@@ -2,26 +2,26 @@ import { resolvedName } from '../attributes/index.ts'
 import { RankTable, type RankRange } from './borders.ts'
 import type { Layout } from './layout.ts'
 
-/** What a name in a descriptor means to a layout: the table it is ranked in, and those of the names that it stands below. */
+/** The rank tables that an attribute affects: its own, and those of its dotted prefixes. */
 export interface Place {
   readonly own: number | undefined
   readonly above: readonly number[]
 }
 
-/** A layout made ready to rank descriptors. */
+/** The lookup tables for ranking descriptors under a layout. */
 export interface Places {
   readonly tables: readonly RankTable[]
-  /** Where nodes stand that do not have the attribute. */
+  /** The ranks of nodes that lack each attribute. */
   readonly absent: readonly RankRange[]
   /** Indexes of tables, for each grouping. */
   readonly groupings: readonly (readonly number[])[]
-  /** The index of the table of a name in lower case. */
+  /** Table indexes by lower-case attribute name. */
   readonly indexOf: ReadonlyMap<string, number>
-  /** By a name as a descriptor spells it; undefined where it means nothing. */
+  /** Returns the tables for a name in any case, or undefined if the layout does not use it. */
   placeOf(spelling: string): Place | undefined
 }
 
-/** Spellings that are remembered, those that mean nothing too; descriptors of peers name what they like. */
+/** The size of the name cache, which includes misses. Peers' descriptors can use arbitrary names. */
 const SPELLING_COUNT_MAX = 1_024
 
 const made = new WeakMap<Layout, Places>()
@@ -55,7 +55,7 @@ function makePlaces({ borders, groupings }: Layout): Places {
   }
 }
 
-/** The name under which a layout has borders for what a query calls so. */
+/** Returns the canonical name that a layout uses for an attribute in a query. */
 export function placedName(name: string): string {
   return resolvedName(name).toLowerCase()
 }

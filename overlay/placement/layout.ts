@@ -5,27 +5,27 @@ import { BORDER_COUNT_MAX, type Borders } from './borders.ts'
 import { compareOrdered, OTHER, type Ordered } from './ordered.ts'
 
 /**
- * How the space of attributes is cut: for each grouping its attributes, and for each attribute its borders. A layout is learned
- * by one node, from the descriptors that gossip brought it, and taken over by all; the one of a later epoch replaces it. It decides
- * only where nodes look for each other: a bad one costs messages, and no answer.
+ * A partition of the attribute space: each grouping's attributes, and each attribute's borders. One node learns it from
+ * a sample and all nodes adopt it, until a higher epoch replaces it. A bad layout costs messages but never changes a
+ * query's result.
  */
 export interface Layout {
   readonly epoch: number
   readonly maker: PeerId
   /** Unix time in milliseconds. */
   readonly madeAtMs: number
-  /** Descriptors that it was learned from. */
+  /** The size of the sample from which the layout was learned. */
   readonly sampleCount: number
   /** By name in lower case, aliases resolved. */
   readonly borders: Readonly<Record<string, Borders>>
-  /** Names in lower case that have borders, the one that cuts first at the front. */
+  /** Each grouping's lower-case attribute names, most significant first. All of them have borders. */
   readonly groupings: readonly (readonly string[])[]
   /**
-   * Names in lower case that do not have one static meaning on all nodes: labels that some node announces as dynamic, and other
-   * standards' names that some node uses for a label of its own. No grouping has them, and a query on them is open in them.
+   * Lower-case names that are ambiguous across nodes: labels that are dynamic on some node, and aliases that some node
+   * uses as a label. No grouping includes them, and constraints on them exclude no cell.
    */
   readonly unsure: readonly string[]
-  /** Over all of the above, under the context `layout`. */
+  /** Covers all other fields, under the context `layout`. */
   readonly signature: Uint8Array
 }
 
@@ -33,15 +33,15 @@ export const GROUPING_COUNT_MAX = 8
 export const GROUPING_ATTRIBUTES_MAX = 4
 export const LAYOUT_ATTRIBUTES_MAX = GROUPING_COUNT_MAX * GROUPING_ATTRIBUTES_MAX
 export const UNSURE_COUNT_MAX = 64
-/** All names and texts of one layout together. */
+/** The maximum total length of a layout's names and strings. */
 export const LAYOUT_CHARS_MAX = 32_768
-/** Above every encoding of a layout within the bounds: its characters at three bytes, its numbers at nine, and what frames them. */
+/** An upper bound on a valid layout's encoded size: three bytes per character, nine per number, plus framing. */
 export const LAYOUT_BYTES_MAX = 196_608
 
 const SIGNATURE_BYTES_MAX = 64
 const CONTEXT = 'layout'
 
-/** Before anything was learned: no groupings. It is not signed and not sent. */
+/** The initial layout, with no groupings. It is never signed or sent. */
 export const EMPTY_LAYOUT: Layout = {
   epoch: 0,
   maker: '',
@@ -61,7 +61,7 @@ const readBorder: shape.Shape<Ordered> = (value, path) => {
   if (typeof value === 'number') return shape.real(value, path)
   if (typeof value === 'string') return borderText(value, path)
   if (Array.isArray(value) && value.length === 0) return OTHER
-  throw shape.malformed(path, 'a number, a text, true, false, null or an empty list')
+  throw shape.malformed(path, 'a number, a string, a boolean, null or an empty list')
 }
 
 const readBorderFields = shape.record({
@@ -91,19 +91,20 @@ const readFields = shape.record({
   signature: shape.bytes(SIGNATURE_BYTES_MAX),
 })
 
-/** A layout in a message: well formed, within bounds, and each grouping made of names that have borders, none of them twice. */
+/** Validates a layout's structure and size, and that each grouping has distinct names with borders. */
 export const readLayout: shape.Shape<Layout> = (value, path) => {
   const layout = readFields(value, path)
   if (charsOf(layout) > LAYOUT_CHARS_MAX) throw shape.malformed(path, `at most ${LAYOUT_CHARS_MAX} characters`)
   for (const [index, names] of layout.groupings.entries()) {
     const place = `${path}.groupings[${index}]`
-    if (names.length === 0 || new Set(names).size < names.length) throw shape.malformed(place, 'names, each once')
+    if (names.length === 0 || new Set(names).size < names.length)
+      throw shape.malformed(place, 'a non-empty list of distinct names')
     if (!names.every((one) => Object.hasOwn(layout.borders, one))) throw shape.malformed(place, 'names with borders')
   }
   return layout
 }
 
-/** Characters of names and texts. */
+/** Returns the total length of a layout's names and strings. */
 export function charsOf({ borders, groupings, unsure }: Pick<Layout, 'borders' | 'groupings' | 'unsure'>): number {
   const texts = [...groupings.flat(), ...unsure, ...Object.keys(borders)]
   for (const { values } of Object.values(borders))
@@ -111,36 +112,33 @@ export function charsOf({ borders, groupings, unsure }: Pick<Layout, 'borders' |
   return texts.reduce((sum, text) => sum + text.length, 0)
 }
 
-/** A layout by this node. */
+/** Signs a layout as this node. */
 export function signLayout(fields: Omit<Layout, 'maker' | 'madeAtMs' | 'signature'>, runtime: Runtime): Layout {
   const { self: maker, wallMs, crypto } = runtime
   const unsigned = { ...fields, maker, madeAtMs: Math.max(0, Math.round(wallMs)) }
   return { ...unsigned, signature: crypto.sign(CONTEXT, unsigned as unknown as Plain) }
 }
 
-/** Whether its maker signed it. See `LayoutChecker`. */
+/** Verifies a layout's signature. `LayoutChecker` adds caching. */
 export function checkLayout(layout: Layout, runtime: Runtime): boolean {
   const { signature, ...unsigned } = layout
   return runtime.crypto.verify(layout.maker, CONTEXT, unsigned as unknown as Plain, signature)
 }
 
-/** A number from 1 to 2^32 by which messages name a layout: two that a node knows at one time have different ones, but by accident. */
+/** Returns the hash, from 1 to 2^32, that identifies a layout in messages. Collisions are possible but unlikely. */
 export function layoutId({ epoch, maker, signature }: Layout): number {
   return (peerKey(`${epoch} ${maker} ${signature.join()}`) >>> 0) + 1
 }
 
-/** Whether everyone who knows both goes by the first: it is of a later epoch, or two makers moved at once and its number is lower. */
+/** Returns whether a layout wins over another: by a higher epoch or, on a tie, a lower id. */
 export function supersedes(layout: Layout, other: Layout): boolean {
   return layout.epoch === other.epoch ? layoutId(layout) < layoutId(other) : layout.epoch > other.epoch
 }
 
-/** Layouts that are remembered as verified: the current one, the one before, and a few that lost. */
+/** The size of the verification cache: the current and previous layouts, and a few rivals. */
 const VERIFIED_COUNT_MAX = 8
 
-/**
- * Checks layouts, each of them once, and hands back the one instance that was verified in place of each equal copy: what is worked out
- * of a layout, and of descriptors under it, is kept by instance.
- */
+/** Verifies each layout once and returns the same object for every copy, because derived data is cached per object. */
 export class LayoutChecker {
   readonly #verified: Layout[] = []
 
@@ -154,7 +152,7 @@ export class LayoutChecker {
   }
 }
 
-/** A copy under the same signature that says something else is forged, and is read as what was signed. */
+/** Compares layouts by signature. A tampered copy thus resolves to the genuine layout. */
 function isSameWord(one: Layout, other: Layout): boolean {
   return (
     one === other ||

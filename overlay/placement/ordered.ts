@@ -1,13 +1,14 @@
 import type { AttributeValue } from '../attributes/index.ts'
 
 /**
- * One order over all values that an attribute can have, so that every condition on one attribute is a union of intervals:
- * absent (`null`), then what is neither number nor text nor truth value (`OTHER`), false, true, numbers, texts. Texts stand in
- * lower case and in the order of their code units, which is how expressions compare them.
+ * A total order on attribute values, so that any condition on one attribute is a union of intervals: missing (`null`),
+ * `OTHER`, false, true, numbers, strings. Strings are lower-cased and ordered by code unit, as in expressions.
  */
 export type Ordered = null | readonly never[] | boolean | number | string
 
-/** A list, or labels below the name: `gpu` where a node has `gpu.driver`. They are there, and have no place in any range. */
+/**
+ * Represents a list, or a prefix such as `gpu` for `gpu.driver`. It is defined but lies in no numeric or string range.
+ */
 export const OTHER: readonly never[] = []
 
 /** The end of an interval: a value, or `undefined`, which is above all of them. */
@@ -19,7 +20,7 @@ export function orderedOf(value: AttributeValue | undefined): Ordered {
   return typeof value === 'object' ? OTHER : value
 }
 
-/** Below, at or above 0. */
+/** Returns a negative number, 0 or a positive number, like a sort comparator. */
 export function compareOrdered(one: Ordered, other: Ordered): number {
   if (typeof one === 'number' && typeof other === 'number') return one < other ? -1 : one > other ? 1 : 0
   const classes = classOf(one) - classOf(other)
@@ -45,7 +46,7 @@ function classOf(value: Ordered): number {
   }
 }
 
-/** The least value above this one; there is always one, since texts have no end. */
+/** Returns a value's immediate successor. One always exists, since strings are unbounded. */
 export function after(value: Ordered): Ordered {
   switch (typeof value) {
     case 'object':
@@ -62,7 +63,7 @@ export function after(value: Ordered): Ordered {
 const real = new Float64Array(1)
 const bits = new BigInt64Array(real.buffer)
 
-/** The next double: its bits, read as a whole number, are in the order of the doubles of one sign. */
+/** Returns the next double. Doubles of one sign are ordered like their bit patterns. */
 function nextUp(value: number): number {
   if (value === 0) return Number.MIN_VALUE
   real[0] = value

@@ -8,19 +8,18 @@ import { boxesOf } from './conditions.ts'
 /** One of the conditions that must all hold. */
 interface Condition {
   readonly expression: Expression
-  /** In lower case, with aliases resolved; of a dotted name what stands before the dot. */
+  /** The referenced names in lower case, with aliases resolved. A dotted name contributes its first part. */
   readonly names: readonly string[]
 }
 
 /**
- * Which nodes are worth asking, by their descriptors, and where these stand.
+ * A query plan: where matching nodes can be, and which descriptors rule a node out.
  *
- * A query is true where each of the conditions is that it joins by `&&`. One that names only static attributes has the same
- * value here, over the descriptor, as at the node; if it is not true, the node need not be asked. One that names anything dynamic is left to the node: over the descriptor it would be `undefined` at best, and `=?=` and
- * `isUndefined` make even that a wrong answer.
+ * The query is split at `&&`. A condition on static attributes has the same value on the descriptor as on the node, so
+ * a node that fails it need not be asked. Conditions on dynamic attributes are left to the node. They would be
+ * undefined on the descriptor, which `=?=` and `isUndefined` could turn into a wrong answer.
  *
- * What is dynamic follows from the table of attributes and, for labels that the table does not know, from the set `Dynamic` in the
- * node's descriptor.
+ * An attribute is dynamic if `KNOWN_ATTRIBUTES` says so or the node lists it in `Dynamic`.
  */
 export class Plan {
   /** Every node whose attributes make the query true lies in one of these. */
@@ -34,7 +33,7 @@ export class Plan {
       .filter(({ isForeseeable }) => isForeseeable)
   }
 
-  /** The static names that the query is about, in lower case with aliases resolved: what groupings are learned from. */
+  /** The canonical names of the static attributes that the query constrains. Groupings are learned from them. */
   get askedNames(): readonly string[] {
     const names = this.boxes.flatMap((box) => [...box.keys()])
     return [...new Set(names.map((name) => resolvedName(name).toLowerCase()))].sort()
@@ -60,7 +59,7 @@ function isTrueOf(expression: Expression, attributes: Attributes, { wallMs, rng 
   return isTrue(evaluate(expression, { my: scope, target: scope }, { wallMs, rng }))
 }
 
-/** `gpu` may mean the ad of all labels below it. */
+/** Returns whether a name, or any label under it, is dynamic. */
 function isAmong(name: string, live: readonly string[]): boolean {
   return live.some((other) => other === name || other.startsWith(`${name}.`))
 }

@@ -7,16 +7,16 @@ export interface AskedSet {
   readonly weight: number
 }
 
-/** What one node tells another of the queries it knows of. */
+/** The query statistics that nodes exchange. */
 export type PopularitySummary = readonly AskedSet[]
 
-/** Sets of names that are told apart; of more the one asked for least is forgotten. */
+/** The limit on tracked attribute sets. The least popular is evicted. */
 export const ASKED_SET_COUNT_MAX = 24
-/** Names of one set; of a query that constrains more the first ones in the order of the alphabet count. */
+/** The limit on names per set. The alphabetically first ones are kept. */
 export const ASKED_NAMES_MAX = 16
 /**
- * All weights together, in queries. Beyond it they shrink alike, which is also how old queries are forgotten: each new one outweighs
- * them a little. And whatever a peer says it was asked, it says no more than this.
+ * The maximum total weight, in queries. Beyond it all weights are scaled down, so old queries decay. It also limits the
+ * influence of a peer's summary.
  */
 export const ASKED_WEIGHT_MAX = 64
 
@@ -28,7 +28,7 @@ const readSets = shape.list(
   ASKED_SET_COUNT_MAX,
 )
 
-/** A summary in a message: well formed and within bounds. */
+/** Validates a peer's summary. */
 export const readPopularity: shape.Shape<PopularitySummary> = (value, path) => {
   const sets = readSets(value, path)
   if (sets.some(({ weight }) => weight < 0 || weight > ASKED_WEIGHT_MAX))
@@ -37,14 +37,14 @@ export const readPopularity: shape.Shape<PopularitySummary> = (value, path) => {
 }
 
 /**
- * What people ask for: groupings follow the attributes that queries constrain together. Each node counts the queries that it sees, and
- * nodes mix what they know: each set in the proportion in which both know it, all of them together as much as the one who knows more
- * has. So what goes round is not counted again, however often it comes by, and queries here and there in a large grid add up.
+ * Tracks which attributes are queried together, so that groupings can follow. Each node counts the queries it sees.
+ * Merging adds two summaries and scales the total down to the larger one's. Recirculated data is thus not counted
+ * twice, while queries from across the grid still accumulate.
  */
 export class Popularity {
   readonly #weights = new Map<string, number>()
 
-  /** A query constrains these names, in lower case with aliases resolved. */
+  /** Records a query on these canonical attribute names. */
   add(names: readonly string[]): void {
     if (names.length === 0) return
     this.#raise(keyOf(names), 1)
@@ -61,14 +61,14 @@ export class Popularity {
     this.#trim()
   }
 
-  /** The heaviest first. */
+  /** Returns the attribute sets, most popular first. */
   summary(): PopularitySummary {
     return [...this.#weights]
       .map(([key, weight]) => ({ names: key.split(SEPARATOR), weight }))
       .sort((one, other) => other.weight - one.weight || (one.names.join() < other.names.join() ? -1 : 1))
   }
 
-  /** Of all sets together: how many queries the summary speaks of. */
+  /** The total weight, in queries. */
   get weight(): number {
     return [...this.#weights.values()].reduce((sum, weight) => sum + weight, 0)
   }
@@ -90,7 +90,7 @@ export class Popularity {
   }
 }
 
-/** No attribute has it in its name. */
+/** A character that cannot occur in an attribute name. */
 const SEPARATOR = ' '
 
 function keyOf(names: readonly string[]): string {

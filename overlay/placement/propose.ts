@@ -18,15 +18,15 @@ export interface ProposalOptions {
   readonly sample: Sample
   readonly popularity: Popularity
   readonly epoch: number
-  /** The layout that this one would replace: names that were unsure in it stay so. */
+  /** The layout being replaced. Its ambiguous names stay ambiguous. */
   readonly current?: Layout | undefined
   readonly groupingCount: number
   readonly attributesPerGrouping: number
 }
 
 /**
- * The layout that fits what this node knows, signed by it. A function of sample, popularity and options alone. It has no groupings
- * where the sample is empty, or all its nodes are alike.
+ * Builds and signs a layout, which depends only on the sample, the popularity and the options. It has no groupings if
+ * the sample is empty or uniform.
  */
 export function proposeLayout(options: ProposalOptions, runtime: Runtime): Layout {
   const statistics = statisticsOf(options.sample.descriptors())
@@ -47,7 +47,7 @@ export function proposeLayout(options: ProposalOptions, runtime: Runtime): Layou
   )
 }
 
-/** Borders of very long texts may not fit: then the last groupings are left out. */
+/** Drops the last groupings until the layout fits its size limit, which long string borders can exceed. */
 function withinBounds(
   groupings: readonly (readonly string[])[],
   { values, unsure }: Statistics,

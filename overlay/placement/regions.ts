@@ -9,18 +9,15 @@ export type Overlap = 'none' | 'some' | 'all'
 
 /** Which parts of one grouping the boxes of a query touch. */
 export interface Regions {
-  /**
-   * How the nodes whose keys begin with the first `depth` bits of `prefix` lie to the boxes. `none`: no box holds any of them,
-   * whatever their attributes within the part; `all`: each of them lies in a box.
-   */
+  /** Returns whether none, some or all of the possible nodes under a key prefix lie in the query's boxes. */
   overlaps(prefix: number, depth: number): Overlap
   /** An upper bound of how many of the 2^depth prefixes overlap, from the boxes alone. */
   cellCount(depth: number): number
 }
 
 /**
- * The regions of `boxes` in a grouping of a layout; `undefined` stands for the home grouping, in which nodes stand by their id
- * alone and everything overlaps.
+ * Maps boxes to a grouping's key space. An undefined index is the home grouping, which is keyed by id, so any box
+ * overlaps all of it.
  */
 export function regionsOf(layout: Layout, groupingIndex: number | undefined, boxes: readonly Box[]): Regions {
   const places = placesIn(layout)
@@ -32,19 +29,21 @@ export function regionsOf(layout: Layout, groupingIndex: number | undefined, box
 }
 
 /**
- * One box, as what it covers of each attribute of the grouping: a tree over the 64 ranks, in which entry `(1 << k) | bits` tells of the
- * ranks that begin with these k bits.
+ * A box's coverage of each attribute, as a binary tree over the 64 ranks. Entry `(1 << k) | bits` describes the ranks
+ * with that k-bit prefix.
  */
 interface Product {
   readonly trees: readonly Uint8Array[]
-  /** A condition outside the grouping, on what is unsure, or none that the ranks can tell: no part is known to lie in it whole. */
+  /**
+   * Whether the box has a constraint that the grouping cannot express, so that no region is known to be fully inside.
+   */
   readonly isOpen: boolean
 }
 
 class BoxRegions implements Regions {
   readonly #products: readonly Product[]
   readonly #attributeCount: number
-  /** Of each attribute: the entry of the trees that the prefix last asked for leads to. */
+  /** Each attribute's tree entry for the prefix being tested. */
   readonly #entries: number[]
 
   constructor(products: readonly Product[], attributeCount: number) {
@@ -90,7 +89,7 @@ class BoxRegions implements Regions {
     return least
   }
 
-  /** A box is a product, so that what it touches of all is what it touches of each, multiplied. */
+  /** Counts the prefixes that a box overlaps, as the product of the counts per attribute. */
   #countOf({ trees }: Product, depth: number): number {
     return trees.reduce((product, tree, at) => {
       const bits = Math.floor((depth - at + trees.length - 1) / trees.length)
@@ -111,12 +110,12 @@ function productOf(box: Box, indexes: readonly number[], places: Places, unsure:
   return { trees: covers.map(treeOver), isOpen }
 }
 
-/** An alias and the name itself may both be asked for in one box. */
+/** Intersects two coverages, since a box can constrain both an attribute and its alias. */
 function narrow(cover: Uint8Array, by: Uint8Array): void {
   for (const [rank, part] of by.entries()) cover[rank] = Math.min(cover[rank]!, part)
 }
 
-/** From what a node stores to what an expression sees under this name. */
+/** Returns the conversion from a stored value to an alias's unit, if there is one. */
 function conversionOf(name: string): ((value: Ordered) => Ordered) | undefined {
   const convert = attributeAlias(name)?.convert
   return convert && ((value) => (value === null ? null : orderedOf(convert(value as AttributeValue))))

@@ -10,16 +10,15 @@ import {
 } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 
-/** Nodes in a sample: enough to tell 64 ranks roughly apart, at 2 KiB a node that keeps one. */
+/** Enough nodes to estimate 64 quantiles roughly, at 2 KiB per sample. */
 export const SAMPLE_COUNT_MAX = 256
 
 /**
- * Descriptors of random nodes, the ones met last: what layouts are made of. Each peer has its place by its id, and stays there until
- * another of that place is met. So a peer is in it once, with its newest descriptor; a node that is passed around much has no more
- * weight than its place; and who is gone is soon replaced.
+ * A rolling sample of nodes, from which layouts are built. A peer's id determines its slot, and it stays until another
+ * peer maps there. Each peer thus appears at most once however often it is gossiped, and dead nodes are soon replaced.
  */
 export class Sample {
-  /** Empty until there is one. */
+  /** Allocated on first use. */
   readonly #places: Column
   #count = 0
 
@@ -47,13 +46,13 @@ export class Sample {
     this.#count--
   }
 
-  /** In the order of their places, whatever the order in which they were met. */
+  /** Returns the sample in slot order, which is independent of arrival order. */
   descriptors(): readonly Descriptor[] {
     return descriptorsIn(this.#places)
   }
 }
 
-/** Home cells go by the high bits of a key, so that the low ones are still as random within one. */
+/** Uses the key's low bits, which are still uniform within a home cell. */
 function placeOf(key: number): number {
   return key & (SAMPLE_COUNT_MAX - 1)
 }

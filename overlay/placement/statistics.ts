@@ -3,10 +3,10 @@ import type { Descriptor } from '../descriptor/index.ts'
 import { BORDER_COUNT_MAX, RANK_COUNT, RankTable, type Borders } from './borders.ts'
 import { compareOrdered, orderedOf, OTHER, type Ordered } from './ordered.ts'
 
-/** What a sample of nodes says of attributes. */
+/** The distribution of attributes in a sample. */
 export interface Statistics {
   readonly nodeCount: number
-  /** For each name, in lower case, one value for each node, in ascending order: absent ones first. */
+  /** One value per node for each lower-case name, ascending, with missing values first. */
   readonly values: ReadonlyMap<string, readonly Ordered[]>
   /** See `Layout.unsure`. */
   readonly unsure: ReadonlySet<string>
@@ -27,8 +27,8 @@ export function statisticsOf(descriptors: readonly Descriptor[]): Statistics {
 }
 
 /**
- * Labels that a node announces as dynamic, and other standards' names that one uses itself. What the table knows as static stays so: a
- * node that announces such a name only makes itself hard to find, and has no say in how others are found.
+ * Returns the labels that some node declares dynamic and the aliases that some node uses as labels. Built-in attributes
+ * are exempt, so a node that declares one dynamic only makes itself hard to find.
  */
 export function unsureIn(descriptors: readonly Descriptor[]): ReadonlySet<string> {
   const unsure = new Set<string>()
@@ -42,7 +42,7 @@ export function unsureIn(descriptors: readonly Descriptor[]): ReadonlySet<string
   return unsure
 }
 
-/** The attribute that names the labels which a node answers live. It is about other attributes and none itself. */
+/** The attribute that lists a node's dynamic labels. It is metadata, so layouts ignore it. */
 const ANNOUNCEMENTS = 'dynamic'
 
 function announcedIn(attributes: Descriptor['attributes']): string[] {
@@ -52,13 +52,13 @@ function announcedIn(attributes: Descriptor['attributes']): string[] {
     : []
 }
 
-/** A node that has `gpu.driver` and no `gpu` has something at `gpu`, where others have a value. */
+/** Counts `gpu` as `OTHER` for a node that has `gpu.driver` but no `gpu`. */
 function countPrefixes(attributes: Descriptor['attributes'], values: ReadonlyMap<string, Ordered[]>): void {
   const prefixes = new Set(Object.keys(attributes).flatMap((name) => prefixesOf(name.toLowerCase())))
   for (const prefix of prefixes) if (attributeOf(attributes, prefix) === undefined) values.get(prefix)?.push(OTHER)
 }
 
-/** `a` and `a.b` of `a.b.c`. */
+/** Returns the dotted prefixes of a name: `a` and `a.b` for `a.b.c`. */
 function prefixesOf(name: string): string[] {
   if (!name.includes('.')) return []
   const parts = name.split('.')
@@ -71,10 +71,10 @@ function valuesAt(values: Map<string, Ordered[]>, name: string): Ordered[] {
   return all
 }
 
-/** Characters of a text that is a border without being the value of many nodes: its beginning cuts as well. */
+/** A string border that is not a common value is truncated to this length; the prefix separates just as well. */
 const BORDER_TEXT_CHARS_MAX = 32
 
-/** The values at the 64-quantiles, from all values in ascending order; at least one. */
+/** Returns the 64-quantiles of a sorted, non-empty list. */
 export function bordersOf(ascending: readonly Ordered[]): Borders {
   const values: Ordered[] = []
   const counts: number[] = []
@@ -99,7 +99,7 @@ function shortened({ values, counts }: Borders): Borders {
   return { values: short, counts }
 }
 
-/** How finely borders tell these values apart, 0 to 6: the entropy of the ranks they fall into, in bits, a spread value being in one. */
+/** Returns the entropy of the values' ranks, from 0 to 6 bits. A value spread over several ranks counts as one. */
 export function bitsOf(ascending: readonly Ordered[], borders: Borders): number {
   const table = new RankTable(borders)
   const counts = new Uint32Array(RANK_COUNT)

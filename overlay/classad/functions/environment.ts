@@ -4,8 +4,8 @@ import { ANY_COUNT, strict, takes, wrong, type FunctionTable } from './function.
 import { made } from './text.ts'
 
 /**
- * Environments of jobs as one string. Old form: `A=1;B=2`. New form: `A=1 B='two words'`, where a value with spaces stands in
- * single quotes and a single quote is written twice.
+ * Functions on job environments stored as one string: `A=1;B=2` (V1) or `A=1 B='two words'` (V2). In V2, values with
+ * spaces are single-quoted and a single quote is doubled.
  */
 export const ENVIRONMENT_FUNCTIONS: FunctionTable = {
   envV1ToV2: strict(1, 1, ([text], run) => {
@@ -22,7 +22,7 @@ export const ENVIRONMENT_FUNCTIONS: FunctionTable = {
       if (typeof value !== 'string') return wrong('mergeEnvironment', 'strings')
       if (!run.charge(value.length)) return OUT_OF_STEPS
       const parsed = wordsOf(value)
-      if (parsed === undefined) return wrong('mergeEnvironment', 'environments with closed quotes')
+      if (parsed === undefined) return wrong('mergeEnvironment', 'environments with balanced quotes')
       variables.push(...parsed)
     }
     return made(formatEnvironment(asTable(variables)), run)
@@ -35,7 +35,7 @@ export const ENVIRONMENT_FUNCTIONS: FunctionTable = {
   argsToList: strict(1, 1, ([text], run): Value => {
     if (typeof text !== 'string') return wrong('argsToList', 'a string')
     if (!run.charge(text.length)) return OUT_OF_STEPS
-    return wordsOf(text) ?? wrong('argsToList', 'arguments with closed quotes')
+    return wordsOf(text) ?? wrong('argsToList', 'arguments with balanced quotes')
   }),
 }
 
@@ -56,7 +56,7 @@ function quoteWord(word: string): string {
   return word !== '' && !/[\s']/.test(word) ? word : `'${word.replaceAll("'", "''")}'`
 }
 
-/** Words between white space; undefined where a quote is not closed. */
+/** Splits text at unquoted white space. Returns undefined for an unterminated quote. */
 function wordsOf(text: string): string[] | undefined {
   const words: string[] = []
   let word: string | undefined

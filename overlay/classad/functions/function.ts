@@ -2,7 +2,7 @@ import type { Code, Frame, Run } from '../frame.ts'
 import type { Expression } from '../syntax.ts'
 import { ErrorValue, type Value } from '../value.ts'
 
-/** A function of the language. A call with more or fewer arguments is an error before `apply` sees it. */
+/** A built-in function. The argument count is checked before it is called. */
 export type ClassAdFunction = ValueFunction | LazyFunction
 
 interface ArgumentCount {
@@ -10,12 +10,12 @@ interface ArgumentCount {
   readonly countMax: number
 }
 
-/** One that takes values, undefined and errors among them. */
+/** A function of evaluated arguments, which may be undefined or errors. */
 export interface ValueFunction extends ArgumentCount {
   readonly apply: (values: readonly Value[], run: Run) => Value
 }
 
-/** One that chooses which of its arguments are evaluated, and where. */
+/** A function that chooses which arguments to evaluate, and in which frame. */
 export interface LazyFunction extends ArgumentCount {
   readonly lazy: (call: LazyCall) => Value
 }
@@ -29,14 +29,14 @@ export interface LazyCall {
 
 export type FunctionTable = Readonly<Record<string, ClassAdFunction>>
 
-/** Arguments of one call at most; a call in a text has its own bound. */
+/** Marks a variadic function. The parser's limits still apply. */
 export const ANY_COUNT = Infinity
 
 export function takes(countMin: number, countMax: number, apply: ValueFunction['apply']): ValueFunction {
   return { countMin, countMax, apply }
 }
 
-/** Strict in all arguments: an error among them is the result, or else undefined, and `apply` sees neither. */
+/** Defines a function that propagates an error argument, or else an undefined one, without calling `apply`. */
 export function strict(countMin: number, countMax: number, apply: ValueFunction['apply']): ValueFunction {
   return takes(countMin, countMax, (values, run) => {
     const error = values.find((value) => value instanceof ErrorValue)

@@ -33,7 +33,9 @@ export const LIST_FUNCTIONS: FunctionTable = {
   }),
 }
 
-/** Whether an item of the list is the value; a string that is not a list is refused, so a swapped call is not silent. */
+/**
+ * Defines a list membership test. A second argument that is not a list is an error, which exposes swapped arguments.
+ */
 function membership(name: string, operator: '==' | '=?=') {
   return takes(2, 2, ([value, list], run) => {
     if (list === undefined || (operator === '==' && value === undefined && !(list instanceof ErrorValue)))
@@ -62,14 +64,14 @@ const COMPARISONS: ReadonlyMap<string, BinaryOperator> = new Map([
   ['=!=', '=!='],
 ])
 
-/** Whether the comparison holds for any item (`wanted`), or fails for none. An item that cannot be compared is an error. */
+/** Defines `anyCompare` (if `wanted`) or `allCompare`. An incomparable item is an error. */
 function comparing(name: string, wanted: boolean) {
   return takes(3, 3, ([operator, list, value], run) => {
     if (operator instanceof ErrorValue) return operator
     if (list instanceof ErrorValue) return list
     if (operator === undefined || list === undefined) return undefined
     const comparison = typeof operator === 'string' ? COMPARISONS.get(operator.toLowerCase()) : undefined
-    if (comparison === undefined || !isList(list)) return wrong(name, 'a comparison as text, a list and a value')
+    if (comparison === undefined || !isList(list)) return wrong(name, 'an operator as a string, a list and a value')
     if (!run.charge(list.length)) return OUT_OF_STEPS
     for (const item of list) {
       const holds = BINARY[comparison](item, value, run)
@@ -80,7 +82,7 @@ function comparing(name: string, wanted: boolean) {
   })
 }
 
-/** Undefined items are left out; of none that is left there is no sum, mean or extreme. */
+/** Defines a numeric aggregate. It skips undefined items and returns undefined if none remain. */
 function overNumbers(name: string, reduce: (numbers: readonly (bigint | number)[]) => Value) {
   return strict(1, 1, ([list], run) => {
     if (!isList(list)) return wrong(name, 'a list')

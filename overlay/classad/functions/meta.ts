@@ -10,7 +10,7 @@ import { asBoolean, ErrorValue, isList, typeOf, type TypeName, type Value } from
 import { takes, wrong, type FunctionTable, type LazyCall } from './function.ts'
 import { made } from './text.ts'
 
-/** Functions on what a value is, and on expressions themselves. */
+/** Type tests and functions on expressions. */
 export const META_FUNCTIONS: FunctionTable = {
   isUndefined: isType('undefined'),
   isError: isType('error'),
@@ -44,10 +44,10 @@ function ifThenElse({ codes: [condition, then, otherwise], frame, run }: LazyCal
   return truth ? then!(frame, run) : otherwise!(frame, run)
 }
 
-/** The text is an expression that stands where the call stands. */
+/** Parses a string and evaluates it in the caller's frame. */
 function evaluateText({ codes: [code], frame, run }: LazyCall): Value {
   const text = asText(code!(frame, run))
-  if (typeof text !== 'string') return text ?? wrong('eval', 'an expression as text')
+  if (typeof text !== 'string') return text ?? wrong('eval', 'an expression as a string')
   if (!run.charge(text.length)) return OUT_OF_STEPS
   const expression = parsed(text)
   return expression instanceof ErrorValue ? expression : run.evaluate(expression, frame)
@@ -62,7 +62,7 @@ function parsed(text: string): Expression | ErrorValue {
   }
 }
 
-/** The expression, or the value, that the attribute named stands for; the empty text where there is none. */
+/** Returns the source text of an attribute, or the empty string if it is missing. */
 function unparse({ expressions: [named], frame, run }: LazyCall): Value {
   if (named!.kind !== 'attribute') return wrong('unparse', 'the name of an attribute')
   const item = itemOf(named!, frame)
@@ -88,7 +88,7 @@ function itemOf(named: Expression, frame: Frame): Value | Expression {
   }
 }
 
-/** The names that the expression of an attribute reads and this ad does not have, sorted; or whether one matches a pattern. */
+/** Returns the sorted names that an attribute references but this ad lacks, or whether any matches a pattern. */
 function unresolved({ expressions: [named], codes, frame, run }: LazyCall): Value {
   if (named!.kind !== 'attribute') return wrong('unresolved', 'the name of an attribute')
   const item = itemOf(named!, frame)
@@ -109,7 +109,7 @@ function unresolved({ expressions: [named], codes, frame, run }: LazyCall): Valu
   return false
 }
 
-/** An attribute stands for its expression where it has one: `evalInEachContext(RequireGpus, Gpus)`. */
+/** Replaces an attribute reference with its expression, as in `evalInEachContext(RequireGpus, Gpus)`. */
 function contextual(expression: Expression, frame: Frame): Expression {
   const item = itemOf(expression, frame)
   return item !== undefined && isExpression(item) ? item : expression
@@ -127,7 +127,7 @@ function inContexts({ expressions, codes, frame, run }: LazyCall): readonly Valu
   })
 }
 
-/** The ad is the nearest scope; around it stands the one that calls, with its target. */
+/** Evaluates an expression in an ad, with the caller's frame as parent and the same target. */
 function inContext(expression: Expression, context: Ad, frame: Frame, run: Run): Value {
   return run.evaluate(expression, { scope: context, parent: frame, other: frame.other })
 }

@@ -3,7 +3,7 @@ import { BINARY } from '../operators.ts'
 import { asBoolean, ErrorValue, isList, RelativeTime, type Value } from '../value.ts'
 import { strict, takes, wrong, type FunctionTable } from './function.ts'
 
-const WITHOUT_CHANCE = new ErrorValue('random needs a source of chance, and none was given')
+const WITHOUT_CHANCE = new ErrorValue('random is not available in this context')
 
 export const NUMBER_FUNCTIONS: FunctionTable = {
   int: takes(1, 1, ([value]) => asInteger(value)),
@@ -47,7 +47,7 @@ function rounding(round: (value: number) => number) {
   })
 }
 
-/** To the even neighbour from the middle, as C's `rint` does. */
+/** Rounds half to even, like C's `rint`. */
 function roundHalfEven(value: number): number {
   const below = Math.floor(value)
   const rest = value - below
@@ -63,7 +63,7 @@ function power(base: Value, exponent: Value): Value {
   return Number.isFinite(result) ? result : new ErrorValue('the power is not finite')
 }
 
-/** By squaring, in 64 bits: the result wraps as products do. */
+/** Exponentiates by squaring, wrapping at 64 bits like multiplication. */
 function integerPower(base: bigint, exponent: bigint): bigint {
   let result = 1n
   for (let square = base, left = exponent; left > 0n; left >>= 1n) {
@@ -73,7 +73,10 @@ function integerPower(base: bigint, exponent: bigint): bigint {
   return result
 }
 
-/** The least multiple of `base` that is not below `value`; of a list the first item that is not, or a multiple of the last. */
+/**
+ * Rounds `value` up to a multiple of `base`. For a list, returns the first item that is large enough, or else a
+ * multiple of the last.
+ */
 function quantize(value: Value, base: Value): Value {
   const wanted = asReal(value)
   if (typeof wanted !== 'number') return wrong('quantize', 'a number and a number or a list of numbers')

@@ -6,8 +6,9 @@ import { made } from './text.ts'
 import { TEXT_VALUE_CHARS_MAX } from '../bounds.ts'
 
 /**
- * Regular expressions. Options: `i` ignores case, `m` lets `^` and `$` match at lines, `s` lets `.` match a newline, `x`
- * allows space and comments; for substitution `f` gives the whole text and `g` replaces every match. Others are ignored.
+ * Regular expression functions. Options: `i` ignores case, `m` makes `^` and `$` match at line breaks, `s` makes `.`
+ * match a newline, and `x` allows white space and comments. For substitution, `f` returns the full text and `g`
+ * replaces every match. Other letters are ignored.
  */
 export const PATTERN_FUNCTIONS: FunctionTable = {
   regexp: strict(2, 3, ([pattern, text, options = ''], run) => {
@@ -17,7 +18,7 @@ export const PATTERN_FUNCTIONS: FunctionTable = {
   }),
   regexpMember: strict(2, 3, ([pattern, list, options = ''], run) => {
     if (typeof pattern !== 'string' || !isList(list) || typeof options !== 'string')
-      return wrong('regexpMember', 'a string, a list and perhaps options')
+      return wrong('regexpMember', 'a pattern, a list and optional flags')
     return matchAnyOf(pattern, list, options, run)
   }),
   regexps: substitution('regexps', ''),
@@ -25,14 +26,14 @@ export const PATTERN_FUNCTIONS: FunctionTable = {
   replaceAll: substitution('replaceAll', 'fg'),
 }
 
-/** Whether the pattern matches any of the texts; undefined where none does and one is undefined. */
+/** Returns whether the pattern matches any string, or undefined if none matches and one is undefined. */
 export function matchAnyOf(pattern: string, texts: readonly Value[], options: string, run: Run): Value {
   const program = compiled(pattern, options, run)
   if (program instanceof ErrorValue) return program
   let unknown = false
   for (const text of texts) {
     if (text === undefined) unknown = true
-    else if (typeof text !== 'string') return wrong('a pattern', 'text to match')
+    else if (typeof text !== 'string') return wrong('a pattern', 'a string to match')
     else {
       const match = search(program, text, (steps) => run.charge(steps))
       if (match === 'exhausted') return OUT_OF_STEPS
@@ -42,7 +43,7 @@ export function matchAnyOf(pattern: string, texts: readonly Value[], options: st
   return unknown ? undefined : false
 }
 
-/** Paid for whether it was kept or not, so that the cost of an evaluation does not depend on those before it. */
+/** Compiles a pattern. It charges even for a cache hit, so that the cost does not depend on earlier evaluations. */
 function compiled(pattern: string, options: string, run: Run): Program | ErrorValue {
   const letters = options.toLowerCase()
   const program = programFor(pattern, {
@@ -77,7 +78,7 @@ function substitution(name: string, always: string) {
   })
 }
 
-/** After an empty match the next one must have characters, or begin a character later. */
+/** Substitutes matches. After an empty match, the next must be non-empty or start one character later. */
 function applySubstitution(
   program: Program,
   text: string,
@@ -104,7 +105,8 @@ function applySubstitution(
     }
     const [start, end] = [match[0]!, match[1]!]
     const expanded = expand(template, text, match)
-    if (expanded === undefined) return new ErrorValue('the substitute names a group that the pattern does not have')
+    if (expanded === undefined)
+      return new ErrorValue('the replacement refers to a group that the pattern does not have')
     output += (whole ? text.slice(from, start) : '') + expanded
     if (output.length > TEXT_VALUE_CHARS_MAX) break
     from = end
@@ -113,7 +115,7 @@ function applySubstitution(
   return made(whole ? output + text.slice(from) : output, run)
 }
 
-/** `\0` is the match, `\1` to `\9` are its groups; other backslashes are themselves. */
+/** Expands `\0` to the match and `\1` to `\9` to its groups. Other backslashes are literal. */
 function expand(template: string, text: string, match: Match): string | undefined {
   let known = true
   const expanded = template.replace(/\\([0-9])/g, (_, digit: string) => {

@@ -4,7 +4,7 @@ import { takes, wrong, type FunctionTable } from './function.ts'
 import { matchAnyOf } from './patterns.ts'
 import { splitAtAny } from './text.ts'
 
-/** Lists kept in one string, as old ads do: items between any of the delimiters, comma and space unless others are given. */
+/** The default delimiters of a string list, the old ClassAd way to store a list in one string. */
 const DELIMITERS = ' ,'
 
 export const STRING_LIST_FUNCTIONS: FunctionTable = {
@@ -76,7 +76,7 @@ function overItems(name: string, reduce: (items: readonly string[]) => Value) {
   })
 }
 
-/** An integer where every item is one, unless `kind` says real. */
+/** Defines a numeric aggregate. The result is an integer if all items are, unless `kind` is `real`. */
 function overNumbers(
   name: string,
   reduce: (numbers: readonly number[]) => number,
@@ -96,14 +96,14 @@ function overNumbers(
   })
 }
 
-/** Undefined counts as the empty text, unless both are: then nothing is known. */
+/** Defines a membership test. One undefined argument counts as the empty string; two give undefined. */
 function membership(name: string, fold: (text: string) => string) {
   return onTwoTexts(name, (item, list, delimiters) => {
     return itemsOf(list, delimiters).some((other) => fold(other) === fold(item))
   })
 }
 
-/** Every item of the first list is in the second. Of no text at all that is true, of one that has no items it is not. */
+/** Defines a subset test. The empty string is a subset of any list, but a string of only delimiters is not. */
 function subset(name: string, fold: (text: string) => string) {
   return onTwoTexts(name, (part, whole, delimiters) => {
     if (part === '') return true

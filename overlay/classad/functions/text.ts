@@ -6,9 +6,9 @@ import { compareFolded } from '../operators.ts'
 import { ErrorValue, isList, type Value } from '../value.ts'
 import { ANY_COUNT, strict, takes, wrong, type FunctionTable } from './function.ts'
 
-export const TEXT_LIMIT = new ErrorValue(`a text has more than ${TEXT_VALUE_CHARS_MAX} characters`)
+export const TEXT_LIMIT = new ErrorValue(`the string exceeds ${TEXT_VALUE_CHARS_MAX} characters`)
 
-/** Pays for a text that a function makes. */
+/** Checks the length of a newly created string and charges for it. */
 export function made(text: string | undefined | ErrorValue, run: Run): Value {
   if (typeof text !== 'string') return text
   if (text.length > TEXT_VALUE_CHARS_MAX) return TEXT_LIMIT
@@ -37,7 +37,7 @@ export const TEXT_FUNCTIONS: FunctionTable = {
   splitSlotName: splitAtSign((text) => ['', text]),
 }
 
-/** The parts of a text between runs of any of the delimiters; empty ones are left out. */
+/** Splits text at any of the delimiters, dropping empty parts. */
 export function splitAtAny(text: string, delimiters: string): string[] {
   const cuts = new Set(delimiters)
   const parts: string[] = []
@@ -61,7 +61,7 @@ function concatenate(values: readonly Value[], run: Run): Value {
   return made(joined, run)
 }
 
-/** The first argument between the others, or between the items of a list; a list alone is joined with nothing between. */
+/** Joins the remaining arguments, or a list's items, with the first argument. A list alone has no separator. */
 function join(values: readonly Value[], run: Run): Value {
   const last = values.at(-1)
   const all = values.length <= 2 && isList(last) ? [values.length === 2 ? values[0] : '', ...last] : values
@@ -103,7 +103,8 @@ function max(left: bigint, right: bigint): bigint {
 function compared(compare: (left: string, right: string) => number) {
   return strict(2, 2, ([left, right], run) => {
     const [first, second] = [asText(left), asText(right)]
-    if (typeof first !== 'string' || typeof second !== 'string') return wrong('strcmp', 'what can be text')
+    if (typeof first !== 'string' || typeof second !== 'string')
+      return wrong('strcmp', 'values that can be converted to strings')
     if (!run.charge((first.length + second.length) >> 6)) return OUT_OF_STEPS
     return BigInt(compare(first, second))
   })

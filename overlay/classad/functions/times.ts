@@ -6,9 +6,9 @@ import { AbsoluteTime, ErrorValue, momentAt, RelativeTime, spanOf, type LiteralV
 import { strict, takes, wrong, type FunctionTable } from './function.ts'
 import { made } from './text.ts'
 
-const WITHOUT_CLOCK = new ErrorValue('this function needs a clock, and none was given')
+const WITHOUT_CLOCK = new ErrorValue('the current time is not available in this context')
 
-/** Times of day and dates are those of UTC, unless a moment carries an offset of its own. */
+/** Time functions. They use UTC unless an absolute time has its own offset. */
 export const TIME_FUNCTIONS: FunctionTable = {
   time: takes(0, 0, (_, run) => withClock(run, (unixS) => asInteger(unixS))),
   currentTime: takes(0, 0, (_, run) => withClock(run, (unixS) => new AbsoluteTime(unixS, 0))),
@@ -54,7 +54,9 @@ function absoluteTime(values: readonly Value[], run: Run): Value {
   if (values.includes(undefined)) return undefined
   const [value, zone] = values
   if (typeof value === 'string')
-    return (zone === undefined ? parseAbsoluteTime(value) : undefined) ?? wrong('absTime', 'a date and time as text')
+    return (
+      (zone === undefined ? parseAbsoluteTime(value) : undefined) ?? wrong('absTime', 'a date and time as a string')
+    )
   if (zone === undefined && value instanceof AbsoluteTime) return value
   const offsetS = zone === undefined ? 0 : asReal(zone)
   const unixS = typeof value === 'boolean' ? undefined : asReal(value)
@@ -63,7 +65,7 @@ function absoluteTime(values: readonly Value[], run: Run): Value {
 }
 
 function relativeTime(value: Value): Value {
-  if (typeof value === 'string') return parseRelativeTime(value) ?? wrong('relTime', 'a span of time as text')
+  if (typeof value === 'string') return parseRelativeTime(value) ?? wrong('relTime', 'a duration as a string')
   const seconds = typeof value === 'boolean' ? undefined : asReal(value)
   return (typeof seconds === 'number' ? spanOf(seconds) : undefined) ?? wrong('relTime', 'a number of seconds')
 }
@@ -76,11 +78,11 @@ function part(name: string, ofMoment?: (time: AbsoluteTime) => Value, ofSpan?: (
   return strict(1, 1, ([value]) => {
     if (value instanceof AbsoluteTime && ofMoment) return ofMoment(value)
     if (value instanceof RelativeTime && ofSpan) return ofSpan(value.seconds)
-    return wrong(name, ofMoment ? 'a moment' : 'a span of time')
+    return wrong(name, ofMoment ? 'an absolute time' : 'a relative time')
   })
 }
 
-/** A number counts seconds since 1970. */
+/** Converts a value to an absolute time, reading a number as Unix seconds. */
 function momentOf(value: Value): AbsoluteTime | undefined {
   if (value instanceof AbsoluteTime) return value
   return typeof value === 'bigint' || typeof value === 'number' ? momentAt(Number(value), 0) : undefined
@@ -103,7 +105,7 @@ function splitTime(value: Value): Value {
   })
 }
 
-/** The first part that is not zero carries the sign. */
+/** Splits a duration into fields. The first non-zero field carries the sign. */
 function splitSpan(total: number): Value {
   const size = Math.abs(total)
   const parts = [Math.trunc(size / 86_400), Math.trunc(size / 3600) % 24, Math.trunc(size / 60) % 60, size % 60]
@@ -139,7 +141,7 @@ function fieldsOfAd(ad: Ad, run: Run): TimeFields {
   }
 }
 
-/** `days+hh:mm:ss` without leading parts that are zero. */
+/** Formats seconds as `days+hh:mm:ss`, omitting leading zero fields. */
 function interval(total: bigint): string {
   const size = total < 0n ? -total : total
   const sign = total < 0n ? '-' : ''
@@ -155,7 +157,7 @@ function dayOfYear({ year, month, day }: TimeFields): number {
   return daysFromCivil(year, month, day) - daysFromCivil(year, 1, 1)
 }
 
-/** From Sunday, which is 0. */
+/** Returns the weekday, with Sunday as 0. */
 function dayOfWeek({ year, month, day }: TimeFields): number {
   return (((daysFromCivil(year, month, day) + 4) % 7) + 7) % 7
 }
@@ -166,7 +168,7 @@ const MONTHS = [
   ...['August', 'September', 'October', 'November', 'December'],
 ]
 
-/** `strftime` of the C locale; a letter that it does not know stands for itself. */
+/** Implements `strftime` for the C locale. Unknown directives are copied unchanged. */
 function formatTime(fields: TimeFields, format: string, offsetS: number): string {
   return format.replace(/%([A-Za-z%])/g, (whole, letter: string) => FORMATS[letter]?.(fields, offsetS) ?? whole)
 }

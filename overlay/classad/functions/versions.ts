@@ -1,7 +1,7 @@
 import { asText } from '../convert.ts'
 import { strict, wrong, type FunctionTable } from './function.ts'
 
-/** Versions in the order of GNU `strverscmp`: runs of digits by value, and more leading zeros come first, as fractions do. */
+/** Compares versions like GNU `strverscmp`: digit runs by value, with leading zeros sorting like fractions. */
 export function compareVersions(left: string, right: string): number {
   let at = 0
   while (at < left.length && left[at] === right[at]) at++
@@ -20,7 +20,7 @@ function isDigit(character: string | undefined): boolean {
   return character !== undefined && character >= '0' && character <= '9'
 }
 
-/** The zeros before a number, not counting one that is the number. */
+/** Counts a number's leading zeros, excluding the final digit of a zero. */
 function leadingZeros(text: string, from: number): number {
   let at = from
   while (text[at] === '0') at++

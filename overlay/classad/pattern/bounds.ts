@@ -1,14 +1,14 @@
-/** Characters of a pattern. */
+/** The maximum length of a pattern. */
 export const PATTERN_CHARS_MAX = 4_096
 
-/** Counts in `{n,m}`. */
+/** The maximum count in `{n,m}`. */
 export const PATTERN_COUNT_MAX = 1_000
 
-/** Instructions of a pattern's program: a text of n characters costs at most n times this. */
+/** The maximum size of a compiled pattern, and thus the maximum cost per input character. */
 export const PATTERN_INSTRUCTIONS_MAX = 4_000
 
-/** Groups within each other. */
+/** The maximum nesting depth of groups. */
 export const PATTERN_DEPTH_MAX = 100
 
-/** Programs kept for the next evaluation; the one that was made first gives way. */
+/** The size of the cache of compiled patterns. The oldest is evicted first. */
 export const PATTERNS_KEPT_MAX = 256

@@ -1,6 +1,6 @@
 import { isWordCodePoint, PatternFault, type Accepts } from './syntax.ts'
 
-/** Sets of code points: single characters, ranges, `\d` and its kin, and the POSIX names within brackets. */
+/** Returns a predicate that matches one code point, optionally ignoring case. */
 
 export function exactly(codePoint: number, ignoreCase: boolean): Accepts {
   if (!ignoreCase) return (candidate) => candidate === codePoint
@@ -33,7 +33,7 @@ const isAlpha: Accepts = (candidate) => isLower(candidate) || isUpper(candidate)
 const isPrintable: Accepts = (candidate) => candidate >= 0x20 && candidate <= 0x7e
 const isAlphanumeric: Accepts = (candidate) => isAlpha(candidate) || isDigit(candidate)
 
-/** What a letter after a backslash stands for, if it is a set. Sets are those of ASCII, as in PCRE without UTF. */
+/** Returns the class for an escape such as `\d`, if any. Classes are ASCII-only, as in PCRE without UTF. */
 export function classEscape(letter: string): Accepts | undefined {
   const lower = CLASS_ESCAPES.get(letter.toLowerCase())
   if (lower === undefined) return undefined
@@ -52,7 +52,7 @@ export function posixClass(name: string, ignoreCase: boolean): Accepts {
   const bare = negated ? name.slice(1) : name
   const cased = bare === 'upper' || bare === 'lower'
   const found = cased && ignoreCase ? isAlpha : POSIX_CLASSES.get(bare)
-  if (found === undefined) throw new PatternFault(`there is no class [:${bare}:]`)
+  if (found === undefined) throw new PatternFault(`unknown character class [:${bare}:]`)
   return negated ? (candidate) => !found(candidate) : found
 }
 

@@ -4,15 +4,15 @@ import { PatternFault, type Accepts, type AssertionName, type PatternNode, type 
 
 export interface ParsedPattern {
   readonly root: PatternNode
-  /** Groups that remember what they matched; they are numbered from 1. */
+  /** The number of capturing groups, which are numbered from 1. */
   readonly groupCount: number
 }
 
-/** The syntax of PCRE but for what a linear engine cannot do; throws `PatternFault` with the reason. */
+/** Parses the subset of PCRE that can be matched in linear time. Throws `PatternFault`. */
 export function parsePattern(text: string, options: PatternOptions): ParsedPattern {
   const parser = new PatternParser(text, options)
   const root = parser.alternatives()
-  if (!parser.atEnd) throw new PatternFault('there is a `)` without its `(`')
+  if (!parser.atEnd) throw new PatternFault('unmatched `)`')
   return { root, groupCount: parser.groupCount }
 }
 
@@ -50,9 +50,10 @@ class PatternParser {
     return this.#at >= this.#text.length
   }
 
-  /** Options that a group sets hold to its end. */
+  /** Parses alternatives. Inline options apply until the end of the group. */
   alternatives(): PatternNode {
-    if (++this.#depth > PATTERN_DEPTH_MAX) throw new PatternFault(`groups are more than ${PATTERN_DEPTH_MAX} deep`)
+    if (++this.#depth > PATTERN_DEPTH_MAX)
+      throw new PatternFault(`groups are nested more than ${PATTERN_DEPTH_MAX} deep`)
     const outerOptions = this.#options
     const options = [this.#sequence()]
     while (this.#skip('|')) options.push(this.#sequence())
@@ -121,7 +122,7 @@ class PatternParser {
       case '*':
       case '+':
       case '?':
-        throw new PatternFault('a quantifier has nothing before it')
+        throw new PatternFault('a quantifier has nothing to repeat')
     }
     return this.#literal(codePoint)
   }
@@ -135,7 +136,7 @@ class PatternParser {
     if (this.#skip(':')) return this.#closed(this.alternatives())
     if (/^(?:[=!>|&R0-9(+]|<[=!])/.test(this.#text.slice(this.#at, this.#at + 2)))
       throw new PatternFault(
-        'look-around, atomic groups, conditions and recursion are not supported: they have no linear time',
+        'look-around, atomic groups, conditions and recursion are not supported: matching must take linear time',
       )
     const name = /^(?:P?<|')[A-Za-z_][A-Za-z0-9_]*[>']/.exec(this.#text.slice(this.#at))
     if (name) {
@@ -151,14 +152,14 @@ class PatternParser {
   }
 
   #closed(node: PatternNode): PatternNode {
-    if (!this.#skip(')')) throw new PatternFault('a group has no end')
+    if (!this.#skip(')')) throw new PatternFault('unterminated group')
     return node
   }
 
-  /** `(?i)` to the end of the group around it, `(?i:...)` within itself. */
+  /** Parses `(?i)`, which applies to the rest of the enclosing group, or `(?i:...)`. */
   #optionGroup(): PatternNode | undefined {
     const letters = /^([imsx]*)(?:-([imsx]*))?([:)])/.exec(this.#text.slice(this.#at, this.#at + 20))
-    if (!letters) throw new PatternFault('after `(?` stands something unknown')
+    if (!letters) throw new PatternFault('unknown syntax after `(?`')
     this.#at += letters[0].length
     const outer = this.#options
     this.#options = withOptions(withOptions(outer, letters[1]!, true), letters[2] ?? '', false)
@@ -175,8 +176,8 @@ class PatternParser {
     const [countMin, countMax] = counts
     const lazy = this.#skip('?')
     if (!lazy && this.#skip('+'))
-      throw new PatternFault('possessive quantifiers are not supported: they have no linear time')
-    if (this.#quantifier() !== undefined) throw new PatternFault('a quantifier stands on a quantifier')
+      throw new PatternFault('possessive quantifiers are not supported: matching must take linear time')
+    if (this.#quantifier() !== undefined) throw new PatternFault('a quantifier follows another quantifier')
     return { kind: 'repeat', body: atom, countMin, countMax, lazy }
   }
 
@@ -189,9 +190,9 @@ class PatternParser {
     this.#at += counted[0].length
     const countMin = Number(counted[1])
     const countMax = counted[2] === undefined ? countMin : counted[3] === undefined ? Infinity : Number(counted[3])
-    if (countMax < countMin) throw new PatternFault('a quantifier ends before it begins')
+    if (countMax < countMin) throw new PatternFault('the counts of a quantifier are out of order')
     if (countMin > PATTERN_COUNT_MAX || (countMax !== Infinity && countMax > PATTERN_COUNT_MAX))
-      throw new PatternFault(`a quantifier counts beyond ${PATTERN_COUNT_MAX}`)
+      throw new PatternFault(`a quantifier's count exceeds ${PATTERN_COUNT_MAX}`)
     return [countMin, countMax]
   }
 
@@ -216,11 +217,12 @@ class PatternParser {
       this.#at++
       return one(isNoNewline)
     }
-    if (/[1-9gk]/.test(letter)) throw new PatternFault('back references are not supported: they have no linear time')
+    if (/[1-9gk]/.test(letter))
+      throw new PatternFault('back references are not supported: matching must take linear time')
     return this.#literal(this.#escapedCodePoint())
   }
 
-  /** After the backslash: the one character that is meant. */
+  /** Parses the character escape that follows a backslash. */
   #escapedCodePoint(): number {
     const rest = this.#text.slice(this.#at, this.#at + 12)
     const hexadecimal = /^x(?:\{([0-9a-fA-F]{1,6})\}|([0-9a-fA-F]{0,2}))/.exec(rest)
@@ -231,7 +233,7 @@ class PatternParser {
       const codePoint = octal
         ? Number.parseInt(octal[0], 8)
         : Number.parseInt(hexadecimal![1] ?? (hexadecimal![2] || '0'), 16)
-      if (codePoint > 0x10_ffff) throw new PatternFault('a character beyond Unicode')
+      if (codePoint > 0x10_ffff) throw new PatternFault('the code point is outside the Unicode range')
       return codePoint
     }
     const codePoint = this.#take()
@@ -239,7 +241,7 @@ class PatternParser {
     if (character === 'c' && !this.atEnd) return this.#take() & 0x1f
     const control = CONTROL_ESCAPES.get(character)
     if (control !== undefined) return control
-    if (/[A-Za-z]/.test(character)) throw new PatternFault(`\`\\${character}\` means nothing in a pattern`)
+    if (/[A-Za-z]/.test(character)) throw new PatternFault(`unknown escape \`\\${character}\``)
     return codePoint
   }
 
@@ -248,7 +250,7 @@ class PatternParser {
     const negated = this.#skip('^')
     const parts: Accepts[] = []
     for (let isFirst = true; isFirst || this.#peek() !== ']'; isFirst = false) {
-      if (this.atEnd) throw new PatternFault('a class has no end')
+      if (this.atEnd) throw new PatternFault('unterminated character class')
       const posix = /^\[:(\^?[a-z]+):\]/.exec(this.#text.slice(this.#at, this.#at + 16))
       if (posix) {
         this.#at += posix[0].length
@@ -262,7 +264,7 @@ class PatternParser {
       }
       const last = this.#rangeEnd()
       if (last === undefined) parts.push(exactly(first, ignoreCase))
-      else if (last < first) throw new PatternFault('a range in a class ends before it begins')
+      else if (last < first) throw new PatternFault('a range in a character class is out of order')
       else parts.push(range(first, last, ignoreCase))
     }
     this.#at++
@@ -271,7 +273,7 @@ class PatternParser {
 
   #classMember(): number | Accepts {
     if (!this.#skip('\\')) return this.#take()
-    if (this.atEnd) throw new PatternFault('a class has no end')
+    if (this.atEnd) throw new PatternFault('unterminated character class')
     const letter = this.#peek()
     const set = classEscape(letter)
     if (set !== undefined) {
@@ -290,7 +292,7 @@ class PatternParser {
     return this.#escapedCodePoint()
   }
 
-  /** A hyphen before the end of the class, or before a set, is itself. */
+  /** Parses the end of a range, if any. A hyphen before `]` or a class escape is literal. */
   #rangeEnd(): number | undefined {
     if (this.#peek() !== '-' || this.#at + 1 >= this.#text.length || this.#text[this.#at + 1] === ']') return undefined
     const before = this.#at

@@ -16,16 +16,15 @@ export type Instruction =
 
 export interface Program {
   readonly instructions: readonly Instruction[]
-  /** Two for the whole match and two for each group. */
+  /** The number of capture slots: two for the whole match and two per group. */
   readonly slotCount: number
 }
 
 const KEPT = new Map<string, Program | PatternFault>()
 
-/** The program of a pattern, or why there is none. Kept for the next call: a query asks the same of every node. */
+/** Compiles a pattern or returns its fault. The result is cached, since a query repeats it for every node. */
 export function programFor(pattern: string, options: PatternOptions): Program | PatternFault {
-  if (pattern.length > PATTERN_CHARS_MAX)
-    return new PatternFault(`a pattern has more than ${PATTERN_CHARS_MAX} characters`)
+  if (pattern.length > PATTERN_CHARS_MAX) return new PatternFault(`the pattern exceeds ${PATTERN_CHARS_MAX} characters`)
   const key = `${options.ignoreCase}${options.multiline}${options.dotAll}${options.extended}/${pattern}`
   let program = KEPT.get(key)
   if (program === undefined) {
@@ -100,7 +99,7 @@ class Assembler {
     for (const jump of jumps) jump.to = this.instructions.length
   }
 
-  /** The required rounds one after the other, then a loop, or an optional round within an optional round. */
+  /** Emits the required repetitions, followed by a loop or by nested optional repetitions. */
   #repeat({ body, countMin, countMax, lazy }: Extract<PatternNode, { kind: 'repeat' }>): void {
     const start = this.instructions.length
     for (let round = 0; round < countMin; round++) {

@@ -10,13 +10,13 @@ export interface SearchOptions {
   readonly notEmpty?: boolean
 }
 
-/** Where the whole match and each group begin and end, in UTF-16 units; -1 for a group that took no part. */
+/** The start and end of the match and of each group, in UTF-16 units; -1 for an unmatched group. */
 export type Match = readonly number[]
 
-/** Takes steps; false when they are used up. */
+/** Deducts steps, and returns false if the budget is exhausted. */
 export type Charge = (steps: number) => boolean
 
-/** Instructions that are made ready for one step. */
+/** The number of instructions whose initialisation costs one step. */
 const CLEARED_PER_STEP = 64
 
 /** Instructions that cost one step. */
@@ -28,9 +28,9 @@ interface Thread {
 }
 
 /**
- * The leftmost match, of several there the one that a backtracking engine would take; undefined where there is none;
- * `exhausted` where `charge` says so. All threads go through the text together, each instruction at most once a character,
- * so that the time is that of text times program whatever the pattern.
+ * Returns the leftmost match that a backtracking engine would find, undefined if there is none, or `exhausted` if the
+ * budget runs out. Threads advance in lockstep and run each instruction at most once per character, so the time is
+ * O(text × program).
  */
 export function search(
   program: Program,
@@ -82,7 +82,7 @@ export function search(
         }
       }
     }
-    // Threads that were in front follow first; what stands behind one that matched is worse than that match.
+    // Run threads in priority order. After a match, lower-priority threads can be dropped.
     for (const thread of threads) {
       follow(thread)
       if (matched) break

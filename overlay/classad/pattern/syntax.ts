@@ -1,4 +1,4 @@
-/** What a pattern means: the tree between its text and its program. A character weighs what asking `accepts` costs. */
+/** A pattern's syntax tree. A character's `weight` is the cost of calling `accepts`. */
 export type PatternNode =
   | { readonly kind: 'character'; readonly accepts: Accepts; readonly weight: number }
   | { readonly kind: 'assertion'; readonly holds: AssertionName }
@@ -13,7 +13,7 @@ export type PatternNode =
       readonly lazy: boolean
     }
 
-/** Whether a code point is one of those that a character of the pattern stands for. */
+/** Tests whether a code point belongs to a character class. */
 export type Accepts = (codePoint: number) => boolean
 
 export type AssertionName =
@@ -25,7 +25,7 @@ export type AssertionName =
   | 'word-border'
   | 'no-word-border'
 
-/** Options that change what a pattern means; they can also stand in it, as `(?i)`. */
+/** Pattern options, which can also be set inline, as in `(?i)`. */
 export interface PatternOptions {
   readonly ignoreCase: boolean
   readonly multiline: boolean

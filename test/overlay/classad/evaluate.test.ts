@@ -157,7 +157,7 @@ describe('functions', () => {
   })
 
   test('an error has a reason', () => {
-    expect(reasonOf(evaluate(parseExpression('noSuch(1)')))).toBe('there is no function noSuch')
+    expect(reasonOf(evaluate(parseExpression('noSuch(1)')))).toBe('unknown function noSuch')
     expect(reasonOf(evaluate(parseExpression('1 + "a"')))).toBe('+ does not take integer and string')
     expect(reasonOf(evaluate(parseExpression('regexp("(?=a)", "a")')))).toMatch(/look-around/)
   })
@@ -213,7 +213,7 @@ describe('bounds', () => {
       ['regexp(x, x)', '('.repeat(200_000)],
     ] as const)
       expect(evaluate(parseExpression(text), { my: { lookup: () => x } })).toSatisfy((value) => value !== undefined)
-    expect(() => parseAd(`[ a = ${'9'.repeat(1_000_000)} ]`)).toThrow(/64 bits/)
+    expect(() => parseAd(`[ a = ${'9'.repeat(1_000_000)} ]`)).toThrow(/64-bit/)
   })
 
   test('a context can allow less', () => {
