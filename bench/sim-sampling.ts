@@ -26,7 +26,7 @@ const LARGE_RESERVE_COUNT_MAX = 16
 async function measure(nodesCount: number, cyclesCount: number, seed: number): Promise<void> {
   const baseBytes = process.memoryUsage().rss
   const simulation = new Simulation({ seed, latency: uniformLatency({ minMs: 20, maxMs: 200 }) })
-  const sampling = nodesCount > LARGE_NODES_COUNT ? { reserveCountMax: LARGE_RESERVE_COUNT_MAX } : {}
+  const sampling = nodesCount > LARGE_NODES_COUNT ? { passiveCountMax: LARGE_RESERVE_COUNT_MAX } : {}
   const grid = new SamplingGrid(simulation, { nodesCount, sampling })
   await simulation.run(WARM_UP_CYCLES * grid.cycleMs)
   const eventRates: number[] = []

@@ -245,7 +245,7 @@ export class DaemonApplications {
   async #takeBack({ fields, owner, statement }: KeptPublication): Promise<void> {
     this.#kept.delete(keyOf(fields))
     await this.#store.delete(fields)
-    await this.#directory.takeBack({
+    await this.#directory.withdraw({
       ...fields,
       ...(owner.type === 'unit' && { job: owner.job }),
       ...(statement !== undefined && { member: statement.signer }),

@@ -6,7 +6,7 @@ import {
   RoostError,
   asRoostError,
   ownerOf,
-  severalOwners,
+  ambiguousOwnerError,
   shuffle,
   tunnelTargets,
   type Plain,
@@ -202,7 +202,7 @@ function keyOf({ publisher, request: { instance, endpoint } }: TunnelTarget): st
 
 function onlyOwner(name: string, records: readonly SignedApplicationRecord[]): string {
   const owners = [...new Set(records.map(({ record }) => ownerOf(record)))]
-  if (owners.length > 1) throw severalOwners(name, owners)
+  if (owners.length > 1) throw ambiguousOwnerError(name, owners)
   if (owners[0] === undefined) throw nobody(name)
   return owners[0]
 }

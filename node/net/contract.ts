@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
 import type { Events, Fetch, JobDirectory, Log } from '../../overlay/contract/index.ts'
-import type { CutOff, PeerId, Plain, ProtocolHost, Runtime } from '../../overlay/index.ts'
+import type { Ban, PeerId, Plain, ProtocolHost, Runtime } from '../../overlay/index.ts'
 import type { Misfit } from './versions.ts'
 
 /** What the daemon gets from the network and what it must bring: all that is known of libp2p outside this folder. */
@@ -111,7 +111,7 @@ export interface Network extends ProtocolHost {
    */
   blame(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void
   /** Peers that are cut off now; times are those of `runtime.nowMs`. */
-  cutOffs(): readonly CutOff[]
+  cutOffs(): readonly Ban[]
   /** Protocols that peers speak in other versions only, met lately. */
   misfits(): readonly Misfit[]
   /** Peers that are connected and admitted. */

@@ -1,4 +1,4 @@
-import { PeerScores, RoostError, type CutOff, type PeerId } from '../../overlay/index.ts'
+import { PeerScores, RoostError, type Ban, type PeerId } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Admission } from './contract.ts'
 import type { Counters } from './counters.ts'
@@ -43,7 +43,7 @@ export class Judge {
   /** Throws `NOT_ADMITTED` for a peer that is cut off, and says for how long. */
   requireWelcome(peer: PeerId): void {
     const nowMs = this.#dependencies.nowMs()
-    const cutOff = this.#scores.cutOffOf(peer, nowMs)
+    const cutOff = this.#scores.banOf(peer, nowMs)
     if (cutOff === undefined) return
     const seconds = Math.ceil((cutOff.untilMs - nowMs) / 1_000)
     throw new RoostError('NOT_ADMITTED', `${peer} is cut off for ${seconds} more seconds: ${cutOff.reason}`, {
@@ -63,8 +63,8 @@ export class Judge {
     }
   }
 
-  cutOffs(): readonly CutOff[] {
-    return this.#scores.cutOffs(this.#dependencies.nowMs())
+  cutOffs(): readonly Ban[] {
+    return this.#scores.bans(this.#dependencies.nowMs())
   }
 
   metrics(): Readonly<Record<string, number>> {

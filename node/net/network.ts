@@ -6,7 +6,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type {
   CallEnv,
   CallWire,
-  CutOff,
+  Ban,
   Env,
   PeerId,
   Plain,
@@ -297,7 +297,7 @@ class Libp2pNetwork implements Network {
     if (peer !== this.self) this.#judge.blame(peer, refusal.protocol, refusal.reason)
   }
 
-  cutOffs(): readonly CutOff[] {
+  cutOffs(): readonly Ban[] {
     return this.#judge.cutOffs()
   }
 

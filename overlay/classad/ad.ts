@@ -18,11 +18,11 @@ export interface Scope {
  */
 export class Ad implements Scope {
   readonly #entries: ReadonlyMap<string, AdEntry>
-  readonly #home: Frame | undefined
+  readonly #enclosing: Frame | undefined
 
-  constructor(node: AdNode, home?: Frame) {
+  constructor(node: AdNode, enclosing?: Frame) {
     this.#entries = entriesOf(node)
-    this.#home = home
+    this.#enclosing = enclosing
   }
 
   /** Creates an ad with these attributes, in order. If two names differ only in case, the later one wins. */
@@ -47,8 +47,8 @@ export class Ad implements Scope {
   }
 
   /** The enclosing frame, or undefined for a top-level ad. */
-  get home(): Frame | undefined {
-    return this.#home
+  get enclosing(): Frame | undefined {
+    return this.#enclosing
   }
 
   lookup(nameLowerCase: string): Expression | undefined {

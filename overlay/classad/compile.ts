@@ -14,7 +14,7 @@ import {
   type Run,
 } from './frame.ts'
 import { findFunction } from './functions/index.ts'
-import { BINARY, decidesAlone, UNARY } from './operators.ts'
+import { BINARY, shortCircuits, UNARY } from './operators.ts'
 import {
   childrenOf,
   SCOPE_NAMES,
@@ -139,7 +139,7 @@ function binaryCode({ operator, left, right }: BinaryNode): Code {
   if (operator === '&&' || operator === '||')
     return (frame, run) => {
       const value = first(frame, run)
-      return apply(value, decidesAlone(operator, value) ? undefined : second(frame, run))
+      return apply(value, shortCircuits(operator, value) ? undefined : second(frame, run))
     }
   return (frame, run) => apply(first(frame, run), second(frame, run), run)
 }
@@ -151,8 +151,8 @@ function callCode({ name, arguments: values }: CallNode): Code {
     return () => unknown
   }
   if (values.length < found.countMin || values.length > found.countMax) {
-    const wrong = new ErrorValue(`${name} does not take ${values.length} arguments`)
-    return () => wrong
+    const argumentError = new ErrorValue(`${name} does not take ${values.length} arguments`)
+    return () => argumentError
   }
   const codes = values.map(codeOf)
   if ('lazy' in found) {

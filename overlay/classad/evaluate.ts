@@ -39,9 +39,9 @@ export function evaluateAttribute(
 
 /** Builds two linked frames, so that `TARGET` within the target refers back to `my`. */
 function frameOf({ my, target }: Scopes): Frame {
-  const home = my instanceof Ad ? my.home : undefined
-  if (target === undefined) return { scope: my, parent: home, other: home?.other }
-  const frame: { -readonly [Key in keyof Frame]: Frame[Key] } = { scope: my, parent: home, other: undefined }
-  frame.other = { scope: target, parent: target instanceof Ad ? target.home : undefined, other: frame }
+  const enclosing = my instanceof Ad ? my.enclosing : undefined
+  if (target === undefined) return { scope: my, parent: enclosing, other: enclosing?.other }
+  const frame: { -readonly [Key in keyof Frame]: Frame[Key] } = { scope: my, parent: enclosing, other: undefined }
+  frame.other = { scope: target, parent: target instanceof Ad ? target.enclosing : undefined, other: frame }
   return frame
 }

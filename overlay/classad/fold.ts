@@ -28,12 +28,12 @@ function foldedValue(name: string, values: readonly LiteralValue[]): LiteralValu
     case 'reltime':
       return parseRelativeTime(first)
     case 'real':
-      return ODD_REALS.get(first)
+      return NON_FINITE_REALS.get(first)
   }
   return undefined
 }
 
-const ODD_REALS: ReadonlyMap<string, number> = new Map([
+const NON_FINITE_REALS: ReadonlyMap<string, number> = new Map([
   ['INF', Infinity],
   ['-INF', -Infinity],
   ['NaN', NaN],

@@ -87,7 +87,7 @@ export class Run {
 
 /** Returns the frame for evaluating an ad's attributes. */
 export function frameIn(ad: Ad): Frame {
-  return { scope: ad, parent: ad.home, other: ad.home?.other }
+  return { scope: ad, parent: ad.enclosing, other: ad.enclosing?.other }
 }
 
 export interface Found {

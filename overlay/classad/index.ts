@@ -13,7 +13,7 @@ export {
 export { conjunctsOf, type Conjunct } from './conjuncts.ts'
 export { isExpressionEqual } from './equal.ts'
 export { evaluate, evaluateAttribute, type Scopes } from './evaluate.ts'
-export { isForeseeable } from './foreseeable.ts'
+export { isDeterministic } from './deterministic.ts'
 export { formatExpression, formatValue } from './format.ts'
 export type { EvaluationContext } from './frame.ts'
 export { compareVersions, functionNames } from './functions/index.ts'

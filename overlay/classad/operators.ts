@@ -35,10 +35,10 @@ const INTEGER_MAX = 2n ** 63n - 1n
 const DIVISION_BY_ZERO = new ErrorValue('division by zero')
 const REAL_MODULO = new ErrorValue('% takes integers')
 const REAL_OVERFLOW = new ErrorValue('the real result is not finite')
-const BEYOND_TIME = new ErrorValue('the time is out of range')
+const TIME_OUT_OF_RANGE = new ErrorValue('the time is out of range')
 const BAD_SHIFT = new ErrorValue('a shift count is negative')
 
-function notFor(operator: string, left: Value, right?: Value): ErrorValue {
+function operandError(operator: string, left: Value, right?: Value): ErrorValue {
   const kinds = right === undefined ? typeOf(left) : `${typeOf(left)} and ${typeOf(right)}`
   return new ErrorValue(`${operator} does not take ${kinds}`)
 }
@@ -66,7 +66,7 @@ function comparison(
       return numbers(compareFolded(left, right), 0)
     }
     const [first, second] = [asComparable(left, right), asComparable(right, left)]
-    return first === undefined || second === undefined ? notFor(operator, left, right) : numbers(first, second)
+    return first === undefined || second === undefined ? operandError(operator, left, right) : numbers(first, second)
   }
 }
 
@@ -128,7 +128,7 @@ function arithmetic(
     if (early !== null) return early
     const [first, second] = [asNumber(left), asNumber(right)]
     if (first === undefined || second === undefined)
-      return timeArithmetic(operator, left, right) ?? notFor(operator, left, right)
+      return timeArithmetic(operator, left, right) ?? operandError(operator, left, right)
     if (typeof first === 'bigint' && typeof second === 'bigint') return integers(first, second)
     return reals(Number(first), Number(second))
   }
@@ -144,8 +144,8 @@ function timeArithmetic(operator: string, left: Value, right: Value): Value {
     return operator === '-' ? span(left.unixS - right.unixS) : undefined
   if (left instanceof AbsoluteTime && right instanceof RelativeTime) {
     const seconds = Math.trunc(right.seconds)
-    if (operator === '+') return momentAt(left.unixS + seconds, left.offsetS) ?? BEYOND_TIME
-    return operator === '-' ? (momentAt(left.unixS - seconds, left.offsetS) ?? BEYOND_TIME) : undefined
+    if (operator === '+') return momentAt(left.unixS + seconds, left.offsetS) ?? TIME_OUT_OF_RANGE
+    return operator === '-' ? (momentAt(left.unixS - seconds, left.offsetS) ?? TIME_OUT_OF_RANGE) : undefined
   }
   if (left instanceof RelativeTime && right instanceof RelativeTime) {
     if (operator === '+') return span(left.seconds + right.seconds)
@@ -164,7 +164,7 @@ function timeArithmetic(operator: string, left: Value, right: Value): Value {
 }
 
 function span(seconds: number): Value {
-  return spanOf(seconds) ?? BEYOND_TIME
+  return spanOf(seconds) ?? TIME_OUT_OF_RANGE
 }
 
 // Bits
@@ -173,7 +173,7 @@ function bitwise(operator: string, apply: (left: bigint, right: bigint) => Value
   return (left, right) => {
     if (typeof left === 'bigint' && typeof right === 'bigint') return apply(left, right)
     const early = exceptional(left, right)
-    return early === null ? notFor(operator, left, right) : early
+    return early === null ? operandError(operator, left, right) : early
   }
 }
 
@@ -206,11 +206,11 @@ function logical(operator: string, deciding: boolean, left: Value, right: Value)
 
 function asLogical(operator: string, value: Value): boolean | undefined | ErrorValue {
   if (value === undefined || typeof value === 'boolean' || value instanceof ErrorValue) return value
-  return asBoolean(value) ?? notFor(operator, value)
+  return asBoolean(value) ?? operandError(operator, value)
 }
 
 /** Returns whether `&&` or `||` short-circuits on this left operand. */
-export function decidesAlone(operator: '&&' | '||', left: Value): boolean {
+export function shortCircuits(operator: '&&' | '||', left: Value): boolean {
   return asBoolean(left) === (operator === '||') || (left !== undefined && asBoolean(left) === undefined)
 }
 
@@ -266,11 +266,11 @@ export const UNARY: Readonly<Record<UnaryOperator, (operand: Value) => Value>> =
     if (typeof operand === 'bigint') return BigInt.asIntN(WRAP_BITS, -operand)
     if (typeof operand === 'number') return -operand
     if (operand instanceof RelativeTime) return new RelativeTime(-operand.seconds)
-    return operand === undefined || operand instanceof ErrorValue ? operand : notFor('-', operand)
+    return operand === undefined || operand instanceof ErrorValue ? operand : operandError('-', operand)
   },
   '+': (operand) => {
     if (operand === undefined || isNumber(operand) || operand instanceof RelativeTime) return operand
-    return operand instanceof ErrorValue ? operand : notFor('+', operand)
+    return operand instanceof ErrorValue ? operand : operandError('+', operand)
   },
   '!': (operand) => {
     const truth = asLogical('!', operand)
@@ -278,6 +278,6 @@ export const UNARY: Readonly<Record<UnaryOperator, (operand: Value) => Value>> =
   },
   '~': (operand) => {
     if (typeof operand === 'bigint') return ~operand
-    return operand === undefined || operand instanceof ErrorValue ? operand : notFor('~', operand)
+    return operand === undefined || operand instanceof ErrorValue ? operand : operandError('~', operand)
   },
 }

@@ -1,6 +1,6 @@
 import type { PeerId, Runtime } from '../env/index.ts'
 import { checkDescriptor, equalDescriptors, timeFault, type Descriptor, type DescriptorFault } from './descriptor.ts'
-import { HeldDescriptor } from './held.ts'
+import { CachedDescriptor } from './cached.ts'
 
 /** The size of the verification cache, in nodes. The oldest entry is evicted first. */
 export const VERIFIED_COUNT_MAX = 8_192
@@ -18,7 +18,7 @@ export type CheckResult =
 export class DescriptorChecker {
   readonly #countMax: number
   /** Each peer's newest verified descriptor, in order of verification. */
-  readonly #verified = new Map<PeerId, HeldDescriptor>()
+  readonly #verified = new Map<PeerId, CachedDescriptor>()
 
   constructor(options: { readonly countMax?: number } = {}) {
     this.#countMax = options.countMax ?? VERIFIED_COUNT_MAX
@@ -26,7 +26,7 @@ export class DescriptorChecker {
 
   /** A fast path: returns true only if `check` would return this same object. */
   hasChecked(descriptor: Descriptor, wallMs: number): boolean {
-    return HeldDescriptor.isCheckedBy(descriptor, this) && timeFault(descriptor, wallMs) === undefined
+    return CachedDescriptor.isCheckedBy(descriptor, this) && timeFault(descriptor, wallMs) === undefined
   }
 
   check(descriptor: Descriptor, runtime: Runtime): CheckResult {
@@ -38,18 +38,18 @@ export class DescriptorChecker {
     const fault = checkDescriptor(descriptor, runtime)
     if (fault !== undefined) return { ok: false, fault }
     if (known?.sequence === descriptor.sequence) return { ok: false, fault: 'conflict' }
-    const held = HeldDescriptor.of(descriptor)
+    const held = CachedDescriptor.of(descriptor)
     this.#keep(held)
     return { ok: true, descriptor: held }
   }
 
-  #keep(descriptor: HeldDescriptor): void {
+  #keep(descriptor: CachedDescriptor): void {
     const older = this.#verified.get(descriptor.peer)
     if (older !== undefined) {
-      HeldDescriptor.noteCheck(older, undefined)
+      CachedDescriptor.noteCheck(older, undefined)
       this.#verified.delete(descriptor.peer)
     }
-    HeldDescriptor.noteCheck(descriptor, this)
+    CachedDescriptor.noteCheck(descriptor, this)
     if (this.#verified.size >= this.#countMax) this.#verified.delete(this.#verified.keys().next().value!)
     this.#verified.set(descriptor.peer, descriptor)
   }

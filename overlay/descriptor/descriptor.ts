@@ -1,6 +1,6 @@
 import { equalAttributes, readAttributes, type Attributes } from '../attributes/index.ts'
 import { shape, type PeerId, type Plain, type Runtime } from '../env/index.ts'
-import { HeldDescriptor } from './held.ts'
+import { CachedDescriptor } from './cached.ts'
 
 /**
  * A node's signed description of its addresses and attributes. Peers can forward it but cannot change or forge it. The
@@ -68,7 +68,7 @@ export function mintDescriptor(fields: DescriptorFields, runtime: Runtime): Desc
     addresses: readAddresses(fields.addresses, 'addresses'),
     attributes: readAttributes(fields.attributes, 'attributes'),
   }
-  return new HeldDescriptor({ ...unsigned, signature: runtime.crypto.sign(CONTEXT, unsigned as Plain) })
+  return new CachedDescriptor({ ...unsigned, signature: runtime.crypto.sign(CONTEXT, unsigned as Plain) })
 }
 
 /** The reason for rejecting a descriptor. */

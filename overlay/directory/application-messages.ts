@@ -27,7 +27,7 @@ const MESSAGE_BYTES_MAX = 262_144
 
 const shardNumber = shape.integer(0, SHARDS_COUNT - 1)
 /** A pagination cursor: the position after this identity in this shard. */
-const place = shape.record({ shard: shardNumber, identity: shape.text(IDENTITY_CHARS_MAX) })
+const cursor = shape.record({ shard: shardNumber, identity: shape.text(IDENTITY_CHARS_MAX) })
 
 const request = shape.union({
   /** The sender's own records. */
@@ -39,7 +39,7 @@ const request = shape.union({
     owner: shape.optional(shape.text(OWNER_CHARS_MAX)),
     where: shape.optional(shape.text(LIVE_EXPRESSION_CHARS_MAX)),
     /** The cursor from the previous page. */
-    after: shape.optional(place),
+    after: shape.optional(cursor),
   }),
 })
 
@@ -49,13 +49,13 @@ const reply = shape.union({
   /** `next` is present if more records may follow. */
   page: shape.record({
     records: shape.list(signedApplicationRecord, PAGE_RECORDS_COUNT_MAX),
-    next: shape.optional(place),
+    next: shape.optional(cursor),
   }),
 })
 
 export type ApplicationRequest = ShapeOf<typeof request>
 export type ApplicationReply = ShapeOf<typeof reply>
-export type Place = ShapeOf<typeof place>
+export type Cursor = ShapeOf<typeof cursor>
 
 export const applicationsWire: CallWire<ApplicationRequest, ApplicationReply> = {
   id: '/roost/applications/1',

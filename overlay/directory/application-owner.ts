@@ -4,12 +4,12 @@ import { RoostError } from '../error/index.ts'
 export const ANY_OWNER = 'any'
 
 /** The maximum number of owners listed in an error. */
-const OWNERS_TOLD_COUNT_MAX = 10
+const OWNERS_LISTED_COUNT_MAX = 10
 
 /** Returns the error for an ambiguous name. Picking an owner arbitrarily would let any member hijack the name. */
-export function severalOwners(name: string, owners: readonly string[]): RoostError {
+export function ambiguousOwnerError(name: string, owners: readonly string[]): RoostError {
   return new RoostError('ID_AMBIGUOUS', `${owners.length} owners publish an application named ${name}`, {
-    data: { owners: owners.slice(0, OWNERS_TOLD_COUNT_MAX) },
+    data: { owners: owners.slice(0, OWNERS_LISTED_COUNT_MAX) },
     hint: `specify the owner, as in \`${owners[0]}/${name}\` or \`${ANY_OWNER}/${name}\`; \`roost app find\` lists the owners`,
   })
 }

@@ -22,7 +22,7 @@ export interface ApplicationPorts {
 export type ApplicationEnv = CallEnv<ApplicationRequest, ApplicationReply>
 
 /** The number of replicas per shard. If half of all nodes fail, about 7 of 8 shards keep at least three. */
-export const HOLDERS_COUNT = 8
+export const SHARD_REPLICA_COUNT = 8
 
 /** A live replica replies within milliseconds. After this timeout the next one is tried. */
 export const CALL_MS = 2_000

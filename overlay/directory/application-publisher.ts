@@ -2,9 +2,9 @@ import type { PeerId } from '../env/index.ts'
 import { RoostError, asRoostError } from '../error/index.ts'
 import { PUT_RECORDS_COUNT_MAX, shardKey, shardOf } from './application-messages.ts'
 import type { ApplicationReply } from './application-messages.ts'
-import { CALL_MS, HOLDERS_COUNT } from './application-ports.ts'
+import { CALL_MS, SHARD_REPLICA_COUNT } from './application-ports.ts'
 import type { ApplicationEnv, ApplicationPorts } from './application-ports.ts'
-import { checkApplicationRecord, identityOf, isTakenBack, signApplicationRecord } from './application-record.ts'
+import { checkApplicationRecord, identityOf, isWithdrawal, signApplicationRecord } from './application-record.ts'
 import type {
   ApplicationRecordFields,
   MemberStatement,
@@ -24,7 +24,7 @@ export const PUBLICATIONS_COUNT_MAX = 1_000
  * The maximum lifetime of a withdrawal: enough to reach a replica that missed it, or to detect that the replica is
  * down.
  */
-const TAKEN_BACK_MS_MAX = 600_000
+const WITHDRAWAL_MS_MAX = 600_000
 /** The number of renewals per time to live, so that a failed renewal can be retried before the record expires. */
 const RENEWALS_COUNT = 3
 /** How often to check for records that need sending. */
@@ -42,20 +42,20 @@ export interface PublishOptions {
 /** The fields that identify a local publication and its owner. */
 export type Publication = Pick<ApplicationRecordFields, 'name' | 'instance' | 'ttlMs' | 'job' | 'member'>
 
-export interface Own {
+export interface LocalRecord {
   readonly signed: SignedApplicationRecord
   readonly renewAtMs: number
   /** When a withdrawal can be dropped, because its time to live has passed. */
   readonly endsMs: number
   /** The replicas that have acknowledged this version. */
-  readonly takenBy: Set<PeerId>
+  readonly acknowledgedBy: Set<PeerId>
 }
 
 export class ApplicationPublisher {
   readonly #ports: ApplicationPorts
   readonly #env: ApplicationEnv
   readonly #putHere: (signed: SignedApplicationRecord) => void
-  readonly #own = new Map<string, Own>()
+  readonly #own = new Map<string, LocalRecord>()
   readonly #retries = new Map<PeerId, { readonly atMs: number; readonly delayMs: number }>()
   #lastSequence = 0
   #isRunning = false
@@ -92,25 +92,25 @@ export class ApplicationPublisher {
     const signed = signApplicationRecord(record, crypto, statement)
     this.#check(signed)
     const identity = identityOf(record)
-    const replaced = this.#living(fields).filter((other) => identityOf(other) !== identity)
+    const replaced = this.#active(fields).filter((other) => identityOf(other) !== identity)
     const isAnother = replaced.length === 0 && !this.#own.has(identity)
-    if (isAnother && this.#identities({ takenBack: false }).length >= PUBLICATIONS_COUNT_MAX)
+    if (isAnother && this.#identities({ withdrawn: false }).length >= PUBLICATIONS_COUNT_MAX)
       throw new RoostError(
         'BUSY',
         `this node has reached its limit of ${PUBLICATIONS_COUNT_MAX} published applications`,
       )
-    const over = replaced.map((other) => this.#setTakenBack(other))
+    const over = replaced.map((other) => this.#addWithdrawal(other))
     await this.#set(identity, signed, over)
     return signed
   }
 
   /** Withdraws a publication, possibly from a previous run. Unreachable replicas are retried later. */
-  async takeBack(publication: Publication): Promise<void> {
-    const given = this.#setTakenBack(publication)
+  async withdraw(publication: Publication): Promise<void> {
+    const given = this.#addWithdrawal(publication)
     // The record has a different owner if the member's certificate expired in the meantime.
-    const others = this.#living(publication).map((other) => this.#setTakenBack(other))
+    const others = this.#active(publication).map((other) => this.#addWithdrawal(other))
     this.#run()
-    await this.#tell([given, ...others], { isNews: true })
+    await this.#replicate([given, ...others], { isNew: true })
   }
 
   stop(): void {
@@ -118,48 +118,48 @@ export class ApplicationPublisher {
   }
 
   /** Returns the active records with this name and instance. There is one, unless the owner has changed. */
-  #living({ name, instance }: Pick<Publication, 'name' | 'instance'>): ApplicationRecordFields[] {
+  #active({ name, instance }: Pick<Publication, 'name' | 'instance'>): ApplicationRecordFields[] {
     return this.list()
       .map(({ record }) => record)
-      .filter((record) => record.name === name && record.instance === instance && !isTakenBack(record))
+      .filter((record) => record.name === name && record.instance === instance && !isWithdrawal(record))
   }
 
-  #setTakenBack({ name, instance, job, member, ...publication }: Publication): Own {
+  #addWithdrawal({ name, instance, job, member, ...publication }: Publication): LocalRecord {
     const { vo } = this.#ports
     const { self, crypto } = this.#env
-    const ttlMs = Math.min(publication.ttlMs, TAKEN_BACK_MS_MAX)
+    const ttlMs = Math.min(publication.ttlMs, WITHDRAWAL_MS_MAX)
     const whose = { ...(job !== undefined && { job }), ...(member !== undefined && { member }) }
     const fields = { name, instance, ttlMs, publisher: self, vo, endpoints: [], attributes: {}, ...whose }
     const record = { ...fields, ...this.#now() }
-    const [oldest, ...others] = this.#identities({ takenBack: true })
+    const [oldest, ...others] = this.#identities({ withdrawn: true })
     if (others.length >= PUBLICATIONS_COUNT_MAX) this.#own.delete(oldest!)
     const own = this.#ownOf(signApplicationRecord(record, crypto))
     this.#own.set(identityOf(record), own)
     return own
   }
 
-  async #set(identity: string, signed: SignedApplicationRecord, over: readonly Own[]): Promise<void> {
+  async #set(identity: string, signed: SignedApplicationRecord, over: readonly LocalRecord[]): Promise<void> {
     const own = this.#ownOf(signed)
     this.#own.set(identity, own)
     this.#run()
-    const lastTold = await this.#tell([own, ...over], { isNews: true })
-    if (own.takenBy.size === 0 && this.#own.get(identity) === own)
+    const lastError = await this.#replicate([own, ...over], { isNew: true })
+    if (own.acknowledgedBy.size === 0 && this.#own.get(identity) === own)
       throw new RoostError('RECORD_REFUSED', `no node accepted the record of ${signed.record.name}`, {
-        cause: lastTold,
+        cause: lastError,
         certain: false,
       })
   }
 
-  #identities({ takenBack }: { readonly takenBack: boolean }): string[] {
+  #identities({ withdrawn }: { readonly withdrawn: boolean }): string[] {
     return [...this.#own].flatMap(([identity, { signed }]) =>
-      isTakenBack(signed.record) === takenBack ? [identity] : [],
+      isWithdrawal(signed.record) === withdrawn ? [identity] : [],
     )
   }
 
-  #ownOf(signed: SignedApplicationRecord): Own {
+  #ownOf(signed: SignedApplicationRecord): LocalRecord {
     const { ttlMs } = signed.record
     const { nowMs } = this.#env
-    return { signed, renewAtMs: nowMs + ttlMs / RENEWALS_COUNT, endsMs: nowMs + ttlMs, takenBy: new Set() }
+    return { signed, renewAtMs: nowMs + ttlMs / RENEWALS_COUNT, endsMs: nowMs + ttlMs, acknowledgedBy: new Set() }
   }
 
   /**
@@ -178,7 +178,7 @@ export class ApplicationPublisher {
       while (this.#own.size > 0 && !this.#isStopped) {
         await this.#env.sleep(ROUND_MS)
         this.#renew()
-        await this.#tell([...this.#own.values()], { isNews: false })
+        await this.#replicate([...this.#own.values()], { isNew: false })
       }
     }
     // `sleep` rejects when the host stops, which is the only expected error here.
@@ -190,7 +190,7 @@ export class ApplicationPublisher {
   #renew(): void {
     const { nowMs } = this.#env
     for (const [identity, { signed, renewAtMs, endsMs }] of this.#own) {
-      if (!isTakenBack(signed.record)) {
+      if (!isWithdrawal(signed.record)) {
         if (nowMs < renewAtMs) continue
         const renewed = this.#renewed(signed)
         this.#own.delete(identity)
@@ -218,23 +218,23 @@ export class ApplicationPublisher {
   }
 
   /** Sends each replica the records it lacks and returns the last error. `isNew` bypasses the backoff. */
-  async #tell(publications: readonly Own[], { isNews }: { readonly isNews: boolean }): Promise<unknown> {
-    const wanting = new Map<PeerId, Own[]>()
+  async #replicate(publications: readonly LocalRecord[], { isNew }: { readonly isNew: boolean }): Promise<unknown> {
+    const wanting = new Map<PeerId, LocalRecord[]>()
     for (const [shard, ofShard] of Map.groupBy(publications, ({ signed: { record } }) => this.#shardOf(record.name))) {
-      const holders = await this.#ports.closest(shardKey(shard, this.#ports.vo, this.#env.crypto), HOLDERS_COUNT)
-      for (const holder of holders)
+      const replicas = await this.#ports.closest(shardKey(shard, this.#ports.vo, this.#env.crypto), SHARD_REPLICA_COUNT)
+      for (const replica of replicas)
         for (const own of ofShard)
-          if (!own.takenBy.has(holder)) {
-            const wanted = wanting.get(holder)
-            if (wanted === undefined) wanting.set(holder, [own])
+          if (!own.acknowledgedBy.has(replica)) {
+            const wanted = wanting.get(replica)
+            if (wanted === undefined) wanting.set(replica, [own])
             else wanted.push(own)
           }
     }
     let failure: unknown
     await Promise.all(
-      [...wanting].map(async ([holder, records]) => {
+      [...wanting].map(async ([replica, records]) => {
         try {
-          if (isNews || this.#isDue(holder)) await this.#put(holder, records)
+          if (isNew || this.#isDue(replica)) await this.#put(replica, records)
         } catch (thrown) {
           failure = thrown
         }
@@ -243,37 +243,37 @@ export class ApplicationPublisher {
     return failure
   }
 
-  #isDue(holder: PeerId): boolean {
-    const retry = this.#retries.get(holder)
+  #isDue(replica: PeerId): boolean {
+    const retry = this.#retries.get(replica)
     return retry === undefined || this.#env.nowMs >= retry.atMs
   }
 
-  async #put(holder: PeerId, records: readonly Own[]): Promise<void> {
+  async #put(replica: PeerId, records: readonly LocalRecord[]): Promise<void> {
     const { self } = this.#env
     try {
       for (let index = 0; index < records.length; index += PUT_RECORDS_COUNT_MAX) {
         const some = records.slice(index, index + PUT_RECORDS_COUNT_MAX)
-        const refusals = holder === self ? this.#keep(some) : await this.#send(holder, some)
-        for (const [at, own] of some.entries()) if (refusals[at] === '') own.takenBy.add(holder)
+        const refusals = replica === self ? this.#keep(some) : await this.#send(replica, some)
+        for (const [at, own] of some.entries()) if (refusals[at] === '') own.acknowledgedBy.add(replica)
       }
-      if (records.some((own) => !own.takenBy.has(holder)))
-        throw new RoostError('RECORD_REFUSED', `node ${holder} rejected some of the records`)
-      this.#retries.delete(holder)
+      if (records.some((own) => !own.acknowledgedBy.has(replica)))
+        throw new RoostError('RECORD_REFUSED', `node ${replica} rejected some of the records`)
+      this.#retries.delete(replica)
     } catch (thrown) {
-      const delayMs = Math.min(2 * (this.#retries.get(holder)?.delayMs ?? RETRY_MS_MIN / 2), RETRY_MS_MAX)
-      this.#retries.set(holder, { atMs: this.#env.nowMs + delayMs, delayMs })
+      const delayMs = Math.min(2 * (this.#retries.get(replica)?.delayMs ?? RETRY_MS_MIN / 2), RETRY_MS_MAX)
+      this.#retries.set(replica, { atMs: this.#env.nowMs + delayMs, delayMs })
       if (this.#retries.size > RETRIES_COUNT_MAX) this.#retries.delete(this.#retries.keys().next().value!)
       throw thrown
     }
   }
 
-  async #send(holder: PeerId, some: readonly Own[]): Promise<readonly string[]> {
+  async #send(replica: PeerId, some: readonly LocalRecord[]): Promise<readonly string[]> {
     const records = some.map(({ signed }) => signed)
-    const reply: ApplicationReply = await this.#env.call(holder, { type: 'put', records }, { timeoutMs: CALL_MS })
+    const reply: ApplicationReply = await this.#env.call(replica, { type: 'put', records }, { timeoutMs: CALL_MS })
     return reply.type === 'taken' ? reply.refusals : []
   }
 
-  #keep(some: readonly Own[]): string[] {
+  #keep(some: readonly LocalRecord[]): string[] {
     return some.map(({ signed }) => {
       try {
         this.#putHere(signed)

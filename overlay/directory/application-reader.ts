@@ -4,19 +4,19 @@ import type { AbortSignalLike, PeerId } from '../env/index.ts'
 import { RoostError, asRoostError } from '../error/index.ts'
 import { matches } from '../live/index.ts'
 import { SHARDS_COUNT, shardKey, shardOf } from './application-messages.ts'
-import type { ApplicationRequest, Place } from './application-messages.ts'
-import { CALL_MS, HOLDERS_COUNT } from './application-ports.ts'
+import type { ApplicationRequest, Cursor } from './application-messages.ts'
+import { CALL_MS, SHARD_REPLICA_COUNT } from './application-ports.ts'
 import type { ApplicationEnv, ApplicationPorts } from './application-ports.ts'
 import {
   checkApplicationRecord,
   identityOf,
-  isTakenBack,
+  isWithdrawal,
   ownerOf,
   queriedAttributes,
   refusalOf,
 } from './application-record.ts'
 import type { SignedApplicationRecord } from './application-record.ts'
-import type { Page, PageRequest } from './application-shelf.ts'
+import type { Page, PageRequest } from './application-store.ts'
 
 /**
  * The number of replicas read per shard. Their records are verified and merged, because a replica may be new, stale or
@@ -49,7 +49,7 @@ export interface FoundApplications {
 }
 
 /** The records available locally. */
-export interface OwnKnowledge {
+export interface LocalRecords {
   /** Reads this node's store. */
   read(request: PageRequest): Page
   /** Returns this node's own publications and withdrawals. */
@@ -58,7 +58,7 @@ export interface OwnKnowledge {
 
 type Read = Pick<Extract<ApplicationRequest, { type: 'read' }>, 'name' | 'owner' | 'where'>
 
-interface Asking {
+interface ReadOptions {
   readonly take: (signed: SignedApplicationRecord, from: PeerId) => void
   /** Returns the number of replies currently wanted per shard. */
   readonly wantedCount: () => number
@@ -70,9 +70,9 @@ interface Asking {
 }
 
 /** The progress of reading one shard. */
-interface Reading {
+interface ShardProgress {
   /** The replicas not asked yet. */
-  readonly holders: Set<PeerId>
+  readonly replicas: Set<PeerId>
   /** The number of replicas read completely. */
   answersCount: number
 }
@@ -80,9 +80,9 @@ interface Reading {
 export class ApplicationReader {
   readonly #ports: ApplicationPorts
   readonly #env: ApplicationEnv
-  readonly #here: OwnKnowledge
+  readonly #here: LocalRecords
 
-  constructor(ports: ApplicationPorts, env: ApplicationEnv, here: OwnKnowledge) {
+  constructor(ports: ApplicationPorts, env: ApplicationEnv, here: LocalRecords) {
     this.#ports = ports
     this.#env = env
     this.#here = here
@@ -93,23 +93,25 @@ export class ApplicationReader {
     const { vo } = this.#ports
     const isAskedFor = (record: SignedApplicationRecord['record']): boolean =>
       record.name === name && (owner === undefined || ownerOf(record) === owner)
-    const newest = new Newest(this.#env, this.#ports, isAskedFor)
+    const newest = new RecordMerger(this.#env, this.#ports, isAskedFor)
     newest.seed(this.#here.published())
     await this.#ask(
       [shardOf(name, vo, this.#env.crypto)],
       { name, ...(owner !== undefined && { owner }) },
       {
         take: (signed, from) => newest.take(signed, from),
-        wantedCount: () => (newest.count > 0 ? ANSWERS_COUNT : HOLDERS_COUNT),
+        wantedCount: () => (newest.count > 0 ? ANSWERS_COUNT : SHARD_REPLICA_COUNT),
         endsMs: this.#env.nowMs + timeoutMs,
       },
     )
-    return newest.living()
+    return newest.active()
   }
 
   /** Returns the records that match an expression, or a random `count` of them if there are more. */
   async find({ where, text, count, timeoutMs, signal }: FindApplications): Promise<FoundApplications> {
-    const newest = new Newest(this.#env, this.#ports, (record) => matches(where, queriedAttributes(record), this.#env))
+    const newest = new RecordMerger(this.#env, this.#ports, (record) =>
+      matches(where, queriedAttributes(record), this.#env),
+    )
     newest.seed(this.#here.published())
     const shards = shuffle(
       Array.from({ length: SHARDS_COUNT }, (_, shard) => shard),
@@ -127,17 +129,17 @@ export class ApplicationReader {
       },
     )
     if (signal?.aborted) throw new RoostError('CANCELLED', 'the search was cancelled')
-    const records = newest.living()
+    const records = newest.active()
     return { records: records.slice(0, count), isComplete: isComplete && records.length <= count }
   }
 
   /** Queries replicas in rounds until each shard has enough replies. Returns whether each has at least one. */
-  async #ask(shards: readonly number[], read: Read, how: Asking): Promise<boolean> {
+  async #ask(shards: readonly number[], read: Read, how: ReadOptions): Promise<boolean> {
     const { vo, closest } = this.#ports
-    const readings = new Map<number, Reading>()
+    const readings = new Map<number, ShardProgress>()
     for (const shard of shards)
       readings.set(shard, {
-        holders: new Set(await closest(shardKey(shard, vo, this.#env.crypto), HOLDERS_COUNT)),
+        replicas: new Set(await closest(shardKey(shard, vo, this.#env.crypto), SHARD_REPLICA_COUNT)),
         answersCount: 0,
       })
     const silent = new Set<PeerId>()
@@ -146,25 +148,29 @@ export class ApplicationReader {
       const round = planRound(readings, { silent, wantedCount })
       if (round.size === 0) break
       await Promise.all(
-        [...round].map(async ([holder, some]) => {
-          for (const shard of some) readings.get(shard)!.holders.delete(holder)
-          if (await this.#readAll(holder, { ...read, shards: some }, how))
+        [...round].map(async ([replica, some]) => {
+          for (const shard of some) readings.get(shard)!.replicas.delete(replica)
+          if (await this.#readAll(replica, { ...read, shards: some }, how))
             for (const shard of some) readings.get(shard)!.answersCount++
-          else silent.add(holder)
+          else silent.add(replica)
         }),
       )
     }
     return [...readings.values()].every(({ answersCount }) => answersCount > 0)
   }
 
-  async #readAll(holder: PeerId, read: Read & { readonly shards: readonly number[] }, how: Asking): Promise<boolean> {
-    let after: Place | undefined
+  async #readAll(
+    replica: PeerId,
+    read: Read & { readonly shards: readonly number[] },
+    how: ReadOptions,
+  ): Promise<boolean> {
+    let after: Cursor | undefined
     try {
       for (let pagesCount = 0; pagesCount < PAGES_COUNT_MAX && !this.#isOver(how); pagesCount++) {
-        const page = await this.#page(holder, { ...read, ...(after !== undefined && { after }) }, how)
-        for (const signed of page.records) how.take(signed, holder)
+        const page = await this.#page(replica, { ...read, ...(after !== undefined && { after }) }, how)
+        for (const signed of page.records) how.take(signed, replica)
         if (page.next === undefined) return true
-        if (after !== undefined && !isBehind(page.next, after, read.shards)) return false
+        if (after !== undefined && !isAfter(page.next, after, read.shards)) return false
         after = page.next
       }
       return false
@@ -176,21 +182,21 @@ export class ApplicationReader {
   }
 
   async #page(
-    holder: PeerId,
+    replica: PeerId,
     read: Omit<Extract<ApplicationRequest, { type: 'read' }>, 'type'>,
-    { expression, endsMs }: Asking,
+    { expression, endsMs }: ReadOptions,
   ): Promise<Page> {
-    if (holder === this.#env.self) {
+    if (replica === this.#env.self) {
       const { where: _, ...rest } = read
       return this.#here.read({ ...rest, ...(expression !== undefined && { where: expression }) })
     }
     const timeoutMs = Math.min(CALL_MS, endsMs - this.#env.nowMs)
-    const reply = await this.#env.call(holder, { type: 'read', ...read }, { timeoutMs })
+    const reply = await this.#env.call(replica, { type: 'read', ...read }, { timeoutMs })
     if (reply.type !== 'page') throw new RoostError('MESSAGE_MALFORMED', 'unexpected reply to a directory read')
     return reply
   }
 
-  #isOver({ endsMs, isEnough }: Asking): boolean {
+  #isOver({ endsMs, isEnough }: ReadOptions): boolean {
     return this.#env.nowMs >= endsMs || isEnough?.() === true
   }
 }
@@ -200,17 +206,17 @@ export class ApplicationReader {
  * most shards, preferring the closer one on a tie. Unresponsive nodes are skipped.
  */
 function planRound(
-  readings: ReadonlyMap<number, Reading>,
+  readings: ReadonlyMap<number, ShardProgress>,
   { silent, wantedCount }: { readonly silent: ReadonlySet<PeerId>; readonly wantedCount: number },
 ): Map<PeerId, number[]> {
   const missing = new Map([...readings].map(([shard, { answersCount }]) => [shard, wantedCount - answersCount]))
   const round = new Map<PeerId, number[]>()
   for (;;) {
     const helps = new Map<PeerId, number[]>()
-    for (const [shard, { holders }] of readings)
+    for (const [shard, { replicas }] of readings)
       if (missing.get(shard)! > 0)
-        for (const holder of holders)
-          if (!silent.has(holder) && !round.has(holder)) helps.set(holder, [...(helps.get(holder) ?? []), shard])
+        for (const replica of replicas)
+          if (!silent.has(replica) && !round.has(replica)) helps.set(replica, [...(helps.get(replica) ?? []), shard])
     let best: [PeerId, number[]] | undefined
     for (const entry of helps) if (best === undefined || entry[1].length > best[1].length) best = entry
     if (best === undefined) return round
@@ -220,19 +226,19 @@ function planRound(
 }
 
 /** Returns whether a cursor has advanced, which guarantees that pagination ends. */
-function isBehind(place: Place, before: Place, shards: readonly number[]): boolean {
-  const [index, beforeIndex] = [shards.indexOf(place.shard), shards.indexOf(before.shard)]
-  return index > beforeIndex || (index === beforeIndex && place.identity > before.identity)
+function isAfter(cursor: Cursor, before: Cursor, shards: readonly number[]): boolean {
+  const [index, beforeIndex] = [shards.indexOf(cursor.shard), shards.indexOf(before.shard)]
+  return index > beforeIndex || (index === beforeIndex && cursor.identity > before.identity)
 }
 
 /** Merges replies, keeping the newest matching record per identity from publishers that are not down. */
-class Newest {
+class RecordMerger {
   readonly #env: ApplicationEnv
   readonly #ports: ApplicationPorts
   readonly #isAskedFor: (record: SignedApplicationRecord['record']) => boolean
   readonly #records = new Map<string, SignedApplicationRecord>()
   /** This node's withdrawals, which apply locally before the replicas have received them. */
-  readonly #takenBackHere = new Map<string, number>()
+  readonly #withdrawnHere = new Map<string, number>()
 
   constructor(
     env: ApplicationEnv,
@@ -251,7 +257,7 @@ class Newest {
   seed(published: readonly SignedApplicationRecord[]): void {
     for (const signed of published) {
       const { record } = signed
-      if (isTakenBack(record)) this.#takenBackHere.set(identityOf(record), record.sequence)
+      if (isWithdrawal(record)) this.#withdrawnHere.set(identityOf(record), record.sequence)
       else if (this.#isAskedFor(record)) this.#records.set(identityOf(record), signed)
     }
   }
@@ -260,7 +266,7 @@ class Newest {
     const { vo, checkMember, onRefused, isGone } = this.#ports
     const { record } = signed
     const identity = identityOf(record)
-    const known = this.#records.get(identity)?.record.sequence ?? this.#takenBackHere.get(identity) ?? -1
+    const known = this.#records.get(identity)?.record.sequence ?? this.#withdrawnHere.get(identity) ?? -1
     if (known >= record.sequence || isGone(record.publisher)) return
     try {
       checkApplicationRecord(signed, { runtime: this.#env, vo, checkMember })
@@ -271,9 +277,9 @@ class Newest {
   }
 
   /** Returns the active records in random order, to spread the load. */
-  living(): readonly SignedApplicationRecord[] {
+  active(): readonly SignedApplicationRecord[] {
     return shuffle(
-      [...this.#records.values()].filter(({ record }) => !isTakenBack(record)),
+      [...this.#records.values()].filter(({ record }) => !isWithdrawal(record)),
       this.#env.rng,
     )
   }

@@ -149,7 +149,7 @@ export function signApplicationRecord(
 }
 
 /** The context needed to verify a record. */
-export interface RecordJudge {
+export interface RecordVerifier {
   readonly runtime: Pick<Runtime, 'crypto' | 'wallMs'>
   readonly vo: string
   /** Verifies a signed `PUBLISH_ACTION` request and returns the signer. Throws if it is invalid. */
@@ -162,16 +162,16 @@ export interface RecordJudge {
  */
 export function checkApplicationRecord(
   { record, signature, statement }: SignedApplicationRecord,
-  judge: RecordJudge,
+  verifier: RecordVerifier,
 ): void {
-  const { crypto, wallMs } = judge.runtime
+  const { crypto, wallMs } = verifier.runtime
   const about = `the record of ${record.name}`
-  if (record.vo !== judge.vo) throw new RoostError('DENIED', `${about} belongs to another grid`)
+  if (record.vo !== verifier.vo) throw new RoostError('DENIED', `${about} belongs to another grid`)
   if (remainingMs(record, wallMs) <= 0) throw new RoostError('RECORD_STALE', `${about} has expired`)
   if (record.atMs > wallMs + CLOCK_TOLERANCE_MS) throw new RoostError('RECORD_STALE', `${about} is dated in the future`)
   if (!crypto.verify(record.publisher, APPLICATION_RECORD_CONTEXT, plain(record), signature))
     throw new RoostError('SIGNATURE_INVALID', `${about} was not signed by ${record.publisher}`)
-  checkStatement(record, statement, judge)
+  checkStatement(record, statement, verifier)
 }
 
 /** Maps a verification error to a peer-scoring reason. A certificate that expired in transit is not a forgery. */
@@ -186,7 +186,7 @@ export function remainingMs({ atMs, ttlMs }: ApplicationRecordFields, wallMs: nu
   return Math.min(ttlMs, atMs + ttlMs + CLOCK_TOLERANCE_MS - wallMs)
 }
 
-export function isTakenBack({ endpoints }: ApplicationRecordFields): boolean {
+export function isWithdrawal({ endpoints }: ApplicationRecordFields): boolean {
   return endpoints.length === 0
 }
 
@@ -224,9 +224,9 @@ const RESERVED: ReadonlySet<string> = new Set(['name', 'owner', 'node', 'job', '
 function checkStatement(
   record: ApplicationRecordFields,
   statement: MemberStatement | undefined,
-  { runtime: { crypto }, checkMember }: RecordJudge,
+  { runtime: { crypto }, checkMember }: RecordVerifier,
 ): void {
-  if (statement === undefined && (record.member === undefined || isTakenBack(record))) return
+  if (statement === undefined && (record.member === undefined || isWithdrawal(record))) return
   const invalid = (why: string): RoostError =>
     new RoostError('SIGNATURE_INVALID', `the record of ${record.name} ${why}`)
   if (statement === undefined || statement.signer !== record.member) throw invalid("lacks its member's signature")

@@ -8,10 +8,10 @@ import { ApplicationPublisher } from './application-publisher.ts'
 import type { Publication, PublishOptions } from './application-publisher.ts'
 import { ApplicationReader } from './application-reader.ts'
 import type { FoundApplications, ResolveApplications } from './application-reader.ts'
-import { checkApplicationRecord, isTakenBack, refusalOf } from './application-record.ts'
+import { checkApplicationRecord, isWithdrawal, refusalOf } from './application-record.ts'
 import type { PublicationFields, SignedApplicationRecord } from './application-record.ts'
-import { ApplicationShelf, SHELF_LIMITS } from './application-shelf.ts'
-import type { ShelfLimits } from './application-shelf.ts'
+import { ApplicationStore, APPLICATION_STORE_LIMITS } from './application-store.ts'
+import type { ApplicationStoreLimits } from './application-store.ts'
 
 /**
  * The VO's application directory. A signed record is stored on the nodes closest to its shard; the DHT is used only to
@@ -30,24 +30,24 @@ const REQUEST_MS = 20
 export class Applications implements Service<ApplicationRequest, ApplicationReply> {
   readonly #ports: ApplicationPorts
   readonly #runtime: Runtime
-  readonly #shelf: ApplicationShelf
+  readonly #store: ApplicationStore
   readonly #expressions = new ExpressionCache()
   readonly #rateLimit = new RateLimit({ intervalMs: REQUEST_MS, burstCount: REQUEST_BURST_COUNT })
   #publisher: ApplicationPublisher | undefined
   #reader: ApplicationReader | undefined
 
-  constructor(ports: ApplicationPorts, runtime: Runtime, limits: ShelfLimits = SHELF_LIMITS) {
+  constructor(ports: ApplicationPorts, runtime: Runtime, limits: ApplicationStoreLimits = APPLICATION_STORE_LIMITS) {
     this.#ports = ports
     this.#runtime = runtime
-    this.#shelf = new ApplicationShelf(runtime, limits)
+    this.#store = new ApplicationStore(runtime, limits)
   }
 
   /** Starts the directory with the environment that `serve` returned for it. */
   start(env: ApplicationEnv): void {
-    const publisher = new ApplicationPublisher(this.#ports, env, (signed) => this.#shelf.put(signed))
+    const publisher = new ApplicationPublisher(this.#ports, env, (signed) => this.#store.put(signed))
     this.#publisher = publisher
     this.#reader = new ApplicationReader(this.#ports, env, {
-      read: (request) => this.#shelf.page(request),
+      read: (request) => this.#store.page(request),
       published: () => publisher.list(),
     })
   }
@@ -58,12 +58,12 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
 
   /** The number of records stored on this node. */
   get heldCount(): number {
-    return this.#shelf.count
+    return this.#store.count
   }
 
   /** Returns this node's active publications. */
   published(): readonly SignedApplicationRecord[] {
-    return (this.#publisher?.list() ?? []).filter(({ record }) => !isTakenBack(record))
+    return (this.#publisher?.list() ?? []).filter(({ record }) => !isWithdrawal(record))
   }
 
   /** Publishes or replaces a record. See `ApplicationPublisher.publish` for the errors. */
@@ -74,8 +74,8 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
   }
 
   /** Withdraws a record that this node published in this run or an earlier one. */
-  async takeBack(publication: Publication): Promise<void> {
-    await this.#started(this.#publisher).takeBack(publication)
+  async withdraw(publication: Publication): Promise<void> {
+    await this.#started(this.#publisher).withdraw(publication)
   }
 
   /** Returns the records that live publishers have under a name, in random order. The list may be empty. */
@@ -98,7 +98,7 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
       return { type: 'taken', refusals: request.records.map((signed) => this.#take(from, signed)) }
     const { type: _, where, ...rest } = request
     const expression = where === undefined ? undefined : this.#expressions.parse(where)
-    return { type: 'page', ...this.#shelf.page({ ...rest, ...(expression !== undefined && { where: expression }) }) }
+    return { type: 'page', ...this.#store.page({ ...rest, ...(expression !== undefined && { where: expression }) }) }
   }
 
   /** Verifies and stores a record. Returns an error code, or the empty string on success. */
@@ -114,7 +114,7 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
       return asRoostError(thrown).code
     }
     try {
-      this.#shelf.put(signed)
+      this.#store.put(signed)
       return ''
     } catch (thrown) {
       return asRoostError(thrown).code

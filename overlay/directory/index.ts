@@ -17,8 +17,8 @@ export {
   shardOf,
 } from './application-messages.ts'
 export type { ApplicationReply, ApplicationRequest } from './application-messages.ts'
-export { ANY_OWNER, severalOwners } from './application-owner.ts'
-export { HOLDERS_COUNT } from './application-ports.ts'
+export { ANY_OWNER, ambiguousOwnerError } from './application-owner.ts'
+export { SHARD_REPLICA_COUNT } from './application-ports.ts'
 export type { ApplicationEnv, ApplicationPorts } from './application-ports.ts'
 export { PUBLICATIONS_COUNT_MAX } from './application-publisher.ts'
 export {
@@ -37,7 +37,7 @@ export {
   checkApplicationRecord,
   checkPublication,
   identityOf,
-  isTakenBack,
+  isWithdrawal,
   ownerOf,
   publicationBody,
   queriedAttributes,
@@ -49,11 +49,11 @@ export type {
   ApplicationRecordFields,
   MemberStatement,
   PublicationFields,
-  RecordJudge,
+  RecordVerifier,
   SignedApplicationRecord,
 } from './application-record.ts'
-export { ApplicationShelf, SHELF_LIMITS } from './application-shelf.ts'
-export type { ShelfLimits } from './application-shelf.ts'
+export { ApplicationStore, APPLICATION_STORE_LIMITS } from './application-store.ts'
+export type { ApplicationStoreLimits } from './application-store.ts'
 export { Applications } from './applications.ts'
 export { parseTunnelRequest, tunnelTargets } from './tunnel-request.ts'
 export type { TunnelRequest, TunnelTarget } from './tunnel-request.ts'

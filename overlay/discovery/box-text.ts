@@ -1,5 +1,5 @@
 import { knownAttribute } from '../attributes/index.ts'
-import type { Box } from '../placement/index.ts'
+import type { Box } from '../layout/index.ts'
 
 type Interval = NonNullable<ReturnType<Box['get']>>[number]
 type End = Interval['high']
@@ -11,7 +11,7 @@ const BOX_CHARS_MAX = 400
 export function boxText(box: Box): string {
   const conditions = [...box].map(([name, intervals]) => {
     const known = knownAttribute(name)?.name ?? name
-    return understood(intervals)
+    return withoutImplicitBooleans(intervals)
       .map((interval) => `${known} ${intervalText(interval)}`)
       .join(' or ')
   })
@@ -20,7 +20,7 @@ export function boxText(box: Box): string {
 }
 
 /** Hides the boolean intervals that a numeric comparison adds by treating booleans as 0 and 1. */
-function understood(intervals: readonly Interval[]): readonly Interval[] {
+function withoutImplicitBooleans(intervals: readonly Interval[]): readonly Interval[] {
   const others = intervals.filter(({ low, high }) => typeof low !== 'boolean' || (high !== true && high !== -Infinity))
   return others.length === 0 ? intervals : others
 }

@@ -1,9 +1,9 @@
 import { DESCRIPTOR_LIFE_MS, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
-import { commonPrefix, KEY_BITS, type Plan } from '../placement/index.ts'
+import { commonPrefix, KEY_BITS, type Plan } from '../layout/index.ts'
 import {
   answerLocally,
-  elderFirst,
+  establishedFirst,
   EVERYWHERE,
   isFull,
   isSignedAnswer,
@@ -19,11 +19,11 @@ import {
   type Selection,
 } from '../selection/index.ts'
 import { Distrust } from './distrust.ts'
-import { Errands, type Errand } from './errands.ts'
+import { SubqueryQueue, type Subquery } from './subquery-queue.ts'
 import { Forecast } from './forecast.ts'
 import { bestAnswer } from './hedging.ts'
-import { Prospects } from './prospects.ts'
-import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
+import { YieldEstimator } from './yield-estimator.ts'
+import type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
 
 export interface CellSourceDependencies {
   readonly selection: Selection
@@ -48,8 +48,8 @@ export class CellSource implements CandidateSource {
     this.#dependencies = dependencies
   }
 
-  seek(plan: Plan, options: SeekOptions): Seeking {
-    return new CellSeeking(this.#dependencies, (this.#distrust ??= new Distrust()), plan, options)
+  seek(plan: Plan, options: SeekOptions): CandidateStream {
+    return new CellStream(this.#dependencies, (this.#distrust ??= new Distrust()), plan, options)
   }
 }
 
@@ -57,24 +57,24 @@ export class CellSource implements CandidateSource {
  * Queries one member of each overlapping cell, several in parallel. `YieldEstimator` orders them, and `Forecast`
  * decides how many are needed. Each reply names contacts for the regions that it does not cover.
  */
-class CellSeeking implements Seeking {
+class CellStream implements CandidateStream {
   readonly #dependencies: CellSourceDependencies
   readonly #distrust: Distrust
   readonly #plan: Plan
   readonly #options: SeekOptions
   readonly #where: string
   /** Created when the search starts, if there are other cells. */
-  #prospects: Prospects | undefined
+  #estimator: YieldEstimator | undefined
   #forecast: Forecast | undefined
   #shortcuts: Shortcuts | undefined
-  readonly #errands = new Errands()
+  readonly #subqueries = new SubqueryQueue()
   readonly #given = new Set<PeerId>()
   /** Nodes learned from replies, used as fallback contacts for regions near them. */
   readonly #heardOf: Descriptor[] = []
   /** Nodes that were unresponsive, not ready or distrusted. */
   readonly #unable: Set<PeerId>
   /** Local matches not yet returned. */
-  #spare: Descriptor[] = []
+  #localMatches: Descriptor[] = []
   #hasBegun = false
   #target = 0
   #inFlightCount = 0
@@ -99,12 +99,14 @@ class CellSeeking implements Seeking {
   }
 
   get isExhausted(): boolean {
-    return this.#hasBegun && this.#spare.length === 0 && this.#errands.count === 0 && this.#inFlightCount === 0
+    return (
+      this.#hasBegun && this.#localMatches.length === 0 && this.#subqueries.count === 0 && this.#inFlightCount === 0
+    )
   }
 
-  get trail(): Trail {
+  get stats(): SourceStats {
     return {
-      grouping: this.#prospects?.way.attributes ?? [],
+      grouping: this.#estimator?.overlap.attributes ?? [],
       cellCount: this.#cellCount,
       contactCount: this.#contactCount,
       roundTripCount: this.#stepCount,
@@ -117,8 +119,8 @@ class CellSeeking implements Seeking {
   async more(count: number): Promise<void> {
     this.#target = this.#given.size + count
     if (!this.#hasBegun) this.#begin()
-    this.#giveSpare()
-    this.#askOn(this.#nextStep)
+    this.#emitLocalMatches()
+    this.#dispatch(this.#nextStep)
     if (this.#isDone) return
     const isOver = new Promise<void>((resolve) => (this.#resume = resolve))
     const stop = (): void => this.#resume()
@@ -129,7 +131,7 @@ class CellSeeking implements Seeking {
 
   /** This node's cell in the grouping being searched. */
   get #cell(): CellGossip {
-    return this.#prospects?.way.cell ?? this.#dependencies.selection.cells.home
+    return this.#estimator?.overlap.cell ?? this.#dependencies.selection.cells.home
   }
 
   get #isDone(): boolean {
@@ -149,22 +151,22 @@ class CellSeeking implements Seeking {
     for (const descriptor of selection.cells.held()) {
       if (this.#options.except.has(descriptor.peer)) continue
       this.#heldCount++
-      if (this.#plan.admits(descriptor, callEnv)) this.#spare.push(descriptor)
+      if (this.#plan.admits(descriptor, callEnv)) this.#localMatches.push(descriptor)
       else ruledOut.push(descriptor.peer)
     }
-    shuffle(this.#spare, callEnv.rng)
+    shuffle(this.#localMatches, callEnv.rng)
     if (ruledOut.length > 0) this.#options.onRuledOut(ruledOut)
     if (selection.isOneCell && this.#cell.isReady(callEnv.nowMs)) return
-    const prospects = (this.#prospects = new Prospects(selection, this.#plan, callEnv))
-    this.#forecast = new Forecast({ guessedCount: prospects.guessedCount(), ownEffort: prospects.ownPromise })
-    const { cell, regions, share } = prospects.way
+    const estimator = (this.#estimator = new YieldEstimator(selection, this.#plan, callEnv))
+    this.#forecast = new Forecast({ guessedCount: estimator.guessedCount(), ownEffort: estimator.ownYield })
+    const { cell, regions, share } = estimator.overlap
     const density = densityOf(cell)
     this.#estimatedCells = Math.max(1, Math.round(share * density.cellCount(cell.grouping.depth)))
     this.#shortcuts = new Shortcuts(
       { keyOf: cell.grouping.keyOf, regions, density, isAble: ({ peer }) => !this.#unable.has(peer) },
       this.#neighbours(),
     )
-    const referrals = this.#elsewhere(density)
+    const referrals = this.#initialReferrals(density)
     this.#noteNamed(referrals)
     this.#add(referrals, 1)
   }
@@ -172,18 +174,18 @@ class CellSeeking implements Seeking {
   /** Returns the local matches and the members of this node's cells, whose failures it hears of, best yield first. */
   #neighbours(): Descriptor[] {
     const { selection, callEnv } = this.#dependencies
-    const known = [...new Set([...this.#spare, ...shuffle(selection.cells.members(), callEnv.rng)])]
+    const known = [...new Set([...this.#localMatches, ...shuffle(selection.cells.members(), callEnv.rng)])]
       .filter(({ peer }) => peer !== callEnv.self)
-      .map((descriptor) => ({ descriptor, promise: this.#prospects!.promiseOf(descriptor) }))
-      .sort((one, other) => other.promise - one.promise)
-    return elderFirst(
+      .map((descriptor) => ({ descriptor, expectedYield: this.#estimator!.yieldOf(descriptor) }))
+      .sort((one, other) => other.expectedYield - one.expectedYield)
+    return establishedFirst(
       known.map(({ descriptor }) => descriptor),
       callEnv,
     )
   }
 
   /** Returns referrals for the regions not known locally. A node that has just joined delegates all to its cell. */
-  #elsewhere(density: Density): readonly Referral[] {
+  #initialReferrals(density: Density): readonly Referral[] {
     const { selection, callEnv } = this.#dependencies
     const { grouping } = this.#cell
     const region = { key: grouping.ownKey, ...EVERYWHERE }
@@ -193,16 +195,16 @@ class CellSeeking implements Seeking {
     }
     const query = {
       plan: this.#plan,
-      regions: this.#prospects!.way.regions,
+      regions: this.#estimator!.overlap.regions,
       density,
       members: () => selection.cells.members(),
     }
     return answerLocally(grouping, region, query, callEnv).referrals
   }
 
-  #giveSpare(): void {
+  #emitLocalMatches(): void {
     const count = Math.max(0, this.#target - this.#given.size)
-    const descriptors = this.#spare.splice(0, count)
+    const descriptors = this.#localMatches.splice(0, count)
     for (const { peer } of descriptors) this.#given.add(peer)
     if (descriptors.length > 0) this.#options.onFound(descriptors)
   }
@@ -213,27 +215,30 @@ class CellSeeking implements Seeking {
   }
 
   /** Queues subqueries for referrals from a reply or from the local tables. */
-  #add(referrals: readonly Referral[], step: number, from?: Errand): void {
-    const errands = referrals.flatMap((referral) => {
+  #add(referrals: readonly Referral[], step: number, from?: Subquery): void {
+    const subqueries = referrals.flatMap((referral) => {
       const whole = { ...referral, except: from?.except ?? [] }
       const isAgain = from !== undefined && isSameRegion(referral, from)
       const parts = isAgain ? [whole] : this.#shortcuts!.divide(whole)
       const tried = isAgain ? from.tried : []
-      return parts.map((part) => ({ ...part, step, tried, ...this.#hopeIn(part.contacts[0]!) }))
+      return parts.map((part) => ({ ...part, step, tried, ...this.#estimateFor(part.contacts[0]!) }))
     })
-    this.#errands.add(errands, this.#dependencies.callEnv.rng)
+    this.#subqueries.add(subqueries, this.#dependencies.callEnv.rng)
   }
 
-  #hopeIn(contact: Descriptor): Pick<Errand, 'promise' | 'readiness'> {
-    return { promise: this.#prospects!.promiseOf(contact), readiness: readinessOf(contact, this.#dependencies.callEnv) }
+  #estimateFor(contact: Descriptor): Pick<Subquery, 'expectedYield' | 'readiness'> {
+    return {
+      expectedYield: this.#estimator!.yieldOf(contact),
+      readiness: readinessOf(contact, this.#dependencies.callEnv),
+    }
   }
 
   /** Starts enough subqueries to find the missing matches, overshooting more in later round trips. */
-  #askOn(step: number): void {
-    const generosity = GENEROSITY[Math.min(step, GENEROSITY.length - 1)]!
+  #dispatch(step: number): void {
+    const overshoot = OVERSHOOT[Math.min(step, OVERSHOOT.length - 1)]!
     const atOnceCount = Math.min(PARALLEL_COUNT_MAX, PARALLEL_COUNT + 2 * this.#answeredCount)
-    const needs = { effort: this.#lackingEffort * generosity, roomCount: atOnceCount - this.#inFlightCount }
-    for (const errand of this.#errands.take(needs)) void this.#run(errand, Math.max(step, errand.step))
+    const needs = { effort: this.#lackingEffort * overshoot, freeCount: atOnceCount - this.#inFlightCount }
+    for (const subquery of this.#subqueries.take(needs)) void this.#run(subquery, Math.max(step, subquery.step))
     if (this.#isDone) this.#resume()
   }
 
@@ -246,46 +251,46 @@ class CellSeeking implements Seeking {
     return this.#forecast?.lackingEffort({ foundCount, missingCount, reserveCount }) ?? 0
   }
 
-  async #run(errand: Errand, step: number): Promise<void> {
+  async #run(subquery: Subquery, step: number): Promise<void> {
     this.#inFlightCount++
-    this.#forecast!.open(errand.promise)
+    this.#forecast!.open(subquery.expectedYield)
     let lastStep = step
     let answered: AnswerOf | undefined
-    const tried = [...errand.tried]
+    const tried = [...subquery.tried]
     while (answered === undefined && !this.#options.signal.aborted) {
-      const first = await this.#askSome(errand, tried, lastStep)
+      const first = await this.#askSome(subquery, tried, lastStep)
       if (first === 'nobody') break
       lastStep++
       answered = first
     }
-    if (answered === undefined) this.#giveUp(errand)
-    else this.#take({ ...errand, tried }, answered, lastStep)
-    const spentEffort = answered === undefined ? 0 : this.#prospects!.promiseOf(answered.contact)
-    this.#forecast!.close({ effort: errand.promise, spentEffort })
+    if (answered === undefined) this.#recordFailure(subquery)
+    else this.#take({ ...subquery, tried }, answered, lastStep)
+    const spentEffort = answered === undefined ? 0 : this.#estimator!.yieldOf(answered.contact)
+    this.#forecast!.close({ effort: subquery.expectedYield, spentEffort })
     this.#inFlightCount--
-    this.#askOn(lastStep)
+    this.#dispatch(lastStep)
   }
 
   /** Asks the next contact for a subquery and adds it to `tried`. Late in a search, hedges by asking two. */
-  async #askSome(errand: Errand, tried: PeerId[], step: number): Promise<AnswerOf | 'nobody' | undefined> {
+  async #askSome(subquery: Subquery, tried: PeerId[], step: number): Promise<AnswerOf | 'nobody' | undefined> {
     const asking: Promise<AnswerOf | undefined>[] = []
     while (asking.length < (step >= HEDGED_STEP ? 2 : 1)) {
-      const contact = this.#contactFor(errand, tried)
+      const contact = this.#contactFor(subquery, tried)
       if (contact === undefined) break
       tried.push(contact.peer)
-      asking.push(this.#ask(contact, errand, step))
+      asking.push(this.#ask(contact, subquery, step))
     }
     return asking.length === 0 ? 'nobody' : bestAnswer(asking)
   }
 
   /** Abandons a region for which no node answered. Its contacts may still be matches themselves. */
-  #giveUp({ contacts }: Referral): void {
+  #recordFailure({ contacts }: Referral): void {
     this.#failedCount++
-    if (!this.#options.signal.aborted) for (const contact of contacts) this.#give(contact.peer, [contact])
+    if (!this.#options.signal.aborted) for (const contact of contacts) this.#emitCandidates(contact.peer, [contact])
   }
 
   /** Returns an untried contact for a region: a referred one, or else the closest known node. */
-  #contactFor({ key, contacts }: Errand, tried: readonly PeerId[]): Descriptor | undefined {
+  #contactFor({ key, contacts }: Subquery, tried: readonly PeerId[]): Descriptor | undefined {
     if (tried.length >= TRIED_COUNT_MAX) return undefined
     const { self, rng } = this.#dependencies.callEnv
     const isNew = ({ peer }: Descriptor): boolean => peer !== self && !tried.includes(peer) && !this.#unable.has(peer)
@@ -316,7 +321,7 @@ class CellSeeking implements Seeking {
       const limits = { timeoutMs: Math.min(leftMs, SILENT_MS), signal: this.#options.signal }
       const answer = await callEnv.call(peer, question, limits)
       // A node that cannot answer for its cell yet is still a candidate, and may be its only member.
-      if (answer.type === 'not-ready') this.#give(peer, [contact])
+      if (answer.type === 'not-ready') this.#emitCandidates(peer, [contact])
       else if (!isSignedAnswer(peer, question, answer, callEnv)) onRefused(peer, 'forged')
       else if (isShort({ question, answer }) && !isFull(answer.descriptors)) this.#blameOmission(peer)
       else {
@@ -330,35 +335,35 @@ class CellSeeking implements Seeking {
     return undefined
   }
 
-  #take(errand: Errand, answered: AnswerOf, nextStep: number): void {
+  #take(subquery: Subquery, answered: AnswerOf, nextStep: number): void {
     const { contact, answer } = answered
     this.#nextStep = Math.max(this.#nextStep, nextStep)
     this.#answeredCount++
     if (answer.memberCount > 0) this.#cellCount++
-    this.#give(contact.peer, answer.descriptors)
+    this.#emitCandidates(contact.peer, answer.descriptors)
     this.#add(
       answer.referrals.filter(({ contacts }) => contacts.length > 0),
       nextStep,
-      errand,
+      subquery,
     )
-    if (isShort(answered)) return this.#askForHalves(errand, answered, nextStep)
+    if (isShort(answered)) return this.#askForHalves(subquery, answered, nextStep)
     const oneOf = answer.matchCount === 0 ? AUDIT_EMPTY_ONE_OF : AUDIT_ONE_OF
-    if (this.#dependencies.callEnv.rng.below(oneOf) === 0) void this.#audit(errand, answered)
+    if (this.#dependencies.callEnv.rng.below(oneOf) === 0) void this.#audit(subquery, answered)
   }
 
   /** Splits a subquery in two because the cell's matches did not fit in one reply. */
-  #askForHalves(errand: Errand, { contact, answer }: AnswerOf, step: number): void {
-    const depth = Math.max(errand.depth, answer.depth) + 1
+  #askForHalves(subquery: Subquery, { contact, answer }: AnswerOf, step: number): void {
+    const depth = Math.max(subquery.depth, answer.depth) + 1
     if (depth > KEY_BITS) return void this.#failedCount++
-    const key = errand.depth >= answer.depth ? errand.key : this.#cell.grouping.keyOf(contact)
+    const key = subquery.depth >= answer.depth ? subquery.key : this.#cell.grouping.keyOf(contact)
     const halves = [key, key ^ (1 << (KEY_BITS - depth))].map((half) => ({
       key: half,
       depth,
       skip: 0,
       contacts: [contact],
     }))
-    const errands = halves.map((half) => ({ ...half, except: [], step, ...this.#hopeIn(contact), tried: [] }))
-    this.#errands.add(errands, this.#dependencies.callEnv.rng)
+    const subqueries = halves.map((half) => ({ ...half, except: [], step, ...this.#estimateFor(contact), tried: [] }))
+    this.#subqueries.add(subqueries, this.#dependencies.callEnv.rng)
   }
 
   /** Penalises a node for omitting matches, only once even if it was asked about several regions. */
@@ -370,7 +375,7 @@ class CellSeeking implements Seeking {
   }
 
   /** Verifies and deduplicates descriptors, and reports those that the query admits. */
-  #give(from: PeerId, descriptors: readonly Descriptor[]): void {
+  #emitCandidates(from: PeerId, descriptors: readonly Descriptor[]): void {
     const { checker, callEnv, onRefused } = this.#dependencies
     const found: Descriptor[] = []
     for (const descriptor of descriptors) {
@@ -390,18 +395,18 @@ class CellSeeking implements Seeking {
    * Repeats a subquery at a second member of the cell. The first is penalised if it omitted long-established members.
    * The search also gains the omitted matches and referrals.
    */
-  async #audit(errand: Errand, { contact: first, question, answer }: AnswerOf): Promise<void> {
+  async #audit(subquery: Subquery, { contact: first, question, answer }: AnswerOf): Promise<void> {
     const { grouping } = this.#cell
     if (answer.matchCount >= question.wanted) return
     const isNear = (descriptor: Descriptor): boolean =>
       commonPrefix(grouping.keyOf(descriptor), grouping.keyOf(first)) >= answer.depth
-    const isOther = ({ peer }: Descriptor): boolean => !errand.tried.includes(peer) && !this.#unable.has(peer)
+    const isOther = ({ peer }: Descriptor): boolean => !subquery.tried.includes(peer) && !this.#unable.has(peer)
     // A node that overstates its cell's depth has no neighbours at that depth, so fall back to any contact.
     const second =
-      [...answer.descriptors, ...errand.contacts].filter(isOther).find(isNear) ?? errand.contacts.find(isOther)
+      [...answer.descriptors, ...subquery.contacts].filter(isOther).find(isNear) ?? subquery.contacts.find(isOther)
     if (second === undefined) return
     this.#inFlightCount++
-    const other = await this.#ask(second, errand, errand.step)
+    const other = await this.#ask(second, subquery, subquery.step)
     this.#inFlightCount--
     if (other !== undefined) {
       const known = new Set(answer.descriptors.map(({ peer }) => peer))
@@ -409,16 +414,16 @@ class CellSeeking implements Seeking {
       const omitted = other.answer.descriptors.filter(
         (descriptor) => !known.has(descriptor.peer) && isNear(descriptor) && descriptor.expiresMs < settledMs,
       )
-      this.#give(second.peer, other.answer.descriptors)
+      this.#emitCandidates(second.peer, other.answer.descriptors)
       if (omitted.length >= OMITTED_COUNT_MIN) this.#blameOmission(first.peer)
       const isAccountedFor = (one: Descriptor): boolean =>
         isNear(one) || answer.referrals.some((referral) => isInRegion(grouping.keyOf(one), referral))
       const dropped = other.answer.referrals.filter(
         ({ contacts }) => contacts.length > 0 && !contacts.some(isAccountedFor),
       )
-      this.#add(dropped, errand.step + 1, errand)
+      this.#add(dropped, subquery.step + 1, subquery)
     }
-    this.#askOn(errand.step)
+    this.#dispatch(subquery.step)
   }
 }
 
@@ -449,7 +454,7 @@ const SILENT_MS = 1_000
 /** The limit on contacts tried per region. After losing half the grid, half are dead and as many can only refer. */
 const TRIED_COUNT_MAX = 24
 /** The factor by which to overshoot the forecast, by round trip. */
-const GENEROSITY = [1, 1, 2, 12]
+const OVERSHOOT = [1, 1, 2, 12]
 /** One in this many replies is audited. Empty replies are audited more often. */
 const AUDIT_ONE_OF = 32
 const AUDIT_EMPTY_ONE_OF = 8

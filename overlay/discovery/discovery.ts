@@ -2,17 +2,17 @@ import { checkAttributes, equalAttributes, type Attributes } from '../attributes
 import { DescriptorChecker, DescriptorOwner, type Columns, type Descriptor } from '../descriptor/index.ts'
 import type { Env, Interning, PeerId, Plain, ProtocolHost, Runtime } from '../env/index.ts'
 import {
-  Guests,
-  guestsWire,
-  type GuestBook,
-  type GuestsEvent,
-  type GuestsMessage,
-  type GuestsOptions,
-  type GuestsState,
-  type GuestsTimer,
-  type HeldVisit,
+  SecureSampling,
+  secureSamplingWire,
+  type RegistrationTable,
+  type SecureSamplingEvent,
+  type SecureSamplingMessage,
+  type SecureSamplingOptions,
+  type SecureSamplingState,
+  type SecureSamplingTimer,
+  type VerifiedRegistration,
   type Slice,
-} from '../guests/index.ts'
+} from '../secure-sampling/index.ts'
 import { ExpressionCache, Live, liveWire } from '../live/index.ts'
 import {
   isGone,
@@ -30,11 +30,11 @@ import {
   type Contact,
   type SamplingEvent,
   type SamplingMessage,
-  type SamplingCommons,
+  type SamplingBatch,
   type SamplingOptions,
   type SamplingTimer,
 } from '../sampling/index.ts'
-import { LayoutChecker, layoutId } from '../placement/index.ts'
+import { LayoutChecker, layoutId } from '../layout/index.ts'
 import {
   Answerer,
   densitiesOf,
@@ -52,7 +52,7 @@ import {
 import { CellSource } from './cell-source.ts'
 import { Finder } from './finder.ts'
 import { Home } from './home.ts'
-import { readKept, type Kept } from './kept.ts'
+import { readStoredState, type StoredState } from './stored-state.ts'
 import type { FindOptions, FindResult, NodeInfo, Nodes, Query } from './nodes.ts'
 import { attributesToDescribe, Offers } from './offers.ts'
 import type { SearchOptions } from './search.ts'
@@ -82,7 +82,7 @@ export interface DiscoveryOptions {
   readonly sampling?: Partial<SamplingOptions>
   readonly membership?: Partial<MembershipOptions>
   readonly selection?: Partial<SelectionOptions>
-  readonly guests?: Partial<GuestsOptions>
+  readonly secureSampling?: Partial<SecureSamplingOptions>
   readonly search?: Partial<SearchOptions>
   /** Simulations may share these among their nodes. */
   readonly checker?: DescriptorChecker
@@ -92,7 +92,7 @@ export interface DiscoveryOptions {
   readonly blocks?: Interning<Block>
   readonly slices?: Interning<Slice>
   readonly columns?: Columns
-  readonly commons?: SamplingCommons
+  readonly batch?: SamplingBatch
 }
 
 export type DiscoveryEvent =
@@ -114,8 +114,8 @@ export interface Discovery extends Nodes {
    * Starts in a converged state, so that a simulation can skip growing a large grid. `registrations` is built from
    * `registrationsDue` of all nodes.
    */
-  settle(known: KnownGrid, guests: GuestBook): void
-  visitsDue(): readonly HeldVisit[]
+  settle(known: KnownGrid, registrations: RegistrationTable): void
+  registrationsDue(): readonly VerifiedRegistration[]
   /** Has a peer probed immediately, after a lost connection or a failed request. */
   doubt(peer: PeerId): void
   /** Returns the secure sample, or the Cyclon view until there is one. */
@@ -124,7 +124,7 @@ export interface Discovery extends Nodes {
   shuffled(): readonly Descriptor[]
   /** Statistics about this node's selection tables. */
   readonly selectionState: SelectionState
-  readonly guestState: GuestsState
+  readonly secureSamplingState: SecureSamplingState
   /** Announces a graceful leave. Wait briefly before closing the connections. */
   leave(): void
   /** Returns the state to persist for the next run. */
@@ -167,12 +167,12 @@ class MountedDiscovery implements Discovery {
   readonly #sampling: Sampling
   readonly #membership: Membership
   readonly #selection: Selection
-  readonly #guests: Guests
+  readonly #secureSampling: SecureSampling
   readonly #answerer: Answerer
   readonly #samplingEnv: Env<SamplingMessage, SamplingTimer, SamplingEvent>
   readonly #membershipEnv: Env<MembershipMessage, MembershipTimer, MembershipEvent>
   readonly #selectionEnv: Env<SelectionMessage, SelectionTimer, SelectionEvent>
-  readonly #guestsEnv: Env<GuestsMessage, GuestsTimer, GuestsEvent>
+  readonly #secureSamplingEnv: Env<SecureSamplingMessage, SecureSamplingTimer, SecureSamplingEvent>
   /** Created lazily, because most simulated nodes never run a query. */
   #finder: Finder | undefined
   readonly #createFinder: () => Finder
@@ -190,13 +190,13 @@ class MountedDiscovery implements Discovery {
     const { host } = dependencies
     // Addresses in the sampling views can be stale, so prefer membership's for a live node.
     const onAddress = (peer: PeerId, addresses: readonly string[]): void =>
-      dependencies.onAddress(peer, this.#livingAt(peer) ?? addresses)
+      dependencies.onAddress(peer, this.#liveAddressesOf(peer) ?? addresses)
     this.#runtime = host.runtime
     this.#store = dependencies.store ?? (() => {})
     this.#onEvent = dependencies.onEvent ?? (() => {})
     this.#startedAtMs = host.runtime.nowMs
     this.#seeds = options.seeds ?? []
-    const kept = this.#readKept(options.kept)
+    const kept = this.#readStoredState(options.kept)
     const { runtime } = host
     this.#owner = new DescriptorOwner(
       { runtime, onMinted: (descriptor) => this.#announce(descriptor) },
@@ -239,23 +239,23 @@ class MountedDiscovery implements Discovery {
         checker,
         onAddress,
         knowsAll: () => this.#selection.isOneCell && this.#selection.cells.home.isReady(runtime.nowMs),
-        ...(options.commons && { commons: options.commons }),
+        ...(options.batch && { batch: options.batch }),
       },
       options,
       kept,
     )
     this.#past = this.#sampling.snapshot() as unknown as readonly Contact[]
-    this.#guests = new Guests(
+    this.#secureSampling = new SecureSampling(
       {
         own,
         checker,
         onAddress,
         home: new Home(this.#selection.cells.home),
-        strangers: () => [...this.#seeds, ...this.#past],
+        bootstrapContacts: () => [...this.#seeds, ...this.#past],
         slices: options.slices,
         columns: options.columns,
       },
-      options.guests,
+      options.secureSampling,
     )
     const expressions = options.expressions ?? new ExpressionCache()
     const live = new Live({ runtime, expressions, measure: () => this.#measure() })
@@ -290,7 +290,9 @@ class MountedDiscovery implements Discovery {
         search,
       )
     this.#samplingEnv = host.mount(samplingWire, this.#sampling, (event) => this.#onSampling(event))
-    this.#guestsEnv = host.mount(guestsWire, this.#guests, (event) => this.#onGuests(event))
+    this.#secureSamplingEnv = host.mount(secureSamplingWire, this.#secureSampling, (event) =>
+      this.#onSecureSampling(event),
+    )
   }
 
   own(): Descriptor {
@@ -298,7 +300,7 @@ class MountedDiscovery implements Discovery {
   }
 
   sampled(): readonly Descriptor[] {
-    return this.#guests.view(this.#runtime) ?? this.#sampling.view()
+    return this.#secureSampling.view(this.#runtime) ?? this.#sampling.view()
   }
 
   shuffled(): readonly Descriptor[] {
@@ -320,15 +322,15 @@ class MountedDiscovery implements Discovery {
     this.#sampling.seed(contacts, this.#samplingEnv)
   }
 
-  settle(known: KnownGrid, guests: GuestBook): void {
+  settle(known: KnownGrid, registrations: RegistrationTable): void {
     this.#sampling.know(known.sample)
     this.#selection.settle(known, this.#selectionEnv)
-    this.#guests.settle(guests, this.#guestsEnv)
+    this.#secureSampling.settle(registrations, this.#secureSamplingEnv)
     this.#watchHome()
   }
 
-  visitsDue(): readonly HeldVisit[] {
-    return this.#guests.visitsDue(this.#guestsEnv)
+  registrationsDue(): readonly VerifiedRegistration[] {
+    return this.#secureSampling.registrationsDue(this.#secureSamplingEnv)
   }
 
   /** Probes a peer if this node watches it, and otherwise asks the peer's home cell to do so. */
@@ -350,8 +352,8 @@ class MountedDiscovery implements Discovery {
     }
   }
 
-  get guestState(): GuestsState {
-    return this.#guests.state(this.#runtime)
+  get secureSamplingState(): SecureSamplingState {
+    return this.#secureSampling.state(this.#runtime)
   }
 
   leave(): void {
@@ -407,7 +409,7 @@ class MountedDiscovery implements Discovery {
   #createSampling(
     dependencies: ConstructorParameters<typeof Sampling>[0],
     options: DiscoveryOptions,
-    kept: Kept,
+    kept: StoredState,
   ): Sampling {
     const start = { ...options.sampling, ...(options.seeds && { seeds: options.seeds }) }
     try {
@@ -418,9 +420,9 @@ class MountedDiscovery implements Discovery {
     }
   }
 
-  #readKept(stored: unknown): Kept {
+  #readStoredState(stored: unknown): StoredState {
     try {
-      if (stored !== undefined) return readKept(stored)
+      if (stored !== undefined) return readStoredState(stored)
     } catch (cause) {
       this.#onEvent({ type: 'kept-damaged', cause })
     }
@@ -444,16 +446,16 @@ class MountedDiscovery implements Discovery {
     const { cells } = this.#selection
     const isReady = cells.home.isReady(this.#runtime.nowMs)
     for (const descriptor of descriptors) {
-      const guest = this.#guests.draw(this.#runtime)
-      this.#selection.observe(guest ?? descriptor)
+      const registrant = this.#secureSampling.draw(this.#runtime)
+      this.#selection.observe(registrant ?? descriptor)
       const isHome = cells.isHome(descriptor)
       if (isHome && isReady) this.#membership.hearOf(descriptor, this.#membershipEnv)
-      else if (isHome || guest === undefined) this.#hear(descriptor)
+      else if (isHome || registrant === undefined) this.#routeDescriptor(descriptor)
     }
   }
 
-  #onGuests(event: GuestsEvent): void {
-    if (event.type === 'came') this.#hear(event.descriptor)
+  #onSecureSampling(event: SecureSamplingEvent): void {
+    if (event.type === 'came') this.#routeDescriptor(event.descriptor)
     else if (event.type === 'met') this.#onMet(event.descriptor)
     else if (event.type === 'alive') this.#sampling.remember(event.descriptor, this.#samplingEnv)
     else if (event.type === 'silent') this.doubt(event.peer)
@@ -465,20 +467,20 @@ class MountedDiscovery implements Discovery {
    * fair sample all are accepted, because this node may have been lured into a fake cell.
    */
   #onMet(descriptor: Descriptor): void {
-    if (this.#selection.cells.isHome(descriptor) || !this.guestState.isFair) this.#hear(descriptor)
+    if (this.#selection.cells.isHome(descriptor) || !this.secureSamplingState.isFair) this.#routeDescriptor(descriptor)
   }
 
   #onSelection(event: SelectionEvent): void {
-    if (event.type === 'heard') this.#hear(event.descriptor)
+    if (event.type === 'heard') this.#routeDescriptor(event.descriptor)
     else if (event.type === 'silent') this.doubt(event.peer)
     else if (event.type === 'doubted') this.#onDoubted(event.peer)
-    else if (event.type === 'buried') this.#owner.renewAbove(event.sequence)
+    else if (event.type === 'declared-dead') this.#owner.renewAbove(event.sequence)
     else if (event.type === 'rehomed') this.#watchHome()
     else if (event.type === 'refused') this.#onEvent({ ...event, protocol: 'selection' })
   }
 
   /** Routes a descriptor to membership if it is in the home cell, and otherwise to selection. */
-  #hear(descriptor: Descriptor): void {
+  #routeDescriptor(descriptor: Descriptor): void {
     if (this.#selection.cells.isHome(descriptor)) this.#membership.learn(descriptor, this.#membershipEnv)
     else this.#selection.learn(descriptor, this.#selectionEnv)
   }
@@ -487,7 +489,7 @@ class MountedDiscovery implements Discovery {
   #onDoubted(peer: PeerId): void {
     const member = this.#membership.get(peer)
     if (member === undefined) return
-    if (isGone(member.state)) this.#selection.tellGone(member.descriptor, this.#selectionEnv)
+    if (isGone(member.state)) this.#selection.sendDeathNotice(member.descriptor, this.#selectionEnv)
     else this.#membership.doubt(peer, this.#membershipEnv)
   }
 
@@ -503,14 +505,14 @@ class MountedDiscovery implements Discovery {
     if (event.type === 'forgotten') return
     const { peer, state, descriptor } = event.member
     if (isGone(state)) {
-      this.#selection.bury(descriptor, this.#selectionEnv)
+      this.#selection.markDead(descriptor, this.#selectionEnv)
       this.#sampling.forget(peer, state === 'left' ? 'left' : 'dead')
-      this.#guests.forget(peer, this.#guestsEnv)
+      this.#secureSampling.forget(peer, this.#secureSamplingEnv)
     } else {
       this.#selection.learnHome(descriptor, this.#selectionEnv)
       if (state === 'alive') this.#sampling.remember(descriptor, this.#samplingEnv)
     }
-    this.#tellListeners(infoOf(event.member))
+    this.#notifyListeners(infoOf(event.member))
   }
 
   #descriptorOf(peer: PeerId): Descriptor | undefined {
@@ -519,7 +521,7 @@ class MountedDiscovery implements Discovery {
   }
 
   /** Returns the addresses of a live home cell member. */
-  #livingAt(peer: PeerId): readonly string[] | undefined {
+  #liveAddressesOf(peer: PeerId): readonly string[] | undefined {
     const member = this.#membership.get(peer)
     return member === undefined || isGone(member.state) ? undefined : member.descriptor.addresses
   }
@@ -527,10 +529,10 @@ class MountedDiscovery implements Discovery {
   /** Spreads this node's new descriptor and notifies the listeners. */
   #announce(descriptor: Descriptor): void {
     this.#selection.announce(descriptor, this.#selectionEnv)
-    this.#tellListeners(this.#ownInfo())
+    this.#notifyListeners(this.#ownInfo())
   }
 
-  #tellListeners(node: NodeInfo): void {
+  #notifyListeners(node: NodeInfo): void {
     this.#listeners?.forEach((listener) => listener(node))
   }
 

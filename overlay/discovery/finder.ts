@@ -10,7 +10,7 @@ import {
   type LiveReply,
   type LiveRequest,
 } from '../live/index.ts'
-import { planQuery, type Plan } from '../placement/index.ts'
+import { planQuery, type Plan } from '../layout/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { LocalSource } from './local-source.ts'
 import type { Candidate, FindOptions, FindResult, Query } from './nodes.ts'

@@ -36,8 +36,8 @@ export class Forecast {
   lackingEffort({ foundCount, missingCount, reserveCount }: Progress): number {
     const leftCount = this.#matchCount(foundCount) * Math.exp(-this.#spentEffort)
     const effortFor = (count: number): number => (count < leftCount ? -Math.log1p(-count / leftCount) : Infinity)
-    const luck = 1 + (LUCK * this.#openEffort) / (this.#openEffort + this.#spentEffort)
-    if (effortFor(missingCount / luck) <= this.#openEffort) return 0
+    const optimism = 1 + (OPTIMISM * this.#openEffort) / (this.#openEffort + this.#spentEffort)
+    if (effortFor(missingCount / optimism) <= this.#openEffort) return 0
     return effortFor(missingCount + reserveCount) - this.#openEffort
   }
 
@@ -65,4 +65,4 @@ const DEVIATION_COUNT_MAX = 3
  * How far pending replies are assumed to exceed the forecast, as a multiple of it. A higher value contacts fewer nodes
  * but starts the next round later.
  */
-const LUCK = 2
+const OPTIMISM = 2

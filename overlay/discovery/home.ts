@@ -1,6 +1,6 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { Rng } from '../env/index.ts'
-import type { HomeCell } from '../guests/index.ts'
+import type { HomeCell } from '../secure-sampling/index.ts'
 import type { CellGossip } from '../selection/index.ts'
 
 /** Adapts selection's home cell to the interface that secure sampling needs. */

@@ -19,4 +19,4 @@ export type {
   SearchEnd,
 } from './nodes.ts'
 export { SEARCH_DEFAULTS, type SearchOptions } from './search.ts'
-export type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
+export type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'

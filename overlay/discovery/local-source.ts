@@ -1,7 +1,7 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { Runtime } from '../env/index.ts'
-import type { Plan } from '../placement/index.ts'
-import type { CandidateSource, Seeking, SeekOptions, Trail } from './source.ts'
+import type { Plan } from '../layout/index.ts'
+import type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
 
 /** Provides candidates from a fixed list of descriptors, without using the network. */
 export class LocalSource implements CandidateSource {
@@ -13,13 +13,13 @@ export class LocalSource implements CandidateSource {
     this.#runtime = runtime
   }
 
-  seek(plan: Plan, options: SeekOptions): Seeking {
-    return new LocalSeeking([...this.#descriptors], plan, this.#runtime, options)
+  seek(plan: Plan, options: SeekOptions): CandidateStream {
+    return new LocalStream([...this.#descriptors], plan, this.#runtime, options)
   }
 }
 
 /** Draws descriptors lazily in random order, so that a small query stops early and the load is spread. */
-class LocalSeeking implements Seeking {
+class LocalStream implements CandidateStream {
   readonly #left: Descriptor[]
   readonly #plan: Plan
   readonly #runtime: Runtime
@@ -37,7 +37,7 @@ class LocalSeeking implements Seeking {
     return this.#left.length === 0
   }
 
-  get trail(): Trail {
+  get stats(): SourceStats {
     return {
       grouping: [],
       cellCount: 1,

@@ -2,12 +2,12 @@ import type { Descriptor } from '../descriptor/index.ts'
 import { Abort, type AbortSignalLike, type CallOptions, type PeerId } from '../env/index.ts'
 import { asRoostError, RoostError } from '../error/index.ts'
 import type { LiveReply } from '../live/index.ts'
-import type { Plan } from '../placement/index.ts'
+import type { Plan } from '../layout/index.ts'
 import { boxText } from './box-text.ts'
 import type { Explanation, Rejection, SearchEnd } from './nodes.ts'
-import { OpenQuestions } from './open-questions.ts'
-import type { CandidateSource, Seeking } from './source.ts'
-import { Verdicts } from './verdicts.ts'
+import { PendingRequests } from './pending-requests.ts'
+import type { CandidateSource, CandidateStream } from './source.ts'
+import { SearchTally } from './search-tally.ts'
 
 export interface SearchOptions {
   /** The initial limit on parallel requests. Each reply raises it by one, up to `parallelCountMax`. */
@@ -29,7 +29,7 @@ export const SEARCH_DEFAULTS: SearchOptions = {
 }
 
 /** The parameters of one search. */
-export interface SearchAim {
+export interface SearchRequest {
   /** The query, as text and as planned. */
   readonly where: string
   readonly plan: Plan
@@ -77,19 +77,19 @@ const SLEEP_MS_MIN = 1
  */
 export class Search {
   readonly #dependencies: SearchDependencies
-  readonly #aim: SearchAim
+  readonly #request: SearchRequest
   readonly #options: SearchOptions
   readonly #startedMs: number
   readonly #deadlineMs: number
-  readonly #seeking: Seeking
+  readonly #stream: CandidateStream
   readonly #abort = new Abort()
   readonly #over = Promise.withResolvers<void>()
-  readonly #verdicts = new Verdicts()
+  readonly #tally = new SearchTally()
   /** Distinct candidates in arrival order. Those before `#nextIndex` have been asked. */
   readonly #candidates: Descriptor[] = []
   readonly #given = new Set<PeerId>()
   #nextIndex = 0
-  readonly #open: OpenQuestions
+  readonly #open: PendingRequests
   #isSeeking = false
   /** Whether the source returned nothing new. */
   #isDry = false
@@ -97,14 +97,14 @@ export class Search {
   #explanation: Explanation | undefined
   #failure: unknown
 
-  constructor(dependencies: SearchDependencies, aim: SearchAim, options: SearchOptions) {
+  constructor(dependencies: SearchDependencies, aim: SearchRequest, options: SearchOptions) {
     this.#dependencies = dependencies
-    this.#aim = aim
+    this.#request = aim
     this.#options = options
-    this.#open = new OpenQuestions(options)
+    this.#open = new PendingRequests(options)
     this.#startedMs = dependencies.nowMs()
     this.#deadlineMs = this.#startedMs + aim.timeoutMs
-    this.#seeking = dependencies.source.seek(aim.plan, {
+    this.#stream = dependencies.source.seek(aim.plan, {
       where: aim.where,
       wantedCount: this.#goalCount,
       deadlineMs: this.#deadlineMs,
@@ -112,7 +112,7 @@ export class Search {
       except: aim.except,
       onFound: (descriptors) => this.#take(descriptors),
       onRuledOut: (peers) => {
-        if (!this.#isOver) this.#verdicts.ruleOut(peers)
+        if (!this.#isOver) this.#tally.ruleOut(peers)
       },
     })
   }
@@ -130,7 +130,7 @@ export class Search {
     const explanation = this.#explanation!
     if (explanation.reason === 'cancelled')
       throw new RoostError('CANCELLED', 'the search was cancelled', { data: { explanation } })
-    return { rejections: this.#verdicts.rejections, explanation }
+    return { rejections: this.#tally.rejections, explanation }
   }
 
   get #isOver(): boolean {
@@ -138,13 +138,13 @@ export class Search {
   }
 
   get #goalCount(): number {
-    const { goal } = this.#aim
+    const { goal } = this.#request
     return 'matches' in goal ? goal.matches : goal.asked
   }
 
   get #doneCount(): number {
-    const { confirmedCount, doneCount } = this.#verdicts
-    return 'matches' in this.#aim.goal ? confirmedCount : doneCount
+    const { confirmedCount, doneCount } = this.#tally
+    return 'matches' in this.#request.goal ? confirmedCount : doneCount
   }
 
   get #queuedCount(): number {
@@ -162,7 +162,7 @@ export class Search {
 
   #mayAskOneMore(): boolean {
     const { parallelCount, parallelCountMax } = this.#options
-    const atOnceCount = Math.min(parallelCountMax, parallelCount + this.#verdicts.answeredCount)
+    const atOnceCount = Math.min(parallelCountMax, parallelCount + this.#tally.answeredCount)
     const stillWanted = this.#goalCount - this.#doneCount
     return this.#open.count < atOnceCount && this.#open.promptCount < stillWanted
   }
@@ -173,30 +173,30 @@ export class Search {
   }
 
   #mayFindMore(): boolean {
-    return !this.#isSeeking && !this.#isDry && !this.#isCut && !this.#seeking.isExhausted && this.#missingCount > 0
+    return !this.#isSeeking && !this.#isDry && !this.#isCut && !this.#stream.isExhausted && this.#missingCount > 0
   }
 
   async #seekMore(): Promise<void> {
     this.#isSeeking = true
     const before = this.#given.size
     // Treat a failed source as exhausted, and keep the candidates it has returned.
-    await this.#seeking.more(Math.ceil(this.#missingCount / this.#hopedShare())).catch(() => {})
+    await this.#stream.more(Math.ceil(this.#missingCount / this.#expectedMatchRate())).catch(() => {})
     this.#isSeeking = false
     this.#isDry = this.#given.size === before
     this.#advance()
   }
 
   /** Returns the expected fraction of requests that count towards the goal. */
-  #hopedShare(): number {
-    if ('asked' in this.#aim.goal) return 1
-    const { confirmedCount, doneCount } = this.#verdicts
+  #expectedMatchRate(): number {
+    if ('asked' in this.#request.goal) return 1
+    const { confirmedCount, doneCount } = this.#tally
     return (confirmedCount + PRIOR_COUNT) / (doneCount + PRIOR_COUNT)
   }
 
   #take(descriptors: readonly Descriptor[]): void {
     if (this.#isOver) return
     for (const candidate of descriptors) {
-      if (this.#given.has(candidate.peer) || this.#aim.except.has(candidate.peer)) continue
+      if (this.#given.has(candidate.peer) || this.#request.except.has(candidate.peer)) continue
       this.#isCut = this.#given.size >= CANDIDATE_COUNT_MAX
       if (this.#isCut) break
       this.#given.add(candidate.peer)
@@ -214,13 +214,13 @@ export class Search {
     if (this.#isOver) return
     if (!(answer instanceof RoostError)) this.#note(candidate, answer)
     // Treat all errors alike, because a peer can reply with any error code.
-    else this.#giveUp(candidate.peer)
+    else this.#recordFailure(candidate.peer)
     this.#advance()
   }
 
   #note(candidate: Descriptor, reply: LiveReply): void {
-    if (reply.type === 'no-match') return this.#verdicts.unfit(candidate.peer)
-    this.#verdicts.confirm()
+    if (reply.type === 'no-match') return this.#tally.unfit(candidate.peer)
+    this.#tally.confirm()
     try {
       this.#dependencies.onMatch(candidate, reply)
     } catch (thrown) {
@@ -229,8 +229,8 @@ export class Search {
     }
   }
 
-  #giveUp(peer: PeerId): void {
-    this.#verdicts.silent(peer)
+  #recordFailure(peer: PeerId): void {
+    this.#tally.silent(peer)
     this.#dependencies.onSilent(peer)
   }
 
@@ -253,8 +253,8 @@ export class Search {
     if (this.#isOver) return
     if (reason === 'deadline')
       for (const { peer, isSlow } of this.#open.all()) {
-        if (isSlow) this.#giveUp(peer)
-        else this.#verdicts.silent(peer)
+        if (isSlow) this.#recordFailure(peer)
+        else this.#tally.silent(peer)
       }
     this.#explanation = this.#explain(reason)
     this.#over.resolve()
@@ -262,12 +262,12 @@ export class Search {
   }
 
   #explain(reason: SearchEnd): Explanation {
-    const { confirmedCount, unfitCount, silentCount, ruledOutCount } = this.#verdicts
-    const { isExhausted, trail } = this.#seeking
+    const { confirmedCount, unfitCount, silentCount, ruledOutCount } = this.#tally
+    const { isExhausted, stats } = this.#stream
     const isAllGiven = isExhausted && !this.#isSeeking && !this.#isCut
     return {
-      boxes: this.#aim.plan.boxes.map(boxText),
-      ...trail,
+      boxes: this.#request.plan.boxes.map(boxText),
+      ...stats,
       consideredCount: ruledOutCount + this.#given.size,
       ruledOutCount,
       askedCount: this.#nextIndex,
@@ -275,7 +275,7 @@ export class Search {
       unfitCount,
       silentCount,
       elapsedMs: this.#dependencies.nowMs() - this.#startedMs,
-      complete: isAllGiven && trail.failedCount === 0 && this.#queuedCount === 0 && this.#open.count === 0,
+      complete: isAllGiven && stats.failedCount === 0 && this.#queuedCount === 0 && this.#open.count === 0,
       reason,
     }
   }

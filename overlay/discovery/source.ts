@@ -1,11 +1,11 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { AbortSignalLike, PeerId } from '../env/index.ts'
-import type { Plan } from '../placement/index.ts'
+import type { Plan } from '../layout/index.ts'
 
 /** Provides candidates for a search: local ones immediately, then those from other cells on demand. */
 export interface CandidateSource {
   /** Creates a candidate stream. It does nothing until the first call to `more`. */
-  seek(plan: Plan, options: SeekOptions): Seeking
+  seek(plan: Plan, options: SeekOptions): CandidateStream
 }
 
 export interface SeekOptions {
@@ -25,7 +25,7 @@ export interface SeekOptions {
   onRuledOut(peers: readonly PeerId[]): void
 }
 
-export interface Seeking {
+export interface CandidateStream {
   /**
    * Requests `count` more candidates. Resolves when they are delivered, none is left or the search ends. A call that
    * delivers nothing new is the last. Calls must not overlap.
@@ -34,11 +34,11 @@ export interface Seeking {
   /** Whether all possible candidates have been delivered. */
   readonly isExhausted: boolean
   /** The statistics so far. */
-  readonly trail: Trail
+  readonly stats: SourceStats
 }
 
 /** Statistics about how a search's candidates were found. */
-export interface Trail {
+export interface SourceStats {
   /** The attributes of the searched grouping, or none if home cells were searched. */
   readonly grouping: readonly string[]
   /** The number of cells searched, by asking `contactCount` other nodes in `roundTripCount` sequential round trips. */

@@ -24,7 +24,7 @@ export interface BatchedProtocol<Message, Timer, Event> {
    * Loads the state of the first `count` nodes in `places` into the CPU cache, so that the cache misses of upcoming
    * events overlap. Has no side effects; the return value is meaningless.
    */
-  foresee(places: Int32Array, count: number): number
+  prefetch(places: Int32Array, count: number): number
   peerAt(place: number): PeerId
   /** Converts a packed message to its wire form, for a node outside the batch. */
   messageOf(words: Int32Array, at: number): Message
@@ -32,7 +32,7 @@ export interface BatchedProtocol<Message, Timer, Event> {
 
 /** A single node's protocol, which a host may drive through its batch instead. */
 export interface BatchMember<Message, Timer, Event> extends Protocol<Message, Timer, Event> {
-  readonly crowd: BatchedProtocol<Message, Timer, Event> | undefined
+  readonly batch: BatchedProtocol<Message, Timer, Event> | undefined
   readonly place: number
 }
 
@@ -41,5 +41,5 @@ export interface BatchEnv<Timer, Event> extends Pick<Env<never, Timer, Event>, '
   /** Whether the host listens for events. If not, the protocol can skip emitting them. */
   readonly isHeard: boolean
   /** Sends a copy of the first `count` words to another node in the batch. */
-  tell(place: number, words: Int32Array, count: number): void
+  sendPacked(place: number, words: Int32Array, count: number): void
 }

@@ -19,7 +19,7 @@ export type {
   Wire,
 } from './env.ts'
 export type { Log } from './log.ts'
-export { Interning, type Holder, type Interned } from './interning.ts'
+export { Interning, type InternOwner, type Interned } from './interning.ts'
 export { pick, rngOf, sample, seededRng, shuffle } from './rng.ts'
 export * as shape from './shape.ts'
 export type { Shape, ShapeOf } from './shape.ts'

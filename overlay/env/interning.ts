@@ -6,7 +6,7 @@ export interface Interned {
 }
 
 /** An object that holds interned values and derives new ones from them. */
-export interface Holder {
+export interface InternOwner {
   /** Interns the values created since the last call. */
   share(): void
 }
@@ -18,13 +18,13 @@ export interface Holder {
 export class Interning<Value extends Interned> {
   /** A direct-mapped cache, indexed by the low bits of the digest. */
   readonly #slots = new Array<Value | undefined>(SLOT_COUNT).fill(undefined)
-  #changing: Holder | undefined
+  #changing: InternOwner | undefined
 
   /**
    * Records that `holder` created a value. Interning is deferred until another holder creates one, so that the
    * short-lived intermediate values of a series of changes do not evict lasting ones.
    */
-  noteChange(holder: Holder): void {
+  noteChange(holder: InternOwner): void {
     if (holder === this.#changing) return
     this.#changing?.share()
     this.#changing = holder
@@ -34,7 +34,7 @@ export class Interning<Value extends Interned> {
    * Returns the cached value equal to `value`, or caches and returns `value`. In a large simulation entries are evicted
    * within a second and duplicates appear, so holders periodically intern all their values again.
    */
-  one(value: Value): Value {
+  intern(value: Value): Value {
     const slot = value.digest & (SLOT_COUNT - 1)
     const known = this.#slots[slot]
     if (known === value || known?.equals(value)) return known

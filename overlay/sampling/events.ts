@@ -21,4 +21,4 @@ export type SamplingEvent =
 /** The environment of a node that addresses peers by id. */
 export type SamplingEnv = Env<SamplingMessage, SamplingTimer, SamplingEvent>
 /** The environment of a node that addresses peers by their index in a batch. */
-export type PlaceEnv = BatchEnv<SamplingTimer, SamplingEvent>
+export type SamplingBatchEnv = BatchEnv<SamplingTimer, SamplingEvent>

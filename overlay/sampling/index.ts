@@ -1,4 +1,4 @@
-export { SamplingCommons } from './commons.ts'
+export { SamplingBatch } from './batch.ts'
 export { readContact, type Contact } from './contact.ts'
 export type { SamplingEvent, SamplingTimer } from './events.ts'
 export { ENTRY_COUNT_MAX, samplingWire, type Entries, type SamplingMessage } from './messages.ts'

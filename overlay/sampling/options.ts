@@ -12,13 +12,13 @@ export interface SamplingOptions {
   readonly replyTimeoutMs: number
   readonly retryCount: number
   /** The mean interval, in cycles, at which a peer from the passive view is contacted to heal partitions. */
-  readonly reserveCycleCount: number
-  readonly reserveCountMax: number
+  readonly passiveCycleCount: number
+  readonly passiveCountMax: number
   /** The delay before a change to the passive view is persisted. Writes are at least `passiveRestMs` apart. */
-  readonly reserveStoreMs: number
-  readonly reserveRestMs: number
+  readonly passiveStoreMs: number
+  readonly passiveRestMs: number
   /** The minimum interval between writes while the passive view is small. */
-  readonly reserveFewRestMs: number
+  readonly passiveFewRestMs: number
   /**
    * The backoff range for bootstrapping with an empty view. Each attempt contacts `searchContactCount` seeds and as
    * many past peers, or more past peers if there are too few seeds.
@@ -37,11 +37,11 @@ export const SAMPLING_DEFAULTS: SamplingOptions = {
   firstCycleCount: 10,
   replyTimeoutMs: 1_000,
   retryCount: 3,
-  reserveCycleCount: 12,
-  reserveCountMax: 200,
-  reserveStoreMs: 3_000,
-  reserveRestMs: 60_000,
-  reserveFewRestMs: 1_000,
+  passiveCycleCount: 12,
+  passiveCountMax: 200,
+  passiveStoreMs: 3_000,
+  passiveRestMs: 60_000,
+  passiveFewRestMs: 1_000,
   searchMsMin: 500,
   searchMsMax: 15_000,
   searchContactCount: 3,

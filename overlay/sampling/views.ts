@@ -1,10 +1,10 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { Rng } from '../env/index.ts'
-import type { Book } from './book.ts'
-import { Sieve } from './sieve.ts'
+import type { PeerTable } from './peer-table.ts'
+import { BloomFilter } from './bloom-filter.ts'
 import * as layout from './words.ts'
 
-const { ageIn, isSamePeer, MESSAGE, NUMBER_MASK, ROW, turned } = layout
+const { ageIn, isSamePeer, MESSAGE, NUMBER_MASK, ROW, convertAge } = layout
 
 /**
  * The views of all nodes in a batch: bounded sets of descriptors with ages, stored in one array with a row per node
@@ -13,15 +13,15 @@ const { ageIn, isSamePeer, MESSAGE, NUMBER_MASK, ROW, turned } = layout
  * A row is identified by the offset of its first word, as returned by `open`.
  */
 export class Views {
-  readonly book: Book
+  readonly peerTable: PeerTable
   /** All rows. Other classes keep per-node state in the fields before the entries. */
   readonly words: Int32Array
   readonly #size: number
   readonly #rowWords: number
 
   /** Allocates `count` views of `size` entries. The memory of unopened rows stays untouched. */
-  constructor(book: Book, options: { readonly size: number; readonly count: number }) {
-    this.book = book
+  constructor(peerTable: PeerTable, options: { readonly size: number; readonly count: number }) {
+    this.peerTable = peerTable
     this.#size = options.size
     this.#rowWords = Math.ceil((ROW.entries + options.size) / LINE_WORDS) * LINE_WORDS
     this.words = new Int32Array(options.count * this.#rowWords)
@@ -53,8 +53,8 @@ export class Views {
   }
 
   /** Returns whether the view has more empty slots than a pending shuffle explains. */
-  isWanting(row: number): boolean {
-    return this.words[row + ROW.count]! < this.#size - UNDER_WAY_COUNT
+  isUnderfilled(row: number): boolean {
+    return this.words[row + ROW.count]! < this.#size - IN_FLIGHT_COUNT
   }
 
   /** Returns the peer numbers in a view. */
@@ -66,7 +66,7 @@ export class Views {
   }
 
   descriptors(row: number): Descriptor[] {
-    return this.numbers(row).map((number) => this.book.at(number))
+    return this.numbers(row).map((number) => this.peerTable.at(number))
   }
 
   has(row: number, number: number): boolean {
@@ -82,7 +82,7 @@ export class Views {
     // Pack age and slot into one word and take the maximum without a branch, which would be unpredictable.
     let rankMax = 0
     for (let slot = first; slot < end; slot++) {
-      const more = ((ageIn(turned(words[slot]!, cycle)) << SLOT_BITS) | (end - slot)) - rankMax
+      const more = ((ageIn(convertAge(words[slot]!, cycle)) << SLOT_BITS) | (end - slot)) - rankMax
       rankMax += more & ~(more >> 31)
     }
     const oldest = end - (rankMax & ((1 << SLOT_BITS) - 1))
@@ -98,7 +98,7 @@ export class Views {
    */
   draw(row: number, count: number, rng: Rng, message: Int32Array, at: number): number {
     const { words } = this
-    const start = words[row + ROW.lent]!
+    const start = words[row + ROW.onOffer]!
     const held = words[row + ROW.count]!
     const last = start + count < held ? start + count : held
     const cycle = words[row + ROW.cycle]!
@@ -109,7 +109,7 @@ export class Views {
       const entry = words[other]!
       words[other] = words[slot]!
       words[slot] = entry
-      message[end++] = turned(entry, cycle)
+      message[end++] = convertAge(entry, cycle)
     }
     return end
   }
@@ -118,19 +118,19 @@ export class Views {
    * Draws entries and marks them as on offer until `settle`, so that a concurrent shuffle cannot duplicate the links.
    * Also keeps one slot free for the reply.
    */
-  lend(row: number, count: number, rng: Rng, message: Int32Array, at: number): number {
+  drawOffer(row: number, count: number, rng: Rng, message: Int32Array, at: number): number {
     this.settle(row)
     const end = this.draw(row, count, rng, message, at)
-    this.words[row + ROW.lent] = end - at
-    this.words[row + ROW.lending] = 1
+    this.words[row + ROW.onOffer] = end - at
+    this.words[row + ROW.isOffering] = 1
     return end
   }
 
   /** Ends the pending offer and returns its size. */
   settle(row: number): number {
-    const count = this.words[row + ROW.lent]!
-    this.words[row + ROW.lent] = 0
-    this.words[row + ROW.lending] = 0
+    const count = this.words[row + ROW.onOffer]!
+    this.words[row + ROW.onOffer] = 0
+    this.words[row + ROW.isOffering] = 0
     return count
   }
 
@@ -148,18 +148,18 @@ export class Views {
     const { words } = this
     const own = words[row + ROW.own]!
     const cycle = words[row + ROW.cycle]!
-    const room = this.#size - words[row + ROW.lending]!
+    const capacityLeft = this.#size - words[row + ROW.isOffering]!
     let count = words[row + ROW.count]!
-    sieve.clear()
-    for (let slot = slotOf(row, count) - 1; slot >= slotOf(row, 0); slot--) sieve.add(words[slot]!)
+    bloomFilter.clear()
+    for (let slot = slotOf(row, count) - 1; slot >= slotOf(row, 0); slot--) bloomFilter.add(words[slot]!)
     let next = start
     let taken = 0
     const first = at + MESSAGE.entries
     const last = first + message[at + MESSAGE.count]!
     for (let given = first; given < last; given++) {
-      const entry = turned(message[given]!, cycle)
+      const entry = convertAge(message[given]!, cycle)
       if (isSamePeer(entry & NUMBER_MASK, own)) continue
-      if (sieve.mayHave(entry)) {
+      if (bloomFilter.mayHave(entry)) {
         const known = this.#find(row, entry & NUMBER_MASK)
         if (known >= 0) {
           words[known] = this.#newer(words[known]!, entry, cycle)
@@ -167,11 +167,11 @@ export class Views {
         }
       }
       let index = count
-      if (count < room) words[row + ROW.count] = ++count
+      if (count < capacityLeft) words[row + ROW.count] = ++count
       else if (next < end) index = next++
       else continue
       words[slotOf(row, index)] = entry
-      sieve.add(entry)
+      bloomFilter.add(entry)
       taken |= 1 << (given - first)
     }
     return taken
@@ -179,16 +179,16 @@ export class Views {
 
   /** Combines two entries of one peer into the newer descriptor with the lower age. */
   #newer(known: number, entry: number, cycle: number): number {
-    const birth = ageIn(turned(entry, cycle)) < ageIn(turned(known, cycle)) ? entry : known
+    const birth = ageIn(convertAge(entry, cycle)) < ageIn(convertAge(known, cycle)) ? entry : known
     if (((known ^ entry) & NUMBER_MASK) === 0) return birth
-    return (birth & ~NUMBER_MASK) | this.book.later(known & NUMBER_MASK, entry & NUMBER_MASK)
+    return (birth & ~NUMBER_MASK) | this.peerTable.later(known & NUMBER_MASK, entry & NUMBER_MASK)
   }
 
   #removeAt(row: number, at: number): void {
     const { words } = this
     let slot = at
-    if (slot < slotOf(row, words[row + ROW.lent]!)) {
-      const lastLent = slotOf(row, --words[row + ROW.lent]!)
+    if (slot < slotOf(row, words[row + ROW.onOffer]!)) {
+      const lastLent = slotOf(row, --words[row + ROW.onOffer]!)
       words[slot] = words[lastLent]!
       slot = lastLent
     }
@@ -205,7 +205,7 @@ export class Views {
 }
 
 /** Most incoming entries are not in the view. The filter is rebuilt for each merge, so all views share it. */
-const sieve = new Sieve()
+const bloomFilter = new BloomFilter()
 
 /** A constant, because V8 rechecks a declared function on each call. `| 0` removes the overflow check. */
 const slotOf = (row: number, index: number): number => (row + ROW.entries + index) | 0
@@ -217,4 +217,4 @@ const SLOT_BITS = 20
 const LINE_WORDS = 16
 
 /** Slots that may be empty briefly: the shuffle partner's, and one for an offer that brought nothing back. */
-const UNDER_WAY_COUNT = 2
+const IN_FLIGHT_COUNT = 2

@@ -7,8 +7,8 @@
 export const ROW = {
   /** The view's size, the number of leading entries on offer, and whether an offer is pending. */
   count: 0,
-  lent: 1,
-  lending: 2,
+  onOffer: 1,
+  isOffering: 2,
   /** Cycles since the start. */
   cycle: 3,
   /** The number of the node's own descriptor, and whether it must be re-read on each use. */
@@ -23,9 +23,9 @@ export const ROW = {
   /** The number of incoming shuffles counted in this cycle. */
   takenCount: 10,
   /** A copy of the passive view's size. */
-  reserveCount: 11,
+  passiveCount: 11,
   /** Whether the passive view has unsaved changes. */
-  isReserveChanged: 12,
+  isPassiveDirty: 12,
   /** The current bootstrap backoff, or 0 if not bootstrapping. */
   searchMs: 13,
   /** The peers with a pending greeting, indexed by round modulo `GREETED_COUNT`. */
@@ -51,7 +51,7 @@ const CYCLE_SHIFT = 22
 const AGE_KNOWN_MAX = 511
 
 /** The number that represents no peer. */
-export const NOBODY = -2
+export const NO_PEER = -2
 
 /** Whether two numbers are of the same peer. */
 export function isSamePeer(one: number, other: number): boolean {
@@ -67,7 +67,7 @@ export function ageIn(entry: number): number {
 }
 
 /** Converts an entry between message form (age) and view form (creation cycle). It is its own inverse. */
-export function turned(entry: number, cycle: number): number {
+export function convertAge(entry: number, cycle: number): number {
   const time = entry >>> CYCLE_SHIFT
   return entry ^ ((time ^ (cycle - time)) << CYCLE_SHIFT)
 }

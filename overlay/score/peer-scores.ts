@@ -7,8 +7,8 @@ export interface ScoreOptions {
   /** The half-life of a score. The defaults tolerate a sustained penalty of just over 1 per second. */
   readonly halfLifeMs: number
   /** The length of the first ban. Each further ban doubles, up to `banMsMax`. */
-  readonly cutOffMsMin: number
-  readonly cutOffMsMax: number
+  readonly banMsMin: number
+  readonly banMsMax: number
   /** After a ban ends, one earlier ban is forgotten per this interval. */
   readonly strikeMs: number
   /** The limit on tracked peers. The least recently penalised is evicted first, and banned peers last. */
@@ -18,14 +18,14 @@ export interface ScoreOptions {
 export const SCORE_DEFAULTS: ScoreOptions = {
   scoreMax: 100,
   halfLifeMs: 60_000,
-  cutOffMsMin: 60_000,
-  cutOffMsMax: 3_600_000,
+  banMsMin: 60_000,
+  banMsMax: 3_600_000,
   strikeMs: 3_600_000,
   peerCountMax: 1_024,
 }
 
 /** A temporary ban of a peer. */
-export interface CutOff {
+export interface Ban {
   readonly peer: PeerId
   /** The protocol and reason with the highest penalty, for display. */
   readonly reason: string
@@ -36,13 +36,13 @@ export interface CutOff {
   readonly strikeCount: number
 }
 
-interface Standing {
+interface PeerScore {
   /** As of `atMs`. */
   score: number
   atMs: number
   /** The score by protocol and reason, as of `atMs`. */
   readonly parts: Map<string, number>
-  cutOff: CutOff | undefined
+  ban: Ban | undefined
   strikeCount: number
 }
 
@@ -54,97 +54,91 @@ interface Standing {
 export class PeerScores {
   readonly #options: ScoreOptions
   /** Least recently penalised first. */
-  readonly #standings = new Map<PeerId, Standing>()
+  readonly #entries = new Map<PeerId, PeerScore>()
 
   constructor(options: Partial<ScoreOptions> = {}) {
     this.#options = { ...SCORE_DEFAULTS, ...options }
   }
 
   get count(): number {
-    return this.#standings.size
+    return this.#entries.size
   }
 
   /** Penalises a peer and returns the ban that this triggers, if any. A banned peer is not penalised further. */
-  note(
-    peer: PeerId,
-    refusal: { readonly protocol: string; readonly reason: string },
-    nowMs: number,
-  ): CutOff | undefined {
+  note(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }, nowMs: number): Ban | undefined {
     const weight = weightOf(refusal.reason)
     if (weight === 0) return undefined
-    const standing = this.#standingOf(peer, nowMs)
-    if (this.#isCutOff(standing, nowMs)) return undefined
-    this.#fade(standing, nowMs)
+    const entry = this.#entryOf(peer, nowMs)
+    if (this.#isBanned(entry, nowMs)) return undefined
+    this.#decay(entry, nowMs)
     const part = `${refusal.protocol} ${refusal.reason}`
-    standing.score += weight
-    if (standing.parts.has(part) || standing.parts.size < PARTS_COUNT_MAX)
-      standing.parts.set(part, (standing.parts.get(part) ?? 0) + weight)
-    return standing.score < this.#options.scoreMax ? undefined : this.#cutOff(peer, standing, nowMs)
+    entry.score += weight
+    if (entry.parts.has(part) || entry.parts.size < PARTS_COUNT_MAX)
+      entry.parts.set(part, (entry.parts.get(part) ?? 0) + weight)
+    return entry.score < this.#options.scoreMax ? undefined : this.#ban(peer, entry, nowMs)
   }
 
   scoreOf(peer: PeerId, nowMs: number): number {
-    const standing = this.#standings.get(peer)
-    return standing === undefined ? 0 : standing.score * this.#shareLeft(standing, nowMs)
+    const entry = this.#entries.get(peer)
+    return entry === undefined ? 0 : entry.score * this.#shareLeft(entry, nowMs)
   }
 
   /** Returns a peer's active ban, if any. */
-  cutOffOf(peer: PeerId, nowMs: number): CutOff | undefined {
-    const standing = this.#standings.get(peer)
-    return standing !== undefined && this.#isCutOff(standing, nowMs) ? standing.cutOff : undefined
+  banOf(peer: PeerId, nowMs: number): Ban | undefined {
+    const entry = this.#entries.get(peer)
+    return entry !== undefined && this.#isBanned(entry, nowMs) ? entry.ban : undefined
   }
 
-  cutOffs(nowMs: number): readonly CutOff[] {
-    return [...this.#standings.values()].flatMap((standing) =>
-      this.#isCutOff(standing, nowMs) ? [standing.cutOff!] : [],
-    )
+  bans(nowMs: number): readonly Ban[] {
+    return [...this.#entries.values()].flatMap((entry) => (this.#isBanned(entry, nowMs) ? [entry.ban!] : []))
   }
 
-  #cutOff(peer: PeerId, standing: Standing, nowMs: number): CutOff {
-    const { cutOffMsMin, cutOffMsMax, strikeMs } = this.#options
-    const restMs = standing.cutOff === undefined ? 0 : nowMs - standing.cutOff.untilMs
-    const strikeCount = Math.max(0, standing.strikeCount - Math.floor(restMs / strikeMs)) + 1
-    const lastMs = Math.min(cutOffMsMax, cutOffMsMin * 2 ** (strikeCount - 1))
-    const [reason] = [...standing.parts].reduce((most, part) => (part[1] > most[1] ? part : most))
-    const cutOff = { peer, reason, sinceMs: nowMs, untilMs: nowMs + lastMs, strikeCount }
+  #ban(peer: PeerId, entry: PeerScore, nowMs: number): Ban {
+    const { banMsMin, banMsMax, strikeMs } = this.#options
+    const restMs = entry.ban === undefined ? 0 : nowMs - entry.ban.untilMs
+    const strikeCount = Math.max(0, entry.strikeCount - Math.floor(restMs / strikeMs)) + 1
+    const lastMs = Math.min(banMsMax, banMsMin * 2 ** (strikeCount - 1))
+    const [reason] = [...entry.parts].reduce((most, part) => (part[1] > most[1] ? part : most))
+    const ban = { peer, reason, sinceMs: nowMs, untilMs: nowMs + lastMs, strikeCount }
     // Reset the score but keep the strike count.
-    Object.assign(standing, { cutOff, strikeCount, score: 0 })
-    standing.parts.clear()
-    return cutOff
+    Object.assign(entry, { ban, strikeCount, score: 0 })
+    entry.parts.clear()
+    return ban
   }
 
-  #isCutOff({ cutOff }: Standing, nowMs: number): boolean {
-    return cutOff !== undefined && nowMs < cutOff.untilMs
+  #isBanned({ ban }: PeerScore, nowMs: number): boolean {
+    return ban !== undefined && nowMs < ban.untilMs
   }
 
-  #fade(standing: Standing, nowMs: number): void {
-    const share = this.#shareLeft(standing, nowMs)
-    standing.score *= share
-    standing.atMs = nowMs
-    for (const [part, weight] of standing.parts) standing.parts.set(part, weight * share)
+  #decay(entry: PeerScore, nowMs: number): void {
+    const share = this.#shareLeft(entry, nowMs)
+    entry.score *= share
+    entry.atMs = nowMs
+    for (const [part, weight] of entry.parts) entry.parts.set(part, weight * share)
   }
 
-  #shareLeft({ atMs }: Standing, nowMs: number): number {
+  #shareLeft({ atMs }: PeerScore, nowMs: number): number {
     return 0.5 ** ((nowMs - atMs) / this.#options.halfLifeMs)
   }
 
-  #standingOf(peer: PeerId, nowMs: number): Standing {
-    const known = this.#standings.get(peer)
-    this.#standings.delete(peer)
-    if (known === undefined && this.#standings.size >= this.#options.peerCountMax) this.#forgetOne(nowMs)
-    const standing = known ?? { score: 0, atMs: nowMs, parts: new Map(), cutOff: undefined, strikeCount: 0 }
-    this.#standings.set(peer, standing)
-    return standing
+  #entryOf(peer: PeerId, nowMs: number): PeerScore {
+    const known = this.#entries.get(peer)
+    this.#entries.delete(peer)
+    if (known === undefined && this.#entries.size >= this.#options.peerCountMax) this.#evictOne(nowMs)
+    const entry = known ?? { score: 0, atMs: nowMs, parts: new Map(), ban: undefined, strikeCount: 0 }
+    this.#entries.set(peer, entry)
+    return entry
   }
 
-  #forgetOne(nowMs: number): void {
+  #evictOne(nowMs: number): void {
     let oldest: PeerId | undefined
-    for (const [peer, standing] of this.#standings) {
+    for (const [peer, entry] of this.#entries) {
       oldest ??= peer
-      if (this.#isCutOff(standing, nowMs)) continue
+      if (this.#isBanned(entry, nowMs)) continue
       oldest = peer
       break
     }
-    if (oldest !== undefined) this.#standings.delete(oldest)
+    if (oldest !== undefined) this.#entries.delete(oldest)
   }
 }
 

@@ -55,8 +55,10 @@ export class Answerer implements Service<Question, Answer> {
     const regions = touchedRegions(this.#selection.tableNamed(question.layout)?.layout, question.grouping, plan)
     const query = { plan, regions, density: this.#densityOf(cell), members: () => cells.members() }
     const local = answerLocally(grouping, question, query, this.#runtime)
-    const given = fitting(question.wanted > ALL_COUNT ? local.matches : this.#few(local.matches, question))
-    const fields = { depth: grouping.wholeDepth, matchCount: local.matches.length, memberCount: local.memberCount }
+    const given = truncateAnswer(
+      question.wanted > ALL_COUNT ? local.matches : this.#pickMatches(local.matches, question),
+    )
+    const fields = { depth: grouping.completeDepth, matchCount: local.matches.length, memberCount: local.memberCount }
     const signed = statementOf(question, { ...fields, descriptors: given })
     return {
       type: 'answer',
@@ -68,7 +70,7 @@ export class Answerer implements Service<Question, Answer> {
   }
 
   /** Picks random matches for a small query, and tops them up from other known cells to save requests. */
-  #few(matches: readonly Descriptor[], { where, wanted, lacking }: Question): Descriptor[] {
+  #pickMatches(matches: readonly Descriptor[], { where, wanted, lacking }: Question): Descriptor[] {
     const { rng } = this.#runtime
     const given = pickSome(matches, wanted, rng)
     if (given.length >= lacking) return given
@@ -120,7 +122,7 @@ function pickSome(descriptors: readonly Descriptor[], count: number, rng: Runtim
 }
 
 /** Truncates a list to the size limits of an answer. */
-function fitting(descriptors: readonly Descriptor[]): readonly Descriptor[] {
+function truncateAnswer(descriptors: readonly Descriptor[]): readonly Descriptor[] {
   let chars = 0
   let count = 0
   for (const descriptor of descriptors) {

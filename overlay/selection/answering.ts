@@ -8,7 +8,7 @@ import {
   type Layout,
   type Plan,
   type Regions,
-} from '../placement/index.ts'
+} from '../layout/index.ts'
 import { SLOT_BITS, SLOT_COUNT, SLOT_SIZE, type Slots } from './contacts.ts'
 import type { Density } from './density.ts'
 import { DEPTH_MAX, slotOf, type Grouping } from './grouping.ts'
@@ -48,7 +48,7 @@ export function touchedRegions(layout: Layout | undefined, grouping: number, pla
  * them.
  */
 export function answerLocally(grouping: Grouping, region: Region, query: LocalQuery, runtime: Runtime): LocalAnswer {
-  const { ownKey, wholeDepth: depth } = grouping
+  const { ownKey, completeDepth: depth } = grouping
   const shared = commonPrefix(ownKey, region.key)
   if (shared < Math.min(region.depth, depth)) {
     // A node adjacent to a region of several cells has a contact in each.
@@ -56,7 +56,7 @@ export function answerLocally(grouping: Grouping, region: Region, query: LocalQu
     if (parts.length > 1) return { matches: [], memberCount: 0, referrals: parts }
     // Do not skip new nodes here: the caller has already tried the established ones, or it would not ask outside the
     // region.
-    const contacts = elderFirst(nearerTo(region, grouping, query, runtime).slice(0, SLOT_SIZE), runtime)
+    const contacts = establishedFirst(nearerTo(region, grouping, query, runtime).slice(0, SLOT_SIZE), runtime)
     return { matches: [], memberCount: 0, referrals: contacts.length > 0 ? [{ ...region, contacts }] : [] }
   }
   const matches: Descriptor[] = []
@@ -128,7 +128,7 @@ function referralsAt(
     if (skip === ALL_PARTS) continue
     const slotCount = SLOT_COUNT >>> (depth - level - 1)
     const slots = ((1 << slotCount) - 1) << first
-    const contacts = elderFirst(knownAt(level, grouping, { first, slotCount }), runtime).slice(0, SLOT_SIZE)
+    const contacts = establishedFirst(knownAt(level, grouping, { first, slotCount }), runtime).slice(0, SLOT_SIZE)
     if (contacts.length === 0) unknown |= slots
     else {
       if (referrals.length === 0) asked = slots
@@ -138,7 +138,7 @@ function referralsAt(
   if (unknown === 0) return referrals
   const skip = skipped(sibling, level + 1, region, regions) | (ALL_PARTS & ~(unknown | asked))
   const contacts =
-    referrals[0]?.contacts ?? elderFirst(nearestTo(unknown, level, grouping), runtime).slice(0, SLOT_SIZE)
+    referrals[0]?.contacts ?? establishedFirst(nearestTo(unknown, level, grouping), runtime).slice(0, SLOT_SIZE)
   if (contacts.length === 0) return referrals
   return [{ key: sibling, depth: level + 1, skip, contacts }, ...referrals.slice(1)]
 }
@@ -177,7 +177,7 @@ function partsOf(key: number, depth: number, exceedsCell: ExceedsCell): Part[] {
  * Moves nodes with very recent descriptors to the end, newest last. They would otherwise be asked first, although they
  * are still learning their cells.
  */
-export function elderFirst(contacts: readonly Descriptor[], runtime: Runtime): Descriptor[] {
+export function establishedFirst(contacts: readonly Descriptor[], runtime: Runtime): Descriptor[] {
   return contacts.toSorted((one, other) => readinessOf(other, runtime) - readinessOf(one, runtime))
 }
 

@@ -21,9 +21,9 @@ export class Block implements Interned {
   /** Returns a peer's index, or the complement of its insertion point. */
   seek(peer: PeerId, key: number): number {
     const { held } = this
-    const place = placeOf(key)
+    const place = positionOf(key)
     let index = 0
-    while (index < held.length && placeOf(keyOf(held[index]!)) < place) index++
+    while (index < held.length && positionOf(keyOf(held[index]!)) < place) index++
     for (; index < held.length && keyOf(held[index]!) === key; index++) if (held[index]!.peer === peer) return index
     return ~index
   }
@@ -56,6 +56,6 @@ export class Block implements Interned {
 }
 
 /** Returns a node's sort position in a cell. The key's halves are swapped because a home cell shares the high bits. */
-export function placeOf(key: number): number {
+export function positionOf(key: number): number {
   return (key << 16) | (key >>> 16)
 }

@@ -1,6 +1,6 @@
 import { hashOf, keyOf, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { pick, sample, shuffle, type PeerId } from '../env/index.ts'
-import { commonPrefix, prefixMatches, type PopularitySummary } from '../placement/index.ts'
+import { commonPrefix, prefixMatches, type PopularitySummary } from '../layout/index.ts'
 import { CellSearch } from './cell-search.ts'
 import type { Cell } from './cell.ts'
 import { Grouping } from './grouping.ts'
@@ -10,15 +10,15 @@ import {
   DESCRIPTOR_COUNT_MAX,
   HASH_COUNT_MAX,
   WANT_COUNT_MAX,
-  EVERYONE,
-  NOBODY,
+  RELAY_TO_ALL,
+  NO_RELAY,
   type CellName,
   type Claim,
   type SelectionMessage,
 } from './messages.ts'
 import type { SelectionOptions } from './options.ts'
 import { givePages, pushPages, type PageSource } from './page.ts'
-import { isYoung, Relay, type Told } from './relay.ts'
+import { isYoung, Relay, type RelayBatch } from './relay.ts'
 import type { SelectionEnv } from './selection.ts'
 
 type MessageOf<Type extends SelectionMessage['type']> = SelectionMessage & { readonly type: Type }
@@ -66,7 +66,7 @@ export class CellGossip {
   /** The lookup for this node's cell, until it finishes. */
   #search: CellSearch | undefined
   /** Whether this node has asked a member to announce it but has not yet received that announcement. */
-  #isUnheardOf = false
+  #awaitsAnnouncement = false
   /** The contact checked most recently. */
   #asking: Descriptor | undefined
   #exchangeCount = 0
@@ -120,15 +120,15 @@ export class CellGossip {
 
   /** Queues an update for the members that share `within` position bits with this node. */
   pass(descriptor: Descriptor, within: number, env: SelectionEnv): void {
-    if (within === NOBODY) return
-    this.#relay.tell(descriptor, within)
+    if (within === NO_RELAY) return
+    this.#relay.enqueue(descriptor, within)
     this.#gatheredDepth = Math.min(this.#gatheredDepth, this.grouping.depth)
     this.#schedulePush(env)
   }
 
   passGone(claim: Claim, within: number, env: SelectionEnv): void {
-    if (within === NOBODY) return
-    this.#relay.tellGone(claim, within)
+    if (within === NO_RELAY) return
+    this.#relay.sendDeathNotice(claim, within)
     this.#schedulePush(env)
   }
 
@@ -141,19 +141,19 @@ export class CellGossip {
       env.wakeAfter(overdueMs, { type: 'overdue', ...this.name })
   }
 
-  noteTold(descriptor: Descriptor): void {
-    this.#relay.noteTold(descriptor)
+  noteRelayed(descriptor: Descriptor): void {
+    this.#relay.noteRelayed(descriptor)
   }
 
   onPushed(descriptors: readonly Descriptor[], env: SelectionEnv): void {
-    this.#isUnheardOf &&= !descriptors.some(({ peer }) => peer === env.self)
+    this.#awaitsAnnouncement &&= !descriptors.some(({ peer }) => peer === env.self)
   }
 
   sendOverdue(env: SelectionEnv): void {
-    if (this.#isUnheardOf) this.#introduceBy(this.#pickNeighbours(TELLER_COUNT, env), env)
-    this.#isUnheardOf = false
-    for (const told of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
-      this.#push(told, this.#ownPart, env)
+    if (this.#awaitsAnnouncement) this.#introduceBy(this.#pickNeighbours(ANNOUNCER_COUNT, env), env)
+    this.#awaitsAnnouncement = false
+    for (const batch of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
+      this.#push(batch, this.#ownPart, env)
   }
 
   /** Sends a peer a summary, which includes this node's layout version. */
@@ -171,11 +171,11 @@ export class CellGossip {
     const partner = this.#pickOther(env)
     if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
-    if (this.grouping.isAlone) this.tellOfLone(this.#dependencies.own(), env)
+    if (this.grouping.isAlone) this.announceLone(this.#dependencies.own(), env)
     // Every cell looks small to a new node. Merging too early would make it advertise a nonexistent cell to later ones.
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
-    if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#tookSiblingIn()
-    this.tellOfSplit(env)
+    if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#onMerged()
+    this.announceSplit(env)
   }
 
   /**
@@ -195,18 +195,18 @@ export class CellGossip {
    * Sends summaries to the other half after a split. The update that triggered the split spreads in only one half, so
    * the other would keep answering for both without it.
    */
-  tellOfSplit(env: SelectionEnv): void {
+  announceSplit(env: SelectionEnv): void {
     const parted = this.grouping.takeParted()
     if (parted.length === 0) return
     // Members divide the other half among themselves. Each adds a random node, to cover those that split later or have
     // a different view.
     const { cell } = this.grouping
     const rank = cell.rankOf(env.self)
-    const own = parted.filter((_, index) => index % cell.count === rank).slice(0, SPLIT_TOLD_COUNT_MAX)
+    const own = parted.filter((_, index) => index % cell.count === rank).slice(0, SPLIT_NOTIFIED_COUNT_MAX)
     for (const { peer } of new Set([...own, ...sample(parted, 1, env.rng)])) this.showTo(peer, env)
   }
 
-  #tookSiblingIn(): void {
+  #onMerged(): void {
     this.#gainedCount = Number.POSITIVE_INFINITY
     this.#knownDepth = AWAITED
   }
@@ -217,7 +217,7 @@ export class CellGossip {
     // Updates batched before a split may now be outside the cell.
     const part = { key: this.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.grouping.depth) }
     this.#gatheredDepth = Number.POSITIVE_INFINITY
-    for (const told of this.#relay.take(this.#dependencies.own(), turn)) this.#push(told, part, env)
+    for (const batch of this.#relay.take(this.#dependencies.own(), turn)) this.#push(batch, part, env)
   }
 
   /**
@@ -226,16 +226,16 @@ export class CellGossip {
    */
   announce(descriptor: Descriptor, env: SelectionEnv): void {
     const { grouping } = this
-    if (grouping.keyOf(descriptor) === grouping.ownKey) this.pass(descriptor, EVERYONE, env)
-    else this.#takeLeave(descriptor, env)
+    if (grouping.keyOf(descriptor) === grouping.ownKey) this.pass(descriptor, RELAY_TO_ALL, env)
+    else this.#announceDeparture(descriptor, env)
     if (grouping.putOwn(descriptor, this.#dependencies.cycle(env))) this.#seekAgain(env)
   }
 
-  #takeLeave(descriptor: Descriptor, env: SelectionEnv): void {
+  #announceDeparture(descriptor: Descriptor, env: SelectionEnv): void {
     const { peer, sequence } = this.#dependencies.own()
     const before = { peer, sequence: sequence - 1 }
-    const hearers = this.#pickSome(TELLER_COUNT, env)
-    this.#push({ hearers, descriptors: [descriptor], gone: [before], within: EVERYONE }, ANYWHERE, env)
+    const recipients = this.#pickSome(ANNOUNCER_COUNT, env)
+    this.#push({ recipients, descriptors: [descriptor], gone: [before], within: RELAY_TO_ALL }, ANYWHERE, env)
   }
 
   // Finding the cell
@@ -284,17 +284,21 @@ export class CellGossip {
     if (introducer === undefined) return
     this.#introduceBy([introducer], env)
     this.#sendSummary(introducer, false, env)
-    this.#isUnheardOf = isYoung(this.#dependencies.own(), env.wallMs)
-    if (this.#isUnheardOf) env.wakeAfter(this.#options.overdueMs, { type: 'overdue', ...this.name })
+    this.#awaitsAnnouncement = isYoung(this.#dependencies.own(), env.wallMs)
+    if (this.#awaitsAnnouncement) env.wakeAfter(this.#options.overdueMs, { type: 'overdue', ...this.name })
   }
 
-  #introduceBy(hearers: readonly PeerId[], env: SelectionEnv): void {
-    this.#push({ hearers, descriptors: [this.#dependencies.own()], gone: [], within: EVERYONE }, this.#ownPart, env)
+  #introduceBy(recipients: readonly PeerId[], env: SelectionEnv): void {
+    this.#push(
+      { recipients, descriptors: [this.#dependencies.own()], gone: [], within: RELAY_TO_ALL },
+      this.#ownPart,
+      env,
+    )
   }
 
   /** Handles a `give`: updates from an exchange or, during the lookup, a referral to closer nodes. */
-  onGiven(from: PeerId, newsCount: number, env: SelectionEnv): void {
-    this.#gainedCount += newsCount
+  onGiven(from: PeerId, updateCount: number, env: SelectionEnv): void {
+    this.#gainedCount += updateCount
     if (this.#search === undefined) return
     this.#search.noteElsewhere(from)
     this.#seekOn(this.#search, env)
@@ -307,7 +311,7 @@ export class CellGossip {
 
   // Anti-entropy
 
-  #sendSummary(to: PeerId, withOwn: boolean, env: SelectionEnv, isWhole = false): void {
+  #sendSummary(to: PeerId, withOwn: boolean, env: SelectionEnv, asksToMerge = false): void {
     const { ownKey, depth, cell, contacts } = this.grouping
     const vacant = contacts.vacantBelow(depth, this.#freshSince(env))
     const asked = this.name.grouping === 0 && depth > 0 ? this.#dependencies.asked() : undefined
@@ -321,17 +325,17 @@ export class CellGossip {
       ...(vacant !== 0 && { vacant }),
       ...(withOwn && { own: this.#dependencies.own() }),
       ...(asked !== undefined && { asked }),
-      ...(isWhole && { isWhole }),
+      ...(asksToMerge && { isWhole: asksToMerge }),
     })
   }
 
   onSummary(from: PeerId, message: MessageOf<'summary'>, env: SelectionEnv): void {
     const { grouping } = this
-    const { key, depth, isWhole } = message
+    const { key, depth, isWhole: asksToMerge } = message
     const cycle = this.#dependencies.cycle(env)
-    if (isWhole && depth < grouping.depth) {
+    if (asksToMerge && depth < grouping.depth) {
       if (!this.isSettled || !prefixMatches(grouping.ownKey, key, depth) || !grouping.join(from, cycle)) return
-      this.#tookSiblingIn()
+      this.#onMerged()
     }
     // A new node may learn the other half first, which makes its own look too small to be a cell.
     const knowsBoth = this.#knownDepth === grouping.depth && this.isReady(env.nowMs)
@@ -343,12 +347,12 @@ export class CellGossip {
       if (buckets.length === 0 && depth === grouping.depth && this.isSettled)
         this.#readyAtMs = Math.min(this.#readyAtMs, env.nowMs)
       const isOtherHalf = commonPrefix(key, grouping.ownKey) === grouping.depth
-      if (isOtherHalf && depth <= grouping.depth + 1 && buckets.length <= NEARLY_LEVEL_COUNT)
+      if (isOtherHalf && depth <= grouping.depth + 1 && buckets.length <= NEARLY_IN_SYNC_COUNT)
         this.#knownDepth = grouping.depth
       else if (!isOtherHalf && depth > grouping.depth) this.#turnToOtherHalf(env)
       grouping.noteApart(key, depth)
       if (!this.isReady(env.nowMs)) grouping.noteWithin(key, depth)
-      if (buckets.length <= LEVEL_COUNT) grouping.noteLevel(key, depth)
+      if (buckets.length <= IN_SYNC_COUNT) grouping.noteInSync(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
       this.#giveContacts(from, env, message.vacant, this.#isNewcomer(from, env))
     } else if (this.#isFinerThan(message)) {
@@ -446,7 +450,7 @@ export class CellGossip {
    * Adds a contact. If it is the first at its level, possibly many closer cells still consider that level empty. The
    * contact is then spread as a rumour, which stops at nodes that already have one there.
    */
-  takeContact(descriptor: Descriptor, key: number, heardAt: number, env: SelectionEnv): void {
+  addContact(descriptor: Descriptor, key: number, heardAt: number, env: SelectionEnv): void {
     const { grouping } = this
     const { contacts } = grouping
     const level = commonPrefix(key, grouping.ownKey)
@@ -463,16 +467,16 @@ export class CellGossip {
    * not look empty, and `addContact` starts no rumour. The lone node therefore notifies its closest contacts, and each
    * recipient forwards that once.
    */
-  tellOfLone(lone: Descriptor, env: SelectionEnv): void {
+  announceLone(lone: Descriptor, env: SelectionEnv): void {
     const { contacts, keyOf, ownKey } = this.grouping
     const hash = hashOf(lone)
     if (!isYoung(lone, env.wallMs) || hash === this.#lone?.hash || env.nowMs < (this.#lone?.untilMs ?? 0)) return
     this.#lone = { hash, untilMs: env.nowMs + LONE_REST_MS }
-    const hearers =
+    const recipients =
       lone.peer === env.self
         ? contacts.nearest(2 * LONE_RUMOUR_COUNT).map(({ peer }) => peer)
         : this.#pickNearer(commonPrefix(keyOf(lone), ownKey), LONE_RUMOUR_COUNT, env)
-    for (const peer of hearers)
+    for (const peer of recipients)
       env.send(peer, { type: 'contacts', ...this.name, descriptors: [lone], ages: [0], isLone: true })
   }
 
@@ -557,9 +561,9 @@ export class CellGossip {
     for (const page of givePages(this.#source(part), descriptors, gone)) env.send(to, page)
   }
 
-  #push({ hearers, descriptors, gone, within }: Told, part: CellPart, env: SelectionEnv): void {
+  #push({ recipients, descriptors, gone, within }: RelayBatch, part: CellPart, env: SelectionEnv): void {
     const pages = pushPages(this.#source(part), descriptors, gone, within)
-    for (const hearer of hearers) for (const page of pages) env.send(hearer, page)
+    for (const recipient of recipients) for (const page of pages) env.send(recipient, page)
   }
 
   get #ownPart(): CellPart {
@@ -595,9 +599,9 @@ const NOT_KNOWN = -1
 /** The other half has just been merged. The merge is not reconsidered until that half is known. */
 const AWAITED = -2
 /** The number of differing buckets tolerated under churn when estimating the other half's size. */
-const NEARLY_LEVEL_COUNT = 8
+const NEARLY_IN_SYNC_COUNT = 8
 /** The number of differing buckets that updates in flight can explain. Within it, the other half is fully known. */
-const LEVEL_COUNT = 2
+const IN_SYNC_COUNT = 2
 /** The fan-out of a rumour about a level's first contact: this many members and as many contacts. */
 const RUMOUR_COUNT = 3
 /** The fan-out of a rumour about a lone node, which has no other repair. Fan-out k misses about 1 node in e^k. */
@@ -605,8 +609,8 @@ const LONE_RUMOUR_COUNT = 5
 /** Rate-limits rumours about lone nodes, since any node can start one that reaches many cells. */
 const LONE_REST_MS = 1_000
 /** The number of members asked to announce a departure, or an arrival whose first announcement failed. */
-const TELLER_COUNT = 2
+const ANNOUNCER_COUNT = 2
 /** A repeated announcement picks among this many closest members, since some may have failed or be new. */
 const NEIGHBOUR_COUNT = 6
 /** The most nodes in the other half that one member is assigned to notify of a split. */
-const SPLIT_TOLD_COUNT_MAX = 4
+const SPLIT_NOTIFIED_COUNT_MAX = 4

@@ -1,5 +1,5 @@
 import { keyOf, type Descriptor } from '../descriptor/index.ts'
-import { groupingKeys, layoutId, type Layout } from '../placement/index.ts'
+import { groupingKeys, layoutId, type Layout } from '../layout/index.ts'
 import type { CellName } from './messages.ts'
 
 /** The properties shared by all cells of a grouping. */

@@ -1,11 +1,11 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
-import { commonPrefix } from '../placement/index.ts'
+import { commonPrefix } from '../layout/index.ts'
 import type { Grouping } from './grouping.ts'
 import type { SelectionMessage } from './messages.ts'
 
 /** A node's confirmation that it is in the cell, with the depth that it sees. */
-interface Word {
+interface Confirmation {
   readonly of: Descriptor
   readonly depth: number
   readonly isNew: boolean
@@ -20,7 +20,7 @@ export class CellSearch {
   readonly #grouping: Grouping
   readonly #self: PeerId
   #asked = new Map<PeerId, Descriptor>()
-  readonly #words = new Map<PeerId, Word>()
+  readonly #confirmations = new Map<PeerId, Confirmation>()
   #foundRoundCount = 0
   /** The nodes asked in this round that have not replied. */
   readonly #awaited = new Map<PeerId, Descriptor>()
@@ -28,7 +28,7 @@ export class CellSearch {
   #silent: readonly PeerId[] = []
   /** The longest prefix shared with a node in another cell. `#noProgressCount` counts replies since it last grew. */
   #elsewhereBits = -1
-  #vainCount = 0
+  #noProgressCount = 0
   #isOver = false
 
   constructor(grouping: Grouping, self: PeerId) {
@@ -47,8 +47,10 @@ export class CellSearch {
    */
   get depth(): number {
     const apartDepth = this.#elsewhereBits + 1
-    const guessDepthMin = this.#hasWitnesses ? apartDepth : 0
-    const depths = [...this.#words.values()].map(({ depth, isNew }) => (isNew ? Math.max(depth, guessDepthMin) : depth))
+    const guessDepthMin = this.#hasEstablishedMembers ? apartDepth : 0
+    const depths = [...this.#confirmations.values()].map(({ depth, isNew }) =>
+      isNew ? Math.max(depth, guessDepthMin) : depth,
+    )
     return depths.length > 0 ? Math.min(...depths) : apartDepth
   }
 
@@ -58,18 +60,18 @@ export class CellSearch {
    * the most.
    */
   get introducer(): PeerId | undefined {
-    const [nearest] = this.#witnesses.sort((one, other) => this.#bitsOf(other.of) - this.#bitsOf(one.of))
-    const [eldest] = [...this.#words.values()].sort((one, other) => one.of.expiresMs - other.of.expiresMs)
+    const [nearest] = this.#establishedMembers.sort((one, other) => this.#bitsOf(other.of) - this.#bitsOf(one.of))
+    const [eldest] = [...this.#confirmations.values()].sort((one, other) => one.of.expiresMs - other.of.expiresMs)
     return (nearest ?? eldest)?.of.peer
   }
 
   /** The confirmations from members that have been in the cell long enough to know it. */
-  get #witnesses(): Word[] {
-    return [...this.#words.values()].filter(({ isNew }) => !isNew)
+  get #establishedMembers(): Confirmation[] {
+    return [...this.#confirmations.values()].filter(({ isNew }) => !isNew)
   }
 
-  get #hasWitnesses(): boolean {
-    return this.#witnesses.length >= WITNESS_COUNT
+  get #hasEstablishedMembers(): boolean {
+    return this.#establishedMembers.length >= ESTABLISHED_COUNT
   }
 
   /** Starts a round and returns how many nodes to ask in parallel. */
@@ -77,10 +79,10 @@ export class CellSearch {
     const atOnceCount = this.#awaited.size > 0 ? AT_ONCE_COUNT : 1
     this.#silent = [...this.#silent, ...this.#awaited.keys()].slice(-ASKED_COUNT_MAX)
     this.#awaited.clear()
-    if (this.#words.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) this.#isOver = true
+    if (this.#confirmations.size > 0 && ++this.#foundRoundCount > FOUND_ROUND_COUNT) this.#isOver = true
     // Retry unresponsive nodes only after all others, or a dead closest node would block the lookup.
     else if (this.#asked.size >= ASKED_COUNT_MAX || this.#nearestUnasked() === undefined)
-      this.#asked = new Map([...this.#words].map(([peer, { of }]) => [peer, of]))
+      this.#asked = new Map([...this.#confirmations].map(([peer, { of }]) => [peer, of]))
     return atOnceCount
   }
 
@@ -99,9 +101,9 @@ export class CellSearch {
     if (asked === undefined) return
     this.#awaited.delete(peer)
     const bits = this.#bitsOf(asked)
-    this.#vainCount = bits > this.#elsewhereBits ? 0 : this.#vainCount + 1
+    this.#noProgressCount = bits > this.#elsewhereBits ? 0 : this.#noProgressCount + 1
     this.#elsewhereBits = Math.max(this.#elsewhereBits, bits)
-    if (this.#words.size > 0 || this.#vainCount < VAIN_COUNT) return
+    if (this.#confirmations.size > 0 || this.#noProgressCount < NO_PROGRESS_COUNT) return
     const awaited = [...this.#awaited.values()].filter((one) => !this.#silent.includes(one.peer))
     const unheard = [this.#nearestUnasked(), ...awaited]
     this.#isOver = unheard.every((one) => one === undefined || this.#bitsOf(one) <= this.#elsewhereBits)
@@ -112,17 +114,18 @@ export class CellSearch {
     const asked = this.#asked.get(peer)
     if (asked === undefined) return false
     this.#awaited.delete(peer)
-    this.#words.set(peer, { of: asked, depth, isNew })
+    this.#confirmations.set(peer, { of: asked, depth, isNew })
     // Every grid looks like one cell to a new node. Trusting that alone would keep this node from finding its
     // neighbours.
-    const isLastWord = depth === 0 && (!isNew || this.#hasHeardAll())
-    this.#isOver = isLastWord || this.#words.size >= (this.#hasWitnesses ? FOUND_COUNT : FOUND_COUNT_MAX)
+    const isConclusive = depth === 0 && (!isNew || this.#hasHeardAll())
+    this.#isOver =
+      isConclusive || this.#confirmations.size >= (this.#hasEstablishedMembers ? FOUND_COUNT : FOUND_COUNT_MAX)
     return true
   }
 
   /** Returns whether every known node has confirmed, as happens among the first nodes of a grid. */
   #hasHeardAll(): boolean {
-    return this.#words.size === this.#asked.size && this.#nearestUnasked() === undefined
+    return this.#confirmations.size === this.#asked.size && this.#nearestUnasked() === undefined
   }
 
   #bitsOf(descriptor: Descriptor): number {
@@ -153,8 +156,8 @@ const AT_ONCE_COUNT = 3
 const FOUND_COUNT = 5
 const FOUND_ROUND_COUNT = 2
 /** The number of confirmations wanted from established members. */
-const WITNESS_COUNT = 2
+const ESTABLISHED_COUNT = 2
 /** The limit on confirmations while waiting for established members. */
 const FOUND_COUNT_MAX = 10
 /** The number of replies without progress after which a node concludes that it is alone. */
-const VAIN_COUNT = 8
+const NO_PROGRESS_COUNT = 8

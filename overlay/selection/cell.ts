@@ -1,6 +1,6 @@
 import { hashOf, isNewer, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
-import type { Holder, Interning, PeerId, Rng } from '../env/index.ts'
-import { Block, placeOf } from './block.ts'
+import type { InternOwner, Interning, PeerId, Rng } from '../env/index.ts'
+import { Block, positionOf } from './block.ts'
 import { BUCKET_COUNT } from './messages.ts'
 
 /**
@@ -8,7 +8,7 @@ import { BUCKET_COUNT } from './messages.ts'
  * leading bits into one block per bucket. A bucket's digest is the XOR of its members' hashes (a flat Merkle tree).
  * `Relay` forms its subgroups from the same order.
  */
-export class Cell implements Holder {
+export class Cell implements InternOwner {
   readonly #blocks: Block[] = new Array<Block>(BUCKET_COUNT).fill(Block.EMPTY)
   readonly #pool: Interning<Block> | undefined
   #count = 0
@@ -83,12 +83,12 @@ export class Cell implements Holder {
   /** Removes and returns the members that fail the filter. */
   keepOnly(stays: (descriptor: Descriptor) => boolean): Descriptor[] {
     const gone: Descriptor[] = []
-    const judge = (descriptor: Descriptor): boolean => {
+    const evaluate = (descriptor: Descriptor): boolean => {
       const isStaying = stays(descriptor)
       if (!isStaying) gone.push(descriptor)
       return isStaying
     }
-    for (const [bucket, block] of this.#blocks.entries()) this.#set(bucket, block.only(judge))
+    for (const [bucket, block] of this.#blocks.entries()) this.#set(bucket, block.only(evaluate))
     return gone
   }
 
@@ -129,7 +129,7 @@ export class Cell implements Holder {
 
   /** Returns the members whose positions start with these bits. */
   partAt(part: number, bits: number): Descriptor[] {
-    if (bits > BUCKET_BITS) return this.#pieceAt(part, bits)
+    if (bits > BUCKET_BITS) return this.#subBucketAt(part, bits)
     const members: Descriptor[] = []
     const end = (part + 1) << (BUCKET_BITS - bits)
     for (let bucket = part << (BUCKET_BITS - bits); bucket < end; bucket++)
@@ -139,13 +139,13 @@ export class Cell implements Holder {
 
   /** Returns the subgroup of the node with this key. */
   partOf(key: number, bits: number): Descriptor[] {
-    return this.partAt(leadingBits(placeOf(key), bits), bits)
+    return this.partAt(leadingBits(positionOf(key), bits), bits)
   }
 
   /** Returns a subgroup smaller than a bucket. Honest nodes never use one, but a peer's message can ask for it. */
-  #pieceAt(piece: number, bits: number): Descriptor[] {
-    const { held } = this.#blocks[piece >>> (bits - BUCKET_BITS)]!
-    return held.filter((member) => leadingBits(placeOf(keyOf(member)), bits) === piece)
+  #subBucketAt(subBucket: number, bits: number): Descriptor[] {
+    const { held } = this.#blocks[subBucket >>> (bits - BUCKET_BITS)]!
+    return held.filter((member) => leadingBits(positionOf(keyOf(member)), bits) === subBucket)
   }
 
   // Digests.
@@ -198,7 +198,7 @@ export class Cell implements Holder {
   share(): void {
     for (let left = this.#unshared; left !== 0; left &= left - 1) {
       const bucket = 31 - Math.clz32(left & -left)
-      this.#blocks[bucket] = this.#pool!.one(this.#blocks[bucket]!)
+      this.#blocks[bucket] = this.#pool!.intern(this.#blocks[bucket]!)
     }
     this.#unshared = 0
   }
@@ -217,7 +217,7 @@ const BUCKET_BITS = Math.log2(BUCKET_COUNT)
 const ALL_BUCKETS = ~0
 
 function bucketOf(key: number): number {
-  return leadingBits(placeOf(key), BUCKET_BITS)
+  return leadingBits(positionOf(key), BUCKET_BITS)
 }
 
 /** Returns a position's leading bits, flipping the sign bit to preserve the signed order. */

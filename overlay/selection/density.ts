@@ -1,4 +1,4 @@
-import { prefixMatches } from '../placement/index.ts'
+import { prefixMatches } from '../layout/index.ts'
 import type { CellGossip } from './cell-gossip.ts'
 import { SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
 import type { Selection } from './selection.ts'

@@ -1,10 +1,10 @@
 import type { Columns, Descriptor } from '../descriptor/index.ts'
 import type { Interning, PeerId, Rng } from '../env/index.ts'
-import { commonPrefix, prefixMatches } from '../placement/index.ts'
+import { commonPrefix, prefixMatches } from '../layout/index.ts'
 import type { Block } from './block.ts'
 import { Cell } from './cell.ts'
 import { Contacts, SLOT_BITS, SLOT_COUNT } from './contacts.ts'
-import { Rest } from './rest.ts'
+import { Cooldown } from './cooldown.ts'
 
 export interface GroupingOptions {
   /** A cell with more members than this splits. */
@@ -12,20 +12,20 @@ export interface GroupingOptions {
   /** A cell with fewer members than this merges with its sibling. */
   readonly cellCountMin: number
   /** The cooldown between merges, in cycles. It doubles each time a merge is undone by a split. */
-  readonly growRestCycles: number
+  readonly mergeCooldownCycles: number
 }
 
 /** Storage shared by the nodes of one process to save memory. */
-export interface SharedRoom {
+export interface SharedStorage {
   readonly blocks?: Interning<Block> | undefined
   readonly columns?: Columns | undefined
 }
 
 /** The result of adding a descriptor. */
-export type Placing = 'new' | 'newer' | 'contact' | 'old'
+export type PutResult = 'new' | 'newer' | 'contact' | 'old'
 
 /** Separate cooldowns for merging because the cell is small, nearly empty, or merged by other nodes. */
-type Rests = Partial<Record<'grow' | 'alone' | 'join', Rest>>
+type Cooldowns = Partial<Record<'grow' | 'alone' | 'join', Cooldown>>
 
 /** The length of a key, and thus the longest cell prefix. */
 export const DEPTH_MAX = 32
@@ -45,16 +45,16 @@ export class Grouping {
   readonly #options: GroupingOptions
   #ownKey: number
   #depth = 0
-  #wholeDepth = 0
-  #parted: readonly Descriptor[] = NOBODY
+  #completeDepth = 0
+  #parted: readonly Descriptor[] = NO_MEMBERS
   /** Created lazily, because most cells never merge. */
-  #rests: Rests | undefined
+  #cooldowns: Cooldowns | undefined
 
   constructor(
     own: Descriptor,
     keyOf: (descriptor: Descriptor) => number,
     options: GroupingOptions,
-    { blocks, columns }: SharedRoom = {},
+    { blocks, columns }: SharedStorage = {},
   ) {
     this.keyOf = keyOf
     this.cell = new Cell(blocks)
@@ -87,23 +87,23 @@ export class Grouping {
    * that is still being learned or has not merged back. It can be higher still in a new node whose neighbours are
    * deeper.
    */
-  get wholeDepth(): number {
-    return Math.max(this.#wholeDepth, this.#depth)
+  get completeDepth(): number {
+    return Math.max(this.#completeDepth, this.#depth)
   }
 
   /**
    * Records that this node is in sync with a peer. If the peer is in the most recently merged half and has merged too,
    * that half is now known and its updates will arrive here. Halves with no known member count as empty.
    */
-  noteLevel(key: number, depth: number): void {
-    const { wholeDepth } = this
+  noteInSync(key: number, depth: number): void {
+    const { completeDepth } = this
     const level = commonPrefix(key, this.#ownKey)
-    if (level >= wholeDepth || depth > level) return
+    if (level >= completeDepth || depth > level) return
     const isBetween = (member: Descriptor): boolean => {
       const bits = commonPrefix(this.keyOf(member), this.#ownKey)
-      return bits > level && bits < wholeDepth
+      return bits > level && bits < completeDepth
     }
-    if (!this.cell.descriptors().some(isBetween)) this.#wholeDepth = level
+    if (!this.cell.descriptors().some(isBetween)) this.#completeDepth = level
   }
 
   /**
@@ -123,9 +123,9 @@ export class Grouping {
   }
 
   #noteSplit(level: number): void {
-    if (level < this.wholeDepth) return
+    if (level < this.completeDepth) return
     const together = this.cell.descriptors().filter((member) => prefixMatches(this.keyOf(member), this.#ownKey, level))
-    if (together.length >= this.#options.cellCountMin) this.#wholeDepth = level + 1
+    if (together.length >= this.#options.cellCountMin) this.#completeDepth = level + 1
   }
 
   /** Whether a key lies in the cell. */
@@ -134,7 +134,7 @@ export class Grouping {
   }
 
   /** Adds a descriptor as a member or a contact, depending on its key. */
-  put(descriptor: Descriptor, key: number, heardAt: number): Placing {
+  put(descriptor: Descriptor, key: number, heardAt: number): PutResult {
     const level = commonPrefix(key, this.#ownKey)
     if (level < this.#depth) {
       this.contacts.put(level, slotOf(key, level), descriptor, heardAt)
@@ -144,7 +144,7 @@ export class Grouping {
   }
 
   /** Adds a member, and splits the cell if it becomes too large. */
-  putMember(descriptor: Descriptor, heardAt: number): Placing {
+  putMember(descriptor: Descriptor, heardAt: number): PutResult {
     const placing = this.cell.put(descriptor)
     if (placing === 'new') this.#split(heardAt)
     return placing
@@ -205,13 +205,13 @@ export class Grouping {
    * prevents flapping; it is short for a nearly empty cell, which may be a fake one.
    */
   grow(cycle: number): boolean {
-    if (!this.isSmall || !this.#beginRest(this.isAlone ? 'alone' : 'grow', cycle)) return false
+    if (!this.isSmall || !this.#startCooldown(this.isAlone ? 'alone' : 'grow', cycle)) return false
     // A fake cell can be many levels too deep, so keep merging. An oversized sibling splits the cell again and ends the
     // loop.
     let before: number
     do {
       before = this.#depth
-      this.#takeSiblingIn(cycle, () => true)
+      this.#mergeWithSibling(cycle, () => true)
     } while (this.#depth > 0 && this.#depth < before && this.isAlone)
     return true
   }
@@ -221,25 +221,27 @@ export class Grouping {
    * updates reach only its own half. Contacts may be dead, so only one is promoted and the next exchange brings the
    * rest. That one is the sender if it is in the sibling, and otherwise the most recently seen contact.
    */
-  join(teller: PeerId, cycle: number): boolean {
-    if (this.#depth === 0 || !this.#beginRest('join', cycle)) return false
+  join(sender: PeerId, cycle: number): boolean {
+    if (this.#depth === 0 || !this.#startCooldown('join', cycle)) return false
     const contacts = this.contacts.lastHeardFirst(this.#depth - 1)
-    const guide = contacts.find(({ peer }) => peer === teller) ?? contacts[0]
-    this.#takeSiblingIn(cycle, (contact) => contact === guide)
+    const guide = contacts.find(({ peer }) => peer === sender) ?? contacts[0]
+    this.#mergeWithSibling(cycle, (contact) => contact === guide)
     return true
   }
 
   /** Starts a cooldown. Returns false if it is already running. */
-  #beginRest(kind: keyof Rests, cycle: number): boolean {
-    const rests = (this.#rests ??= {})
-    const rest = (rests[kind] ??= new Rest(kind === 'alone' ? ALONE_REST_CYCLES : this.#options.growRestCycles))
-    if (rest.isOn(cycle)) return false
-    rest.begin(cycle)
+  #startCooldown(kind: keyof Cooldowns, cycle: number): boolean {
+    const cooldowns = (this.#cooldowns ??= {})
+    const cooldown = (cooldowns[kind] ??= new Cooldown(
+      kind === 'alone' ? ALONE_COOLDOWN_CYCLES : this.#options.mergeCooldownCycles,
+    ))
+    if (cooldown.isOn(cycle)) return false
+    cooldown.begin(cycle)
     return true
   }
 
-  #takeSiblingIn(cycle: number, isWanted: (descriptor: Descriptor) => boolean): void {
-    this.#wholeDepth = this.wholeDepth
+  #mergeWithSibling(cycle: number, isWanted: (descriptor: Descriptor) => boolean): void {
+    this.#completeDepth = this.completeDepth
     this.#depth--
     for (const descriptor of this.contacts.takeFrom(this.#depth)) if (isWanted(descriptor)) this.cell.put(descriptor)
     this.#split(cycle)
@@ -268,7 +270,7 @@ export class Grouping {
   /** Returns and clears the members removed by the last split, which may not know about it. */
   takeParted(): readonly Descriptor[] {
     const parted = this.#parted
-    this.#parted = NOBODY
+    this.#parted = NO_MEMBERS
     return parted
   }
 
@@ -291,7 +293,7 @@ export class Grouping {
   #split(cycle: number): void {
     const { cellCountMax } = this.#options
     while (this.cell.count > cellCountMax && this.#depth < DEPTH_MAX) {
-      for (const rest of Object.values(this.#rests ?? {})) rest.undo(cycle)
+      for (const cooldown of Object.values(this.#cooldowns ?? {})) cooldown.undo(cycle)
       this.#depth++
       this.#parted = this.#release(cycle)
     }
@@ -310,9 +312,9 @@ export function slotOf(key: number, level: number): number {
   return level >= DEPTH_MAX - 1 ? 0 : ((key << (level + 1)) >>> (DEPTH_MAX - SLOT_BITS)) & (SLOT_COUNT - 1)
 }
 
-const NOBODY: readonly Descriptor[] = []
+const NO_MEMBERS: readonly Descriptor[] = []
 /** A cell of up to this size is nearly empty, whatever the limits, and merges every `ALONE_COOLDOWN_CYCLES`. */
 const ALONE_COUNT = 4
-const ALONE_REST_CYCLES = 2
+const ALONE_COOLDOWN_CYCLES = 2
 /** The margin above the minimum size that each half needs, so that a split is not undone immediately. */
 const LASTING = 1.1

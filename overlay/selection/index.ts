@@ -1,7 +1,7 @@
 export { ANSWER_CONTEXT, Answerer, isFull, isSignedAnswer, statementOf } from './answerer.ts'
 export {
   answerLocally,
-  elderFirst,
+  establishedFirst,
   EVERYWHERE,
   readinessOf,
   touchedRegions,
@@ -14,9 +14,9 @@ export { CellGossip, type KnownCell } from './cell-gossip.ts'
 export { Cells } from './cells.ts'
 export { Contacts } from './contacts.ts'
 export { Density, densitiesOf } from './density.ts'
-export { Gone, GONE_COUNT_MAX } from './gone.ts'
+export { TombstoneRing, GONE_COUNT_MAX } from './tombstone-ring.ts'
 export { Grouping, slotOf } from './grouping.ts'
-export { LayoutKeeper, type Table, type Verdict } from './layout-keeper.ts'
+export { LayoutManager, type Table, type Verdict } from './layout-manager.ts'
 export { selectionWire, type CellName, type Claim, type SelectionMessage } from './messages.ts'
 export { SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
 export { PlanCache } from './plans.ts'

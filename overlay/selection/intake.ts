@@ -1,18 +1,18 @@
 import { keyOf, timeFault, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
-import { groupingKeys } from '../placement/index.ts'
+import { groupingKeys } from '../layout/index.ts'
 import type { CellGossip } from './cell-gossip.ts'
 import type { Cells } from './cells.ts'
-import type { Gone } from './gone.ts'
-import type { Table } from './layout-keeper.ts'
-import { NOBODY, type SelectionMessage } from './messages.ts'
+import type { TombstoneRing } from './tombstone-ring.ts'
+import type { Table } from './layout-manager.ts'
+import { NO_RELAY, type SelectionMessage } from './messages.ts'
 import { GivePage } from './page.ts'
 import { isYoung } from './relay.ts'
 import type { SelectionEnv } from './selection.ts'
 
 export interface IntakeDependencies {
   readonly cells: Cells
-  readonly gone: Gone
+  readonly gone: TombstoneRing
   readonly checker: DescriptorChecker
   /** Returns false if membership has a tombstone for this descriptor. */
   readonly mayLive: (descriptor: Descriptor) => boolean
@@ -21,7 +21,7 @@ export interface IntakeDependencies {
 }
 
 /** How a descriptor arrived: its sender, its relay scope, and when its node was last seen alive (default: now). */
-interface Hearing {
+interface Provenance {
   readonly from: PeerId
   readonly within: number
   readonly heardAt?: number
@@ -34,7 +34,7 @@ interface Hearing {
 /** Verifies incoming descriptors, drops those of dead nodes, and adds the rest to the right tables. */
 export class Intake {
   readonly #cells: Cells
-  readonly #gone: Gone
+  readonly #gone: TombstoneRing
   readonly #checker: DescriptorChecker
   readonly #mayLive: (descriptor: Descriptor) => boolean
   readonly #cycle: (env: SelectionEnv) => number
@@ -64,29 +64,29 @@ export class Intake {
   }
 
   /** Applies a message's descriptors to the cell that it names, and to no other. Returns how many were new. */
-  takeNews(
+  applyUpdates(
     message: SelectionMessage & { readonly type: 'push' | 'give' },
     cell: CellGossip,
-    how: Hearing,
+    how: Provenance,
     env: SelectionEnv,
   ): number {
     const { ownKey, depth } = cell.grouping
-    const isVouchedFor = GivePage.isVouchedFor(message, this.#checker, { key: ownKey, depth })
-    let newsCount = 0
+    const isPreverified = GivePage.isPreverified(message, this.#checker, { key: ownKey, depth })
+    let updateCount = 0
     for (const descriptor of message.descriptors) {
       // The fast path is valid only if the cell has not split during this loop.
-      const isNews =
-        isVouchedFor && cell.grouping.depth <= depth
+      const isUpdate =
+        isPreverified && cell.grouping.depth <= depth
           ? this.#takeMember(descriptor, cell, how, env)
           : this.#take(descriptor, cell, how, env)
-      if (isNews) newsCount++
+      if (isUpdate) updateCount++
     }
-    return newsCount
+    return updateCount
   }
 
   /** Adds the sender's own descriptor. */
   takeOwn(own: Descriptor, cell: CellGossip, from: PeerId, env: SelectionEnv): void {
-    this.#take(own, cell, { from, within: NOBODY }, env)
+    this.#take(own, cell, { from, within: NO_RELAY }, env)
   }
 
   takeContacts(
@@ -97,7 +97,7 @@ export class Intake {
   ): void {
     const cycle = this.#cycle(env)
     for (const [index, descriptor] of descriptors.entries())
-      this.#take(descriptor, cell, { from, heardAt: cycle - (ages[index] ?? 0) - 1, within: NOBODY, isLone }, env)
+      this.#take(descriptor, cell, { from, heardAt: cycle - (ages[index] ?? 0) - 1, within: NO_RELAY, isLone }, env)
   }
 
   /** Occasionally removes expired members from one cell, in rotation. Expiry takes hours, and a scan is expensive. */
@@ -112,15 +112,15 @@ export class Intake {
   }
 
   /** Verifies and adds a descriptor. Returns whether it updated the cell's members. */
-  #take(descriptor: Descriptor, cell: CellGossip, how: Hearing, env: SelectionEnv): boolean {
+  #take(descriptor: Descriptor, cell: CellGossip, how: Provenance, env: SelectionEnv): boolean {
     const known = this.#checked(descriptor, how.from, env)
     if (known === undefined) return false
     const { grouping } = cell
     const key = grouping.keyOf(known)
     if (grouping.encloses(key)) return this.#takeMember(known, cell, how, env)
     if (!this.#isWelcome(known)) return false
-    cell.takeContact(known, key, how.heardAt ?? this.#cycle(env), env)
-    if (how.isLone) cell.tellOfLone(known, env)
+    cell.addContact(known, key, how.heardAt ?? this.#cycle(env), env)
+    if (how.isLone) cell.announceLone(known, env)
     return false
   }
 
@@ -128,14 +128,14 @@ export class Intake {
   #takeMember(
     descriptor: Descriptor,
     cell: CellGossip,
-    { from, within, heardAt, isPushed }: Hearing,
+    { from, within, heardAt, isPushed }: Provenance,
     env: SelectionEnv,
   ): boolean {
     const { grouping } = cell
     if (grouping.cell.hasHeard(descriptor)) {
-      if (isPushed) cell.noteTold(descriptor)
+      if (isPushed) cell.noteRelayed(descriptor)
       // A relay forwards even a known update, because anti-entropy may have delivered it here first.
-      if (within !== NOBODY && isYoung(descriptor, env.wallMs)) cell.pass(descriptor, within, env)
+      if (within !== NO_RELAY && isYoung(descriptor, env.wallMs)) cell.pass(descriptor, within, env)
       return false
     }
     if (!this.#isWelcome(descriptor)) return false

@@ -1,12 +1,6 @@
 import { DESCRIPTOR_BYTES_MAX, readDescriptor, type Descriptor } from '../descriptor/index.ts'
 import { shape, type PeerId, type Wire } from '../env/index.ts'
-import {
-  GROUPING_COUNT_MAX,
-  readLayout,
-  readPopularity,
-  type Layout,
-  type PopularitySummary,
-} from '../placement/index.ts'
+import { GROUPING_COUNT_MAX, readLayout, readPopularity, type Layout, type PopularitySummary } from '../layout/index.ts'
 
 /** A claim that a node is gone as of this sequence number. */
 export interface Claim {
@@ -22,11 +16,11 @@ export interface CellName {
 }
 
 /** A batch of updates for a cell. */
-export type News = CellName & { readonly descriptors: readonly Descriptor[]; readonly gone: readonly Claim[] }
+export type Updates = CellName & { readonly descriptors: readonly Descriptor[]; readonly gone: readonly Claim[] }
 
 /** Relay scopes. The recipient forwards an update to the members that share this many leading position bits with it. */
-export const EVERYONE = 0
-export const NOBODY = 32
+export const RELAY_TO_ALL = 0
+export const NO_RELAY = 32
 
 /**
  * `push` carries updates to forward within a relay scope, and `give` carries requested descriptors or referrals. For
@@ -35,8 +29,8 @@ export const NOBODY = 32
  * closer contacts. `forward` routes a claim about a node to a member of a key's cell.
  */
 export type SelectionMessage =
-  | (News & { readonly type: 'push'; readonly within: number })
-  | (News & { readonly type: 'give' })
+  | (Updates & { readonly type: 'push'; readonly within: number })
+  | (Updates & { readonly type: 'give' })
   | (CellName & {
       readonly type: 'summary'
       /** The epoch and id (`newest`) of the sender's newest layout. Both are 0 if it has none. */
@@ -113,7 +107,7 @@ const claim = shape.record({ peer: shape.peerId, sequence: shape.integer() })
 const descriptors = shape.list(readDescriptor, DESCRIPTOR_COUNT_MAX)
 const gone = shape.list(claim, CLAIM_COUNT_MAX)
 const readMessage = shape.union({
-  push: shape.record({ ...cell, descriptors, gone, within: shape.integer(EVERYONE, NOBODY) }),
+  push: shape.record({ ...cell, descriptors, gone, within: shape.integer(RELAY_TO_ALL, NO_RELAY) }),
   give: shape.record({ ...cell, descriptors, gone }),
   summary: shape.record({
     ...cell,

@@ -1,11 +1,11 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import { prefixMatches } from '../placement/index.ts'
+import { prefixMatches } from '../layout/index.ts'
 import {
   CLAIM_COUNT_MAX,
   DESCRIPTOR_COUNT_MAX,
   type CellName,
   type Claim,
-  type News,
+  type Updates,
   type SelectionMessage,
 } from './messages.ts'
 
@@ -22,7 +22,7 @@ export interface PageSource extends CellName {
  * A descriptor message with private metadata. A receiver in the same process and with the same checker can use it to
  * skip verification and key computation. The metadata is not sent over the network.
  */
-export class GivePage implements News {
+export class GivePage implements Updates {
   readonly type: 'give' | 'push' = 'give'
   readonly layout: number
   readonly grouping: number
@@ -39,8 +39,8 @@ export class GivePage implements News {
   }
 
   /** Returns whether all descriptors are known to be verified by this checker and to lie within the prefix. */
-  static isVouchedFor(
-    message: News,
+  static isPreverified(
+    message: Updates,
     checkedBy: object,
     { key, depth }: { readonly key: number; readonly depth: number },
   ): boolean {

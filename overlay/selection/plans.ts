@@ -1,5 +1,5 @@
 import { parseExpression } from '../classad/index.ts'
-import { planQuery, type Plan } from '../placement/index.ts'
+import { planQuery, type Plan } from '../layout/index.ts'
 
 /** The size of the cache. The oldest entry is evicted first. */
 const PLAN_COUNT_MAX = 64

@@ -1,6 +1,6 @@
 import { readDescriptor, type Descriptor } from '../descriptor/index.ts'
 import { shape, type CallWire } from '../env/index.ts'
-import { GROUPING_COUNT_MAX } from '../placement/index.ts'
+import { GROUPING_COUNT_MAX } from '../layout/index.ts'
 import type { CellName } from './messages.ts'
 
 /** A key prefix in a grouping, minus some of the eight parts defined by the next three bits. */

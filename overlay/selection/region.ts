@@ -1,4 +1,4 @@
-import { prefixMatches, type Regions } from '../placement/index.ts'
+import { prefixMatches, type Regions } from '../layout/index.ts'
 import { SLOT_BITS, SLOT_COUNT } from './contacts.ts'
 import { DEPTH_MAX, slotOf } from './grouping.ts'
 import type { Region } from './question.ts'

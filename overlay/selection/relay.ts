@@ -1,11 +1,11 @@
 import { DESCRIPTOR_LIFE_MS, hashOf, keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import type { Cell } from './cell.ts'
-import { EVERYONE, NOBODY, type Claim } from './messages.ts'
+import { RELAY_TO_ALL, NO_RELAY, type Claim } from './messages.ts'
 
 /** A batch of updates, its recipients, and the scope within which they forward it. */
-export interface Told {
-  readonly hearers: readonly PeerId[]
+export interface RelayBatch {
+  readonly recipients: readonly PeerId[]
   readonly descriptors: readonly Descriptor[]
   readonly gone: readonly Claim[]
   readonly within: number
@@ -25,9 +25,9 @@ export class Relay {
   readonly #cell: Cell
   readonly #countMax: number
   /** The updates that originate here; `#asHead` holds those to forward as a head. Both are usually empty. */
-  #first: News | undefined
-  #handed: News | undefined
-  #within = NOBODY
+  #first: Updates | undefined
+  #asHead: Updates | undefined
+  #within = NO_RELAY
   /** Updates received by anti-entropy but not yet from a head, by hash and in deadline order. */
   #expected: Map<number, { readonly descriptor: Descriptor; readonly dueMs: number }> | undefined
 
@@ -37,25 +37,25 @@ export class Relay {
   }
 
   /** Queues an update. If the batch is full, it is left to anti-entropy. */
-  tell(descriptor: Descriptor, within: number): void {
-    const { descriptors } = this.#newsFor(within)
+  enqueue(descriptor: Descriptor, within: number): void {
+    const { descriptors } = this.#updatesFor(within)
     if (descriptors.length < this.#countMax) descriptors.push(descriptor)
   }
 
-  tellGone(claim: Claim, within: number): void {
-    const { gone } = this.#newsFor(within)
+  sendDeathNotice(claim: Claim, within: number): void {
+    const { gone } = this.#updatesFor(within)
     if (gone.length < this.#countMax) gone.push(claim)
   }
 
   /** Returns and clears the pending batches. `turn` selects the current heads. */
-  take(own: Descriptor, turn: number): Told[] {
-    const told: Told[] = []
-    if (this.#first !== undefined) told.push(this.#toHeads(own, this.#first, turn))
-    if (this.#handed !== undefined) told.push(toEach(this.#cell.partOf(keyOf(own), this.#within), own, this.#handed))
+  take(own: Descriptor, turn: number): RelayBatch[] {
+    const batch: RelayBatch[] = []
+    if (this.#first !== undefined) batch.push(this.#toHeads(own, this.#first, turn))
+    if (this.#asHead !== undefined) batch.push(toEach(this.#cell.partOf(keyOf(own), this.#within), own, this.#asHead))
     this.#first = undefined
-    this.#handed = undefined
-    this.#within = NOBODY
-    return told
+    this.#asHead = undefined
+    this.#within = NO_RELAY
+    return batch
   }
 
   /** Expects a head to deliver this update by `dueMs`. Returns false if too many are expected already. */
@@ -66,17 +66,17 @@ export class Relay {
     return true
   }
 
-  noteTold(descriptor: Descriptor): void {
+  noteRelayed(descriptor: Descriptor): void {
     this.#expected?.delete(hashOf(descriptor))
   }
 
   /** Returns a broadcast to this node's subgroup of the overdue updates that are still current. */
-  takeOverdue(own: Descriptor, nowMs: number): Told[] {
+  takeOverdue(own: Descriptor, nowMs: number): RelayBatch[] {
     const cell = this.#cell
     const overdue: Descriptor[] = []
     for (const { descriptor, dueMs } of this.#expected?.values() ?? []) {
       if (dueMs > nowMs) break
-      this.noteTold(descriptor)
+      this.noteRelayed(descriptor)
       if (cell.get(descriptor.peer)?.sequence === descriptor.sequence) overdue.push(descriptor)
     }
     if (this.#expected?.size === 0) this.#expected = undefined
@@ -84,29 +84,29 @@ export class Relay {
     return [toEach(cell.partOf(keyOf(own), cell.partBits), own, { descriptors: overdue, gone: [] })]
   }
 
-  #toHeads(own: Descriptor, news: News, turn: number): Told {
+  #toHeads(own: Descriptor, updates: Updates, turn: number): RelayBatch {
     const cell = this.#cell
-    if (cell.count <= DIRECT_COUNT) return toEach(cell.descriptors(), own, news)
+    if (cell.count <= DIRECT_COUNT) return toEach(cell.descriptors(), own, updates)
     const within = cell.partBits
-    const hearers: PeerId[] = []
+    const recipients: PeerId[] = []
     for (let part = 0; part < 1 << within; part++) {
-      const head = headOf(cell.partAt(part, within), turn, news)
+      const head = headOf(cell.partAt(part, within), turn, updates)
       if (head === undefined) continue
-      if (head.peer === own.peer) this.#hand(news, within)
-      else hearers.push(head.peer)
+      if (head.peer === own.peer) this.#enqueueAsHead(updates, within)
+      else recipients.push(head.peer)
     }
-    return { hearers, ...news, within }
+    return { recipients, ...updates, within }
   }
 
-  #hand({ descriptors, gone }: News, within: number): void {
-    for (const descriptor of descriptors) this.tell(descriptor, within)
-    for (const claim of gone) this.tellGone(claim, within)
+  #enqueueAsHead({ descriptors, gone }: Updates, within: number): void {
+    for (const descriptor of descriptors) this.enqueue(descriptor, within)
+    for (const claim of gone) this.sendDeathNotice(claim, within)
   }
 
-  #newsFor(within: number): News {
-    if (within === EVERYONE) return (this.#first ??= nothing())
+  #updatesFor(within: number): Updates {
+    if (within === RELAY_TO_ALL) return (this.#first ??= nothing())
     this.#within = Math.min(this.#within, within)
-    return (this.#handed ??= nothing())
+    return (this.#asHead ??= nothing())
   }
 }
 
@@ -115,24 +115,28 @@ export function isYoung({ expiresMs }: Descriptor, wallMs: number): boolean {
   return expiresMs > wallMs + DESCRIPTOR_LIFE_MS - YOUNG_MS
 }
 
-interface News {
+interface Updates {
   readonly descriptors: Descriptor[]
   readonly gone: Claim[]
 }
 
-function nothing(): News {
+function nothing(): Updates {
   return { descriptors: [], gone: [] }
 }
 
 /** Returns a subgroup's current head. Skips the subject of the update, which may be new and know few members. */
-function headOf(members: readonly Descriptor[], turn: number, { descriptors }: News): Descriptor | undefined {
+function headOf(members: readonly Descriptor[], turn: number, { descriptors }: Updates): Descriptor | undefined {
   const due = members[turn % members.length]
   return descriptors.some(({ peer }) => peer === due?.peer) ? members[(turn + 1) % members.length] : due
 }
 
 /** Addresses a batch to all these members except this node, with no further forwarding. */
-function toEach(members: readonly Descriptor[], own: Descriptor, news: News): Told {
-  return { hearers: members.map(({ peer }) => peer).filter((peer) => peer !== own.peer), ...news, within: NOBODY }
+function toEach(members: readonly Descriptor[], own: Descriptor, updates: Updates): RelayBatch {
+  return {
+    recipients: members.map(({ peer }) => peer).filter((peer) => peer !== own.peer),
+    ...updates,
+    within: NO_RELAY,
+  }
 }
 
 /** Up to this cell size, the origin sends updates directly to all members. */

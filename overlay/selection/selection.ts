@@ -1,19 +1,19 @@
 import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
 import type { Env, PeerId, Protocol, Runtime } from '../env/index.ts'
-import type { Layout, LayoutChecker } from '../placement/index.ts'
+import type { Layout, LayoutChecker } from '../layout/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { CellGossip, type CellGossipDependencies, type KnownCell } from './cell-gossip.ts'
 import { cellKindsOf, HOME, type CellKind } from './cell-kind.ts'
 import { Cells } from './cells.ts'
-import { Gone } from './gone.ts'
-import { Grouping, type GroupingOptions, type SharedRoom } from './grouping.ts'
+import { TombstoneRing } from './tombstone-ring.ts'
+import { Grouping, type GroupingOptions, type SharedStorage } from './grouping.ts'
 import { Intake } from './intake.ts'
-import { LayoutKeeper, type Table } from './layout-keeper.ts'
-import { NOBODY, type CellName, type SelectionMessage } from './messages.ts'
-import { Obituaries } from './obituaries.ts'
+import { LayoutManager, type Table } from './layout-manager.ts'
+import { NO_RELAY, type CellName, type SelectionMessage } from './messages.ts'
+import { DeathNotices } from './death-notices.ts'
 import { SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
 
-export interface SelectionDependencies extends SharedRoom {
+export interface SelectionDependencies extends SharedStorage {
   /** This node's newest descriptor. */
   readonly own: () => Descriptor
   readonly checker: DescriptorChecker
@@ -44,7 +44,7 @@ export type SelectionEvent =
   | { readonly type: 'silent'; readonly peer: PeerId }
   | { readonly type: 'doubted'; readonly peer: PeerId }
   /** Other nodes believe that this node is dead as of this sequence number. */
-  | { readonly type: 'buried'; readonly sequence: number }
+  | { readonly type: 'declared-dead'; readonly sequence: number }
   /** The home cell has split or merged, which changes the set of nodes to watch. */
   | { readonly type: 'rehomed' }
   /** This node has adopted a new layout. */
@@ -65,14 +65,14 @@ export type SelectionEnv = Env<SelectionMessage, SelectionTimer, SelectionEvent>
 export class Selection implements Protocol<SelectionMessage, SelectionTimer, SelectionEvent> {
   readonly #dependencies: SelectionDependencies
   readonly #options: SelectionOptions
-  readonly #gone = new Gone()
+  readonly #gone = new TombstoneRing()
   readonly #awaited = new Set<PeerId>()
   /** The dependencies shared by all cells. */
   readonly #gossip: CellGossipDependencies
   readonly #cells: Cells
   readonly #intake: Intake
-  readonly #obituaries: Obituaries
-  readonly #layouts: LayoutKeeper
+  readonly #deathNotices: DeathNotices
+  readonly #layouts: LayoutManager
   /** Requests are rate-limited because they cost more to answer than to send. */
   readonly #rateLimit: RateLimit
 
@@ -80,7 +80,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     const { own, checker, mayLive, layouts } = dependencies
     this.#dependencies = dependencies
     this.#options = options === undefined ? SELECTION_DEFAULTS : { ...SELECTION_DEFAULTS, ...options }
-    this.#layouts = new LayoutKeeper(layouts, this.#options, dependencies.columns)
+    this.#layouts = new LayoutManager(layouts, this.#options, dependencies.columns)
     const cycle = (env: SelectionEnv): number => this.#cycle(env)
     this.#gossip = {
       own,
@@ -92,7 +92,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     }
     this.#cells = new Cells(this.#createCell(HOME, this.#boundsFor(1)))
     this.#intake = new Intake({ cells: this.#cells, gone: this.#gone, checker, mayLive, cycle })
-    this.#obituaries = new Obituaries(this.#cells, this.#gone, own)
+    this.#deathNotices = new DeathNotices(this.#cells, this.#gone, own)
     this.#rateLimit = new RateLimit({ intervalMs: this.#options.exchangeAgainMs / 2, burstCount: 16 })
   }
 
@@ -169,18 +169,18 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 
   /** Removes a home cell member that membership has declared dead, and notifies its other cells. */
-  bury(descriptor: Descriptor, env: SelectionEnv): void {
-    this.#obituaries.bury(descriptor, env)
+  markDead(descriptor: Descriptor, env: SelectionEnv): void {
+    this.#deathNotices.markDead(descriptor, env)
   }
 
   /** Repeats the death notices for a home cell member. */
-  tellGone(descriptor: Descriptor, env: SelectionEnv): void {
-    this.#obituaries.tellAgain(descriptor, env)
+  sendDeathNotice(descriptor: Descriptor, env: SelectionEnv): void {
+    this.#deathNotices.resend(descriptor, env)
   }
 
   /** Asks an unresponsive node's home cell to probe it. */
   doubt(peer: PeerId, env: SelectionEnv): void {
-    this.#obituaries.doubt(peer, env)
+    this.#deathNotices.doubt(peer, env)
   }
 
   // The protocol.
@@ -203,7 +203,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     if (message.type === 'layout') return this.#takeLayout(message.layout, from, env)
     if (isAnswer(message)) return this.#receiveAnswer(from, message, env)
     if (!this.#rateLimit.allows(from, env.nowMs)) return env.emit({ type: 'refused', peer: from, reason: 'rate' })
-    if (message.type === 'forward') return this.#obituaries.onForward(message, env)
+    if (message.type === 'forward') return this.#deathNotices.onForward(message, env)
     const cell = this.#cells.named(message)
     if (message.type === 'seek' || message.type === 'summary') {
       if (cell !== undefined && message.own !== undefined) this.#intake.takeOwn(message.own, cell, from, env)
@@ -222,12 +222,17 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     if (cell === undefined) return
     if (message.type === 'contacts') return this.#intake.takeContacts(message, cell, from, env)
     if (message.type === 'found') return this.#cells.watchingHome(env, () => cell.onFound(from, message, env))
-    const within = message.type === 'push' ? message.within : NOBODY
-    const newsCount = this.#intake.takeNews(message, cell, { from, within, isPushed: message.type === 'push' }, env)
-    for (const claim of message.gone) this.#obituaries.take(claim, cell, within, env)
-    if (message.type === 'give') cell.onGiven(from, newsCount, env)
+    const within = message.type === 'push' ? message.within : NO_RELAY
+    const updateCount = this.#intake.applyUpdates(
+      message,
+      cell,
+      { from, within, isPushed: message.type === 'push' },
+      env,
+    )
+    for (const claim of message.gone) this.#deathNotices.take(claim, cell, within, env)
+    if (message.type === 'give') cell.onGiven(from, updateCount, env)
     else cell.onPushed(message.descriptors, env)
-    if (newsCount > 0) cell.tellOfSplit(env)
+    if (updateCount > 0) cell.announceSplit(env)
   }
 
   #runCycle(env: SelectionEnv): void {
@@ -256,7 +261,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 
   #takeLayout(layout: Layout, from: PeerId, env: SelectionEnv): void {
-    const verdict = this.#layouts.judge(layout, env)
+    const verdict = this.#layouts.evaluate(layout, env)
     if (verdict.type === 'take') this.#adopt(verdict.layout, env)
     else if (verdict.type === 'refuse') env.emit({ type: 'refused', peer: from, reason: verdict.reason })
   }
@@ -273,17 +278,17 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     this.#listCells()
     for (const cell of cells) cell.start(env)
     env.emit({ type: 'layout', layout })
-    this.#tellLayout(layout, env)
+    this.#announceLayout(layout, env)
   }
 
-  #tellLayout(layout: Layout, env: SelectionEnv): void {
+  #announceLayout(layout: Layout, env: SelectionEnv): void {
     const { cell, contacts } = this.#home.grouping
-    const hearers = new Set<PeerId>()
+    const recipients = new Set<PeerId>()
     for (let tries = 0; tries < LAYOUT_FANOUT; tries++)
-      for (const hearer of [cell.pick(env.rng), contacts.pick(env.rng)])
-        if (hearer !== undefined) hearers.add(hearer.peer)
-    hearers.delete(env.self)
-    for (const hearer of hearers) env.send(hearer, { type: 'layout', layout })
+      for (const recipient of [cell.pick(env.rng), contacts.pick(env.rng)])
+        if (recipient !== undefined) recipients.add(recipient.peer)
+    recipients.delete(env.self)
+    for (const recipient of recipients) env.send(recipient, { type: 'layout', layout })
   }
 
   #listCells(): void {
@@ -301,7 +306,11 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   /** Returns the size limits for a cell that is this fraction of a home cell. */
   #boundsFor(share: number): GroupingOptions {
     const { cellCountMax, cellCountMin } = this.#options
-    return { cellCountMax: cellCountMax * share, cellCountMin: cellCountMin * share, growRestCycles: GROW_REST_CYCLES }
+    return {
+      cellCountMax: cellCountMax * share,
+      cellCountMin: cellCountMin * share,
+      mergeCooldownCycles: MERGE_COOLDOWN_CYCLES,
+    }
   }
 
   get #home(): CellGossip {
@@ -325,4 +334,4 @@ const CYCLE: SelectionTimer = { type: 'cycle' }
 /** A new layout is sent to up to this many home cell members and as many contacts. */
 const LAYOUT_FANOUT = 3
 /** The initial cooldown between merges, in cycles. */
-const GROW_REST_CYCLES = 16
+const MERGE_COOLDOWN_CYCLES = 16

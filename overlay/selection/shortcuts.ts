@@ -1,5 +1,5 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import { commonPrefix, prefixMatches, type Regions } from '../placement/index.ts'
+import { commonPrefix, prefixMatches, type Regions } from '../layout/index.ts'
 import type { Density } from './density.ts'
 import { DEPTH_MAX } from './grouping.ts'
 import type { Referral, Region } from './question.ts'

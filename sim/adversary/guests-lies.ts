@@ -1,13 +1,13 @@
 import { keyOf } from '../../overlay/descriptor/index.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
 import {
-  guestKey,
-  GUESTS_DEFAULTS,
-  signVisit,
+  registrationKey,
+  SECURE_SAMPLING_DEFAULTS,
+  signRegistration,
   Terms,
-  type GuestsMessage,
-  type Visit,
-} from '../../overlay/guests/index.ts'
+  type SecureSamplingMessage,
+  type Registration,
+} from '../../overlay/secure-sampling/index.ts'
 import type { Collusion } from './collusion.ts'
 import type { Lies, LiesEnv } from './hostile-host.ts'
 
@@ -16,11 +16,11 @@ import type { Lies, LiesEnv } from './hostile-host.ts'
  * they tell of visits of long ago as of new ones. Whoever comes to them is welcomed and told of to nobody, whoever asks them the way is
  * sent to other attackers, and whoever compares with them hears that there is nothing to compare, and a wrong time.
  */
-export class GuestsLies implements Lies<GuestsMessage> {
+export class GuestsLies implements Lies<SecureSamplingMessage> {
   readonly #collusion: Collusion
-  readonly #terms = new Terms(GUESTS_DEFAULTS)
+  readonly #terms = new Terms(SECURE_SAMPLING_DEFAULTS)
   /** Of earlier terms, its own and what others sent. */
-  readonly #old: Visit[] = []
+  readonly #old: Registration[] = []
   #round = 0
 
   constructor(collusion: Collusion) {
@@ -30,7 +30,7 @@ export class GuestsLies implements Lies<GuestsMessage> {
   /** What the protocol itself would say is not said. */
   onSend(): undefined {}
 
-  onReceive(from: PeerId, message: GuestsMessage, env: LiesEnv<GuestsMessage>): boolean {
+  onReceive(from: PeerId, message: SecureSamplingMessage, env: LiesEnv<SecureSamplingMessage>): boolean {
     switch (message.type) {
       case 'visit':
         this.#keep(message.visit)
@@ -53,28 +53,28 @@ export class GuestsLies implements Lies<GuestsMessage> {
     return true
   }
 
-  onCycle(env: LiesEnv<GuestsMessage>): void {
+  onCycle(env: LiesEnv<SecureSamplingMessage>): void {
     const own = this.#collusion.attackerNamed(env.self)
     if (own === undefined) return
     const key = keyOf(own)
     const now = this.#terms.at(key, env.wallMs)
     const term = now + env.rng.below(2)
-    const visit = signVisit(own, term, env)
+    const visit = signRegistration(own, term, env)
     this.#keep(visit)
-    const hosts = this.#collusion.victimsNear(guestKey(key, term), HOST_COUNT, env.rng)
+    const hosts = this.#collusion.victimsNear(registrationKey(key, term), HOST_COUNT, env.rng)
     for (const { peer } of hosts) env.send(peer, { type: 'visit', round: ++this.#round, visit })
     const victim = this.#collusion.drawVictim(env.rng)
     if (victim === undefined || env.rng.below(WRONG_EVERY) > 0) return
-    const other = signVisit(own, now + 2 + env.rng.below(1_000), env)
+    const other = signRegistration(own, now + 2 + env.rng.below(1_000), env)
     env.send(victim.peer, { type: 'visit', round: ++this.#round, visit })
     env.send(victim.peer, { type: 'push', visits: [visit, other, ...this.#old.slice(-4), ...this.#old.slice(0, 4)] })
   }
 
-  #refer(to: PeerId, round: number, key: number, env: LiesEnv<GuestsMessage>): void {
+  #refer(to: PeerId, round: number, key: number, env: LiesEnv<SecureSamplingMessage>): void {
     env.send(to, { type: 'refer', round, descriptors: this.#collusion.attackersNear(key, 8, env.rng) })
   }
 
-  #keep(visit: Visit): void {
+  #keep(visit: Registration): void {
     if (this.#old.length >= OLD_COUNT_MAX) this.#old.splice(OLD_COUNT_MAX >> 1, 1)
     this.#old.push(visit)
   }

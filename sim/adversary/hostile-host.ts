@@ -9,7 +9,7 @@ import type {
   Runtime,
   Wire,
 } from '../../overlay/env/index.ts'
-import { guestsWire } from '../../overlay/guests/index.ts'
+import { secureSamplingWire } from '../../overlay/secure-sampling/index.ts'
 import { samplingWire } from '../../overlay/sampling/index.ts'
 import { questionWire, selectionWire, type Answer, type Question } from '../../overlay/selection/index.ts'
 import type { Collusion } from './collusion.ts'
@@ -76,7 +76,7 @@ export class HostileHost implements ProtocolHost {
   #liesFor(wireId: string): unknown {
     if (wireId === samplingWire.id) return new SamplingLies(this.#collusion)
     if (wireId === selectionWire.id) return new SelectionLies(this.#collusion)
-    return wireId === guestsWire.id ? new GuestsLies(this.#collusion) : undefined
+    return wireId === secureSamplingWire.id ? new GuestsLies(this.#collusion) : undefined
   }
 }
 

@@ -121,7 +121,7 @@ export class CrowdDesk {
       places[index] = Math.max(this.#seats.placeOf(targets[index]!), 0)
       sum ^= marks.at(targets[index]!) ^ this.#letters.touch(payloads[index]!)
     }
-    return sum ^ this.crowd.foresee(places, count)
+    return sum ^ this.crowd.prefetch(places, count)
   }
 
   /** The node at a place, or -1. Who is no part of the crowd is looked up by name, once. */

@@ -218,7 +218,7 @@ export class Kernel {
 
   /** A node that may be driven through its crowd is, where messages need not be packed. A wire has one crowd. */
   #seat(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): void {
-    const { crowd, place } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
+    const { batch: crowd, place } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
     if (crowd === undefined || place === undefined || this.passage !== undefined) return
     channel.crowd ??= new CrowdDesk(this, channel, crowd, env)
     if (channel.crowd.crowd === crowd) channel.crowd.add(place, env)

@@ -91,7 +91,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
     }
   }
 
-  tell(place: number, words: Int32Array, count: number): void {
+  sendPacked(place: number, words: Int32Array, count: number): void {
     this.#channel.crowd!.send(this.#index, place, words, count)
   }
 

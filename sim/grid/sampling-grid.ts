@@ -3,7 +3,7 @@ import type { PeerId } from '../../overlay/env/index.ts'
 import {
   Sampling,
   SAMPLING_DEFAULTS,
-  SamplingCommons,
+  SamplingBatch,
   samplingWire,
   type SamplingOptions,
 } from '../../overlay/sampling/index.ts'
@@ -31,7 +31,7 @@ export class SamplingGrid {
   readonly #honestCount: number
   readonly #options: SamplingOptions
   readonly #checker: DescriptorChecker
-  readonly #commons: SamplingCommons
+  readonly #commons: SamplingBatch
   /** The place of the first of them among the nodes of the simulation; the others follow. */
   readonly #firstPlace: number
   readonly #descriptors: Descriptor[] = []
@@ -47,7 +47,7 @@ export class SamplingGrid {
     this.#options = { ...SAMPLING_DEFAULTS, firstCycleCount: 0, ...options.sampling }
     this.cycleMs = this.#options.cycleMs
     this.#checker = new DescriptorChecker({ countMax: nodesCount })
-    this.#commons = new SamplingCommons({ ...this.#options, nodesCountMax: nodesCount })
+    this.#commons = new SamplingBatch({ ...this.#options, nodesCountMax: nodesCount })
     if (this.#honestCount < nodesCount) this.collusion = new Collusion({ attack, sampling: this.#options })
     this.#firstPlace = simulation.ids.length
     for (let index = 0; index < nodesCount; index++) simulation.addNode({ mount: (host) => this.#mount(index, host) })
@@ -84,7 +84,7 @@ export class SamplingGrid {
       return
     }
     collusion?.learnVictim(descriptor)
-    const dependencies = { own: descriptor, checker: this.#checker, commons: this.#commons }
+    const dependencies = { own: descriptor, checker: this.#checker, batch: this.#commons }
     const sampling = new Sampling(dependencies)
     this.#samplings[index] = sampling
     host.mount(samplingWire, sampling, unheard)

@@ -9,7 +9,7 @@ export interface AttackedGridOptions {
   readonly attackersShare: number
   readonly attack: AttackName
   readonly keepsDisks?: boolean
-  readonly discovery?: Pick<DiscoveryOptions, 'sampling' | 'membership' | 'selection' | 'guests'>
+  readonly discovery?: Pick<DiscoveryOptions, 'sampling' | 'membership' | 'selection' | 'secureSampling'>
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { Descriptor } from '../../overlay/descriptor/index.ts'
 import type { Rng } from '../../overlay/env/index.ts'
-import { KEY_BITS, prefixMatches } from '../../overlay/placement/index.ts'
+import { KEY_BITS, prefixMatches } from '../../overlay/layout/index.ts'
 import { SLOT_BITS, SLOT_SIZE } from '../../overlay/selection/contacts.ts'
 import { Cell, type KnownCell } from '../../overlay/selection/index.ts'
 

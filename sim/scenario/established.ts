@@ -1,6 +1,12 @@
 import { keyOf, type Descriptor } from '../../overlay/descriptor/index.ts'
 import { sample, type Rng, type Runtime } from '../../overlay/env/index.ts'
-import { GuestBook, guestKey, GUESTS_DEFAULTS, Terms, type HeldVisit } from '../../overlay/guests/index.ts'
+import {
+  RegistrationTable,
+  registrationKey,
+  SECURE_SAMPLING_DEFAULTS,
+  Terms,
+  type VerifiedRegistration,
+} from '../../overlay/secure-sampling/index.ts'
 import {
   groupingKeys,
   Popularity,
@@ -8,7 +14,7 @@ import {
   Sample,
   SAMPLE_COUNT_MAX,
   type Layout,
-} from '../../overlay/placement/index.ts'
+} from '../../overlay/layout/index.ts'
 import { SELECTION_DEFAULTS, type Cell } from '../../overlay/selection/index.ts'
 import { CutGrid } from './cut-grid.ts'
 import { runCycles } from './cycles.ts'
@@ -37,7 +43,7 @@ export async function establish(stage: Stage, grid: DiscoveryGrid, count: number
   )
   const guests = new GuestLists(home)
   for (const { peer } of everyone)
-    for (const visit of grid.discoveryAt(grid.indexOf(peer)).visitsDue()) guests.add(visit)
+    for (const visit of grid.discoveryAt(grid.indexOf(peer)).registrationsDue()) guests.add(visit)
   for (const [at, { peer }] of everyone.entries()) {
     const cells = [home, ...cuts].map((cut) => cut.knownTo(at, rng))
     const known = { layout, cells, sample: draw(everyone, rng) }
@@ -51,21 +57,23 @@ export async function establish(stage: Stage, grid: DiscoveryGrid, count: number
 /** Who is guest in which home cell. */
 class GuestLists {
   readonly #home: CutGrid
-  readonly #books = new Map<Cell, GuestBook>()
+  readonly #books = new Map<Cell, RegistrationTable>()
 
   constructor(home: CutGrid) {
     this.#home = home
   }
 
-  add(visit: HeldVisit): void {
-    const cell = this.#home.cellAround(guestKey(visit.key, visit.term))
+  add(visit: VerifiedRegistration): void {
+    const cell = this.#home.cellAround(registrationKey(visit.key, visit.term))
     if (cell !== undefined) this.of(cell).put(visit)
   }
 
-  of(cell: Cell): GuestBook {
+  of(cell: Cell): RegistrationTable {
     let book = this.#books.get(cell)
     if (book === undefined) {
-      book = new GuestBook(new Terms(GUESTS_DEFAULTS), { countMax: GUESTS_DEFAULTS.guestCountMax })
+      book = new RegistrationTable(new Terms(SECURE_SAMPLING_DEFAULTS), {
+        countMax: SECURE_SAMPLING_DEFAULTS.registrationCountMax,
+      })
       this.#books.set(cell, book)
     }
     return book

@@ -2,11 +2,11 @@ import type { Attributes } from '../../overlay/attributes/index.ts'
 import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
 import { createDiscovery, type Discovery } from '../../overlay/discovery/index.ts'
 import { Interning, type Runtime } from '../../overlay/env/index.ts'
-import type { Slice } from '../../overlay/guests/index.ts'
+import type { Slice } from '../../overlay/secure-sampling/index.ts'
 import { ExpressionCache } from '../../overlay/live/index.ts'
 import { DAEMON_PROBE_TIMEOUTS } from '../../overlay/membership/index.ts'
-import { LayoutChecker } from '../../overlay/placement/index.ts'
-import { SAMPLING_DEFAULTS, SamplingCommons } from '../../overlay/sampling/index.ts'
+import { LayoutChecker } from '../../overlay/layout/index.ts'
+import { SAMPLING_DEFAULTS, SamplingBatch } from '../../overlay/sampling/index.ts'
 import { PlanCache, type Block } from '../../overlay/selection/index.ts'
 import type { Infiltration } from '../adversary/index.ts'
 import {
@@ -46,7 +46,7 @@ export class DiscoveryGrid extends GridNodes {
     slices: new Interning<Slice>(),
   }
   /** Not where some lie: what nodes of one commons tell each other passes no host. */
-  readonly #commons: SamplingCommons | undefined
+  readonly #commons: SamplingBatch | undefined
   readonly #attributes: Attributes[] = []
   readonly #addresses: (readonly string[])[] = []
   readonly #discoveries: (Discovery | undefined)[] = []
@@ -56,7 +56,7 @@ export class DiscoveryGrid extends GridNodes {
     super(simulation)
     this.#options = options
     if (!options.infiltration)
-      this.#commons = new SamplingCommons({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
+      this.#commons = new SamplingBatch({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
     collectByHeapSize()
     fillNarrowHolesFirst()
   }
@@ -129,7 +129,7 @@ export class DiscoveryGrid extends GridNodes {
         kept,
         membership: DAEMON_PROBE_TIMEOUTS,
         ...this.#shared,
-        ...(this.#commons && { commons: this.#commons }),
+        ...(this.#commons && { batch: this.#commons }),
       },
     )
     this.#discoveries[index] = discovery

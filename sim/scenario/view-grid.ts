@@ -1,5 +1,5 @@
 import { DescriptorChecker } from '../../overlay/descriptor/index.ts'
-import { Sampling, SamplingCommons, samplingWire, type SamplingEvent } from '../../overlay/sampling/index.ts'
+import { Sampling, SamplingBatch, samplingWire, type SamplingEvent } from '../../overlay/sampling/index.ts'
 import { collectEarly, inlineWholeEvents, unheard, type NodeHost, type Simulation } from '../engine/index.ts'
 import { ADDRESSES, shortestDescriptor } from '../grid/index.ts'
 import type { Views } from '../metrics/index.ts'
@@ -9,7 +9,7 @@ import { GridNodes, type Seed } from './grid-nodes.ts'
 export class ViewGrid extends GridNodes {
   readonly #keepsDisks: boolean
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
-  readonly #commons = new SamplingCommons({ nodesCountMax: NODES_COUNT_MAX })
+  readonly #commons = new SamplingBatch({ nodesCountMax: NODES_COUNT_MAX })
   readonly #samplings: (Sampling | undefined)[] = []
 
   constructor(simulation: Simulation, options: { readonly keepsDisks: boolean }) {
@@ -43,7 +43,7 @@ export class ViewGrid extends GridNodes {
     // Rounded as its expiry is: two starts within a millisecond must not say different things under one number.
     const own = shortestDescriptor(Math.round(runtime.wallMs), this.#checker, runtime)
     const sampling = new Sampling(
-      { own, checker: this.#checker, commons: this.#commons },
+      { own, checker: this.#checker, batch: this.#commons },
       kept === undefined ? { seeds: drawSeeds() } : { reserve: kept },
     )
     this.#samplings[index] = sampling

@@ -9,7 +9,7 @@ import {
   type ProtocolHost,
   type Runtime,
 } from '../../overlay/index.ts'
-import { signLayout } from '../../overlay/placement/layout.ts'
+import { signLayout } from '../../overlay/layout/layout.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { Simulation, type NodeHost } from '../../sim/engine/index.ts'
 import { isDescriptor } from './liar.ts'

@@ -1,5 +1,5 @@
 import { mintDescriptor, pick, type Descriptor, type PeerId, type Rng, type Runtime } from '../../overlay/index.ts'
-import { signLayout, type Layout } from '../../overlay/placement/layout.ts'
+import { signLayout, type Layout } from '../../overlay/layout/layout.ts'
 import { randomBytes } from './mutate-bytes.ts'
 
 /**

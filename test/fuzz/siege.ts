@@ -14,7 +14,7 @@ import {
   type Rng,
   type Runtime,
 } from '../../overlay/index.ts'
-import { EMPTY_LAYOUT } from '../../overlay/placement/layout.ts'
+import { EMPTY_LAYOUT } from '../../overlay/layout/layout.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'
 import { Simulation, uniformLatency, type NodeHost } from '../../sim/engine/index.ts'

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   ExpressionCache,
-  guestsWire,
+  secureSamplingWire,
   Live,
   applicationsWire,
   policyWire,
@@ -22,8 +22,8 @@ import {
   type Plain,
   type Wire,
 } from '../../overlay/index.ts'
-import { readKept } from '../../overlay/discovery/kept.ts'
-import { readReserve } from '../../overlay/sampling/reserves.ts'
+import { readStoredState } from '../../overlay/discovery/stored-state.ts'
+import { readPassiveView } from '../../overlay/sampling/passive-views.ts'
 import { jobWire } from '../../aem/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { dialBackWire } from '../../node/net/dial-back.ts'
@@ -70,7 +70,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   samplingWire,
   membershipWire,
   selectionWire,
-  guestsWire,
+  secureSamplingWire,
   questionWire,
   liveWire,
   applicationsWire,
@@ -208,8 +208,8 @@ function keptExample(): Plain {
 
 /** As a daemon takes it back at its start. */
 function readKeptWhole(value: unknown): unknown {
-  const kept = readKept(value)
-  return { ...kept, reserve: readReserve(kept.reserve) }
+  const kept = readStoredState(value)
+  return { ...kept, reserve: readPassiveView(kept.reserve) }
 }
 
 /** A value in the DHT, under the key of the first seed's job. */

@@ -9,7 +9,7 @@ import { readAfter, type Dependency } from './dependencies.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
 import { readNotify, type Notify } from './notify.ts'
 import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
-import { readReserve, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
+import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
 import { readNodeLossChoice, readRetries, type NodeLossChoice, type Retries } from './retry.ts'
 import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
 
@@ -111,7 +111,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
 export function readDescription(value: unknown): JobDescription {
   const job = FieldReader.of(value, [], 'a job description is a table: `run: ...` at least')
   const attached = readAttached(job)
-  const reserve = readReserve(job)
+  const reserve = readPassiveView(job)
   const run = readRun(job) ?? ''
   const where = job.expression('where', EXPRESSION_CHARS_MAX)
   const rank = job.expression('rank', EXPRESSION_CHARS_MAX)

@@ -17,7 +17,7 @@ const PROGRAM_FIELDS = [
 ]
 
 /** The field `reserve` of a description; nothing of a job that runs something. */
-export function readReserve(job: FieldReader): Reserve | undefined {
+export function readPassiveView(job: FieldReader): Reserve | undefined {
   const table = job.table('reserve')
   if (!table) return undefined
   const needless = PROGRAM_FIELDS.find((name) => job.take(name) !== undefined)

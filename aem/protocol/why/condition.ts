@@ -3,7 +3,7 @@ import {
   childrenOf,
   conjunctsOf,
   evaluate,
-  isForeseeable,
+  isDeterministic,
   isTrue,
   knownAttribute,
   parseExpression,
@@ -94,7 +94,7 @@ function expressionCondition({ written, condition }: Conjunct): Condition {
   return {
     text: comparison === undefined ? expressionText(written) : comparisonText(comparison),
     names: namesIn(written),
-    isLive: plainNames.some(isMeasured) || !isForeseeable(written),
+    isLive: plainNames.some(isMeasured) || !isDeterministic(written),
     ...(comparison !== undefined && { comparison }),
     holds(attributes, { wallMs, rng }) {
       const scope = scopeOf(attributes)

@@ -1,4 +1,4 @@
-import { ANY_OWNER, PUBLISH_ACTION, RoostError, severalOwners } from '../../../overlay/index.ts'
+import { ANY_OWNER, PUBLISH_ACTION, RoostError, ambiguousOwnerError } from '../../../overlay/index.ts'
 import type { ApplicationReport, Status } from '../../surface/index.ts'
 import type { Session } from '../session.ts'
 
@@ -24,7 +24,7 @@ export async function ownedName(session: Session, text: string): Promise<OwnedNa
   const own = ownerText === undefined || ownerText === 'me' ? await localOwnerId(session) : undefined
   if (own !== undefined && (ownerText === 'me' || owners.includes(own))) return { name, owner: own }
   const matching = owners.filter((id) => id.startsWith(ownerText ?? ''))
-  if (matching.length > 1) throw severalOwners(name, matching)
+  if (matching.length > 1) throw ambiguousOwnerError(name, matching)
   if (matching[0] === undefined) throw notPublished(text)
   return { name, owner: matching[0] }
 }

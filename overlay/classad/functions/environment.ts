@@ -1,7 +1,7 @@
 import { OUT_OF_STEPS } from '../frame.ts'
 import { ErrorValue, type Value } from '../value.ts'
-import { ANY_COUNT, strict, takes, wrong, type FunctionTable } from './function.ts'
-import { made } from './text.ts'
+import { ANY_COUNT, strict, takes, argumentError, type FunctionTable } from './function.ts'
+import { chargeString } from './text.ts'
 
 /**
  * Functions on job environments stored as one string: `A=1;B=2` (V1) or `A=1 B='two words'` (V2). In V2, values with
@@ -9,33 +9,33 @@ import { made } from './text.ts'
  */
 export const ENVIRONMENT_FUNCTIONS: FunctionTable = {
   envV1ToV2: strict(1, 1, ([text], run) => {
-    if (typeof text !== 'string') return wrong('envV1ToV2', 'a string')
+    if (typeof text !== 'string') return argumentError('envV1ToV2', 'a string')
     if (!run.charge(text.length)) return OUT_OF_STEPS
     const variables = text.split(/[;|\n]/).filter((variable) => variable !== '')
-    return made(formatEnvironment(asTable(variables)), run)
+    return chargeString(formatEnvironment(asTable(variables)), run)
   }),
   mergeEnvironment: takes(0, ANY_COUNT, (values, run) => {
     const variables: string[] = []
     for (const value of values) {
       if (value === undefined) continue
       if (value instanceof ErrorValue) return value
-      if (typeof value !== 'string') return wrong('mergeEnvironment', 'strings')
+      if (typeof value !== 'string') return argumentError('mergeEnvironment', 'strings')
       if (!run.charge(value.length)) return OUT_OF_STEPS
       const parsed = wordsOf(value)
-      if (parsed === undefined) return wrong('mergeEnvironment', 'environments with balanced quotes')
+      if (parsed === undefined) return argumentError('mergeEnvironment', 'environments with balanced quotes')
       variables.push(...parsed)
     }
-    return made(formatEnvironment(asTable(variables)), run)
+    return chargeString(formatEnvironment(asTable(variables)), run)
   }),
   listToArgs: strict(1, 1, ([list], run) => {
     if (!Array.isArray(list) || !list.every((item) => typeof item === 'string'))
-      return wrong('listToArgs', 'a list of strings')
-    return run.charge(list.length) ? made(list.map(quoteWord).join(' '), run) : OUT_OF_STEPS
+      return argumentError('listToArgs', 'a list of strings')
+    return run.charge(list.length) ? chargeString(list.map(quoteWord).join(' '), run) : OUT_OF_STEPS
   }),
   argsToList: strict(1, 1, ([text], run): Value => {
-    if (typeof text !== 'string') return wrong('argsToList', 'a string')
+    if (typeof text !== 'string') return argumentError('argsToList', 'a string')
     if (!run.charge(text.length)) return OUT_OF_STEPS
-    return wordsOf(text) ?? wrong('argsToList', 'arguments with balanced quotes')
+    return wordsOf(text) ?? argumentError('argsToList', 'arguments with balanced quotes')
   }),
 }
 

@@ -45,6 +45,6 @@ export function strict(countMin: number, countMax: number, apply: ValueFunction[
   })
 }
 
-export function wrong(name: string, expected: string): ErrorValue {
+export function argumentError(name: string, expected: string): ErrorValue {
   return new ErrorValue(`${name} takes ${expected}`)
 }

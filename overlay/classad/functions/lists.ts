@@ -4,7 +4,7 @@ import { Ad } from '../ad.ts'
 import { BINARY } from '../operators.ts'
 import type { BinaryOperator } from '../syntax.ts'
 import { ErrorValue, isList, type Value } from '../value.ts'
-import { ANY_COUNT, strict, takes, wrong, type FunctionTable } from './function.ts'
+import { ANY_COUNT, strict, takes, argumentError, type FunctionTable } from './function.ts'
 
 export const LIST_FUNCTIONS: FunctionTable = {
   member: membership('member', '=='),
@@ -23,7 +23,7 @@ export const LIST_FUNCTIONS: FunctionTable = {
   concatenateLists: strict(0, ANY_COUNT, (lists, run) => {
     const all: Value[] = []
     for (const list of lists) {
-      if (!isList(list)) return wrong('concatenateLists', 'lists')
+      if (!isList(list)) return argumentError('concatenateLists', 'lists')
       if (!run.charge(list.length)) return OUT_OF_STEPS
       if (all.length + list.length > LIST_ITEMS_MAX)
         return new ErrorValue(`a list has more than ${LIST_ITEMS_MAX} items`)
@@ -42,7 +42,7 @@ function membership(name: string, operator: '==' | '=?=') {
       return undefined
     if (list instanceof ErrorValue) return list
     if (operator === '==' && value instanceof ErrorValue) return value
-    if (!isList(list) || isList(value) || value instanceof Ad) return wrong(name, 'a value and a list')
+    if (!isList(list) || isList(value) || value instanceof Ad) return argumentError(name, 'a value and a list')
     return anyItem(list, run, (item) => BINARY[operator](item, value, run) === true)
   })
 }
@@ -71,7 +71,8 @@ function comparing(name: string, wanted: boolean) {
     if (list instanceof ErrorValue) return list
     if (operator === undefined || list === undefined) return undefined
     const comparison = typeof operator === 'string' ? COMPARISONS.get(operator.toLowerCase()) : undefined
-    if (comparison === undefined || !isList(list)) return wrong(name, 'an operator as a string, a list and a value')
+    if (comparison === undefined || !isList(list))
+      return argumentError(name, 'an operator as a string, a list and a value')
     if (!run.charge(list.length)) return OUT_OF_STEPS
     for (const item of list) {
       const holds = BINARY[comparison](item, value, run)
@@ -85,12 +86,12 @@ function comparing(name: string, wanted: boolean) {
 /** Defines a numeric aggregate. It skips undefined items and returns undefined if none remain. */
 function overNumbers(name: string, reduce: (numbers: readonly (bigint | number)[]) => Value) {
   return strict(1, 1, ([list], run) => {
-    if (!isList(list)) return wrong(name, 'a list')
+    if (!isList(list)) return argumentError(name, 'a list')
     if (!run.charge(list.length)) return OUT_OF_STEPS
     const numbers: (bigint | number)[] = []
     for (const item of list) {
       if (typeof item === 'bigint' || typeof item === 'number') numbers.push(item)
-      else if (item !== undefined) return wrong(name, 'a list of numbers')
+      else if (item !== undefined) return argumentError(name, 'a list of numbers')
     }
     return numbers.length === 0 ? undefined : reduce(numbers)
   })

@@ -7,8 +7,8 @@ import { referencedNames } from '../references.ts'
 import { RoostError } from '../../error/index.ts'
 import type { Expression } from '../syntax.ts'
 import { asBoolean, ErrorValue, isList, typeOf, type TypeName, type Value } from '../value.ts'
-import { takes, wrong, type FunctionTable, type LazyCall } from './function.ts'
-import { made } from './text.ts'
+import { takes, argumentError, type FunctionTable, type LazyCall } from './function.ts'
+import { chargeString } from './text.ts'
 
 /** Type tests and functions on expressions. */
 export const META_FUNCTIONS: FunctionTable = {
@@ -40,14 +40,14 @@ function ifThenElse({ codes: [condition, then, otherwise], frame, run }: LazyCal
   const chosen = condition!(frame, run)
   if (chosen === undefined || chosen instanceof ErrorValue) return chosen
   const truth = asBoolean(chosen)
-  if (truth === undefined) return wrong('ifThenElse', 'a condition')
+  if (truth === undefined) return argumentError('ifThenElse', 'a condition')
   return truth ? then!(frame, run) : otherwise!(frame, run)
 }
 
 /** Parses a string and evaluates it in the caller's frame. */
 function evaluateText({ codes: [code], frame, run }: LazyCall): Value {
   const text = asText(code!(frame, run))
-  if (typeof text !== 'string') return text ?? wrong('eval', 'an expression as a string')
+  if (typeof text !== 'string') return text ?? argumentError('eval', 'an expression as a string')
   if (!run.charge(text.length)) return OUT_OF_STEPS
   const expression = parsed(text)
   return expression instanceof ErrorValue ? expression : run.evaluate(expression, frame)
@@ -64,11 +64,11 @@ function parsed(text: string): Expression | ErrorValue {
 
 /** Returns the source text of an attribute, or the empty string if it is missing. */
 function unparse({ expressions: [named], frame, run }: LazyCall): Value {
-  if (named!.kind !== 'attribute') return wrong('unparse', 'the name of an attribute')
+  if (named!.kind !== 'attribute') return argumentError('unparse', 'the name of an attribute')
   const item = itemOf(named!, frame)
   if (item === undefined) return ''
-  if (!isExpression(item)) return made(asText(item), run)
-  return run.chargeFor(item) ? made(asSource(item), run) : OUT_OF_STEPS
+  if (!isExpression(item)) return chargeString(asText(item), run)
+  return run.chargeFor(item) ? chargeString(asSource(item), run) : OUT_OF_STEPS
 }
 
 function itemOf(named: Expression, frame: Frame): Value | Expression {
@@ -90,15 +90,15 @@ function itemOf(named: Expression, frame: Frame): Value | Expression {
 
 /** Returns the sorted names that an attribute references but this ad lacks, or whether any matches a pattern. */
 function unresolved({ expressions: [named], codes, frame, run }: LazyCall): Value {
-  if (named!.kind !== 'attribute') return wrong('unresolved', 'the name of an attribute')
+  if (named!.kind !== 'attribute') return argumentError('unresolved', 'the name of an attribute')
   const item = itemOf(named!, frame)
   if (item === undefined) return undefined
   if (!isExpression(item)) return ''
   if (!run.chargeFor(item)) return OUT_OF_STEPS
   const names = [...referencedNames(item)].filter((name) => findNear(frame, name) === undefined).toSorted()
-  if (codes.length === 1) return made(names.join(','), run)
+  if (codes.length === 1) return chargeString(names.join(','), run)
   const pattern = codes[1]!(frame, run)
-  if (typeof pattern !== 'string') return pattern === undefined ? undefined : wrong('unresolved', 'a pattern')
+  if (typeof pattern !== 'string') return pattern === undefined ? undefined : argumentError('unresolved', 'a pattern')
   const program = programFor(pattern, { ignoreCase: true, multiline: false, dotAll: false, extended: false })
   if (program instanceof PatternFault) return new ErrorValue(program.message)
   for (const name of names) {
@@ -118,12 +118,12 @@ function contextual(expression: Expression, frame: Frame): Expression {
 function inContexts({ expressions, codes, frame, run }: LazyCall): readonly Value[] | undefined | ErrorValue {
   const contexts = codes[1]!(frame, run)
   if (contexts === undefined || contexts instanceof ErrorValue) return contexts
-  if (!isList(contexts)) return wrong('this function', 'an expression and a list of ads')
+  if (!isList(contexts)) return argumentError('this function', 'an expression and a list of ads')
   if (!run.charge(contexts.length)) return OUT_OF_STEPS
   const expression = contextual(expressions[0]!, frame)
   return contexts.map((context) => {
     if (context instanceof Ad) return inContext(expression, context, frame, run)
-    return context === undefined ? undefined : wrong('this function', 'a list of ads')
+    return context === undefined ? undefined : argumentError('this function', 'a list of ads')
   })
 }
 

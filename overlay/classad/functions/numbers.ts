@@ -1,9 +1,9 @@
 import { asInteger, asReal } from '../convert.ts'
 import { BINARY } from '../operators.ts'
 import { asBoolean, ErrorValue, isList, RelativeTime, type Value } from '../value.ts'
-import { strict, takes, wrong, type FunctionTable } from './function.ts'
+import { strict, takes, argumentError, type FunctionTable } from './function.ts'
 
-const WITHOUT_CHANCE = new ErrorValue('random is not available in this context')
+const WITHOUT_RNG = new ErrorValue('random is not available in this context')
 
 export const NUMBER_FUNCTIONS: FunctionTable = {
   int: takes(1, 1, ([value]) => asInteger(value)),
@@ -17,11 +17,11 @@ export const NUMBER_FUNCTIONS: FunctionTable = {
   quantize: strict(2, 2, ([value, base]) => quantize(value, base)),
   random: strict(0, 1, ([bound = 1], run) => {
     const { rng } = run.context
-    if (rng === undefined) return WITHOUT_CHANCE
+    if (rng === undefined) return WITHOUT_RNG
     if (typeof bound === 'bigint' && bound > 0n)
       return bound <= 0xffff_ffffn ? BigInt(rng.below(Number(bound))) : below64(bound, rng)
     if (typeof bound === 'number' && bound > 0) return rng.real() * bound
-    return wrong('random', 'a number above 0')
+    return argumentError('random', 'a number above 0')
   }),
 }
 
@@ -35,7 +35,7 @@ function toBoolean(value: Value): Value {
     return word === 'true' ? true : word === 'false' ? false : undefined
   }
   if (value instanceof RelativeTime) return value.seconds !== 0
-  return asBoolean(value) ?? wrong('bool', 'a boolean, a number or a string')
+  return asBoolean(value) ?? argumentError('bool', 'a boolean, a number or a string')
 }
 
 function rounding(round: (value: number) => number) {
@@ -58,7 +58,7 @@ function roundHalfEven(value: number): number {
 function power(base: Value, exponent: Value): Value {
   if (typeof base === 'bigint' && typeof exponent === 'bigint' && exponent >= 0n) return integerPower(base, exponent)
   const [first, second] = [asReal(base), asReal(exponent)]
-  if (typeof first !== 'number' || typeof second !== 'number') return wrong('pow', 'two numbers')
+  if (typeof first !== 'number' || typeof second !== 'number') return argumentError('pow', 'two numbers')
   const result = second === 0 ? 1 : first ** second
   return Number.isFinite(result) ? result : new ErrorValue('the power is not finite')
 }
@@ -79,13 +79,13 @@ function integerPower(base: bigint, exponent: bigint): bigint {
  */
 function quantize(value: Value, base: Value): Value {
   const wanted = asReal(value)
-  if (typeof wanted !== 'number') return wrong('quantize', 'a number and a number or a list of numbers')
+  if (typeof wanted !== 'number') return argumentError('quantize', 'a number and a number or a list of numbers')
   let step = base
   if (isList(base)) {
     step = 0n
     for (const item of base) {
       const real = asReal(item)
-      if (typeof real !== 'number') return wrong('quantize', 'a list of numbers')
+      if (typeof real !== 'number') return argumentError('quantize', 'a list of numbers')
       if (real >= wanted) return item
       step = item
     }
@@ -96,7 +96,7 @@ function quantize(value: Value, base: Value): Value {
     return BINARY['*']((value + step - 1n) / step, step)
   }
   const real = asReal(step)
-  if (typeof real !== 'number') return wrong('quantize', 'a number and a number or a list of numbers')
+  if (typeof real !== 'number') return argumentError('quantize', 'a number and a number or a list of numbers')
   return Math.abs(real) < STEP_MIN ? value : Math.ceil(wanted / real) * real
 }
 

@@ -1,8 +1,8 @@
 import { OUT_OF_STEPS, type Run } from '../frame.ts'
 import { PatternFault, programFor, search, type Match, type Program } from '../pattern/index.ts'
 import { ErrorValue, isList, type Value } from '../value.ts'
-import { strict, wrong, type FunctionTable } from './function.ts'
-import { made } from './text.ts'
+import { strict, argumentError, type FunctionTable } from './function.ts'
+import { chargeString } from './text.ts'
 import { TEXT_VALUE_CHARS_MAX } from '../bounds.ts'
 
 /**
@@ -13,12 +13,12 @@ import { TEXT_VALUE_CHARS_MAX } from '../bounds.ts'
 export const PATTERN_FUNCTIONS: FunctionTable = {
   regexp: strict(2, 3, ([pattern, text, options = ''], run) => {
     if (typeof pattern !== 'string' || typeof text !== 'string' || typeof options !== 'string')
-      return wrong('regexp', 'two or three strings')
+      return argumentError('regexp', 'two or three strings')
     return matchAnyOf(pattern, [text], options, run)
   }),
   regexpMember: strict(2, 3, ([pattern, list, options = ''], run) => {
     if (typeof pattern !== 'string' || !isList(list) || typeof options !== 'string')
-      return wrong('regexpMember', 'a pattern, a list and optional flags')
+      return argumentError('regexpMember', 'a pattern, a list and optional flags')
     return matchAnyOf(pattern, list, options, run)
   }),
   regexps: substitution('regexps', ''),
@@ -33,7 +33,7 @@ export function matchAnyOf(pattern: string, texts: readonly Value[], options: st
   let unknown = false
   for (const text of texts) {
     if (text === undefined) unknown = true
-    else if (typeof text !== 'string') return wrong('a pattern', 'a string to match')
+    else if (typeof text !== 'string') return argumentError('a pattern', 'a string to match')
     else {
       const match = search(program, text, (steps) => run.charge(steps))
       if (match === 'exhausted') return OUT_OF_STEPS
@@ -64,7 +64,7 @@ function substitution(name: string, always: string) {
       typeof substitute !== 'string' ||
       typeof options !== 'string'
     )
-      return wrong(name, 'three or four strings')
+      return argumentError(name, 'three or four strings')
     const letters = (options + always).toLowerCase()
     const program = compiled(pattern, letters, run)
     if (program instanceof ErrorValue) return program
@@ -112,7 +112,7 @@ function applySubstitution(
     from = end
     afterEmpty = start === end
   } while (all)
-  return made(whole ? output + text.slice(from) : output, run)
+  return chargeString(whole ? output + text.slice(from) : output, run)
 }
 
 /** Expands `\0` to the match and `\1` to `\9` to its groups. Other backslashes are literal. */

@@ -1,6 +1,6 @@
 import { OUT_OF_STEPS } from '../frame.ts'
 import { ErrorValue, type Value } from '../value.ts'
-import { takes, wrong, type FunctionTable } from './function.ts'
+import { takes, argumentError, type FunctionTable } from './function.ts'
 import { matchAnyOf } from './patterns.ts'
 import { splitAtAny } from './text.ts'
 
@@ -35,7 +35,7 @@ export const STRING_LIST_FUNCTIONS: FunctionTable = {
     if (early !== undefined) return early
     if (values.includes(undefined)) return undefined
     const texts = asTexts(values)
-    if (texts === undefined) return wrong('stringListsIntersect', 'two or three strings')
+    if (texts === undefined) return argumentError('stringListsIntersect', 'two or three strings')
     if (!run.charge(charsOf(texts))) return OUT_OF_STEPS
     const others = new Set(itemsOf(texts[1]!, texts[2]))
     return itemsOf(texts[0]!, texts[2]).some((item) => others.has(item))
@@ -45,7 +45,7 @@ export const STRING_LIST_FUNCTIONS: FunctionTable = {
     if (error !== undefined) return error
     if (values.includes(undefined)) return undefined
     const texts = asTexts(values)
-    if (texts === undefined) return wrong('stringList_regexpMember', 'strings')
+    if (texts === undefined) return argumentError('stringList_regexpMember', 'strings')
     const [pattern, list, delimiters, options] = texts
     if (!run.charge(list!.length)) return OUT_OF_STEPS
     return matchAnyOf(pattern!, itemsOf(list!, delimiters), options ?? '', run)
@@ -71,7 +71,7 @@ function overItems(name: string, reduce: (items: readonly string[]) => Value) {
     const error = values.find((value) => value instanceof ErrorValue)
     if (error !== undefined) return error
     const texts = asTexts(values)
-    if (texts === undefined) return wrong(name, 'one or two strings')
+    if (texts === undefined) return argumentError(name, 'one or two strings')
     return run.charge(charsOf(texts)) ? reduce(itemsOf(texts[0]!, texts[1])) : OUT_OF_STEPS
   })
 }
@@ -87,7 +87,7 @@ function overNumbers(
     const numbers = items.map((item) =>
       /^[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:e[-+]?[0-9]+)?$/i.test(item) ? Number(item) : NaN,
     )
-    if (numbers.includes(NaN)) return wrong(name, 'a list of numbers')
+    if (numbers.includes(NaN)) return argumentError(name, 'a list of numbers')
     const result = numbers.length === 0 ? ofNone : reduce(numbers)
     if (result === undefined) return undefined
     const isInteger =
@@ -118,7 +118,7 @@ function onTwoTexts(name: string, apply: (first: string, second: string, delimit
     const error = values.find((value) => value instanceof ErrorValue)
     if (error !== undefined) return error
     const texts = asTexts(values.map((value) => value ?? ''))
-    if (texts === undefined) return wrong(name, 'two or three strings')
+    if (texts === undefined) return argumentError(name, 'two or three strings')
     if (values[0] === undefined && values[1] === undefined) return undefined
     const [first, second, delimiters = ''] = texts
     return run.charge(charsOf(texts)) ? apply(first!, second!, delimiters) : OUT_OF_STEPS

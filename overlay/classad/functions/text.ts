@@ -4,19 +4,19 @@ import { OUT_OF_STEPS, type Run } from '../frame.ts'
 import { Ad } from '../ad.ts'
 import { compareFolded } from '../operators.ts'
 import { ErrorValue, isList, type Value } from '../value.ts'
-import { ANY_COUNT, strict, takes, wrong, type FunctionTable } from './function.ts'
+import { ANY_COUNT, strict, takes, argumentError, type FunctionTable } from './function.ts'
 
 export const TEXT_LIMIT = new ErrorValue(`the string exceeds ${TEXT_VALUE_CHARS_MAX} characters`)
 
 /** Checks the length of a newly created string and charges for it. */
-export function made(text: string | undefined | ErrorValue, run: Run): Value {
+export function chargeString(text: string | undefined | ErrorValue, run: Run): Value {
   if (typeof text !== 'string') return text
   if (text.length > TEXT_VALUE_CHARS_MAX) return TEXT_LIMIT
   return run.charge(text.length >> 3) ? text : OUT_OF_STEPS
 }
 
 export const TEXT_FUNCTIONS: FunctionTable = {
-  string: takes(1, 1, ([value], run) => made(asText(value), run)),
+  string: takes(1, 1, ([value], run) => chargeString(asText(value), run)),
   strcat: takes(0, ANY_COUNT, (values, run) => concatenate(values, run)),
   join: takes(0, ANY_COUNT, (values, run) => join(values, run)),
   substr: strict(2, 3, ([text, offset, length], run) => substring(text, offset, length, run)),
@@ -26,11 +26,11 @@ export const TEXT_FUNCTIONS: FunctionTable = {
   toLower: cased((text) => text.toLowerCase()),
   size: strict(1, 1, ([value]) => {
     if (typeof value === 'string' || isList(value)) return BigInt(value.length)
-    return value instanceof Ad ? BigInt(value.size) : wrong('size', 'a string, a list or an ad')
+    return value instanceof Ad ? BigInt(value.size) : argumentError('size', 'a string, a list or an ad')
   }),
   split: strict(1, 2, ([text, delimiters], run) => {
     if (typeof text !== 'string' || (delimiters !== undefined && typeof delimiters !== 'string'))
-      return wrong('split', 'one or two strings')
+      return argumentError('split', 'one or two strings')
     return run.charge(text.length) ? splitAtAny(text, delimiters ?? ' \t\r\n,') : OUT_OF_STEPS
   }),
   splitUserName: splitAtSign((text) => [text, '']),
@@ -58,7 +58,7 @@ function concatenate(values: readonly Value[], run: Run): Value {
     joined += text
     if (joined.length > TEXT_VALUE_CHARS_MAX) return TEXT_LIMIT
   }
-  return made(joined, run)
+  return chargeString(joined, run)
 }
 
 /** Joins the remaining arguments, or a list's items, with the first argument. A list alone has no separator. */
@@ -79,17 +79,17 @@ function join(values: readonly Value[], run: Run): Value {
     if (chars > TEXT_VALUE_CHARS_MAX) return TEXT_LIMIT
   }
   if (texts.length === 0 && all.includes(undefined)) return undefined
-  return made(texts.filter((text, index) => index > 0 || text !== '').join(separator), run)
+  return chargeString(texts.filter((text, index) => index > 0 || text !== '').join(separator), run)
 }
 
 /** As in Perl: a negative offset counts from the end, a negative length leaves that many characters off the end. */
 function substring(text: Value, offset: Value, length: Value, run: Run): Value {
   if (typeof text !== 'string' || typeof offset !== 'bigint' || (length !== undefined && typeof length !== 'bigint'))
-    return wrong('substr', 'a string and one or two integers')
+    return argumentError('substr', 'a string and one or two integers')
   const size = BigInt(text.length)
   const from = offset < 0n ? max(size + offset, 0n) : min(offset, size)
   const to = length === undefined ? size : length < 0n ? max(size + length, from) : min(from + length, size)
-  return made(text.slice(Number(from), Number(to)), run)
+  return chargeString(text.slice(Number(from), Number(to)), run)
 }
 
 function min(left: bigint, right: bigint): bigint {
@@ -104,7 +104,7 @@ function compared(compare: (left: string, right: string) => number) {
   return strict(2, 2, ([left, right], run) => {
     const [first, second] = [asText(left), asText(right)]
     if (typeof first !== 'string' || typeof second !== 'string')
-      return wrong('strcmp', 'values that can be converted to strings')
+      return argumentError('strcmp', 'values that can be converted to strings')
     if (!run.charge((first.length + second.length) >> 6)) return OUT_OF_STEPS
     return BigInt(compare(first, second))
   })
@@ -113,13 +113,13 @@ function compared(compare: (left: string, right: string) => number) {
 function cased(change: (text: string) => string) {
   return takes(1, 1, ([value], run) => {
     const text = asText(value)
-    return made(typeof text === 'string' ? change(text) : text, run)
+    return chargeString(typeof text === 'string' ? change(text) : text, run)
   })
 }
 
 function splitAtSign(whole: (text: string) => Value[]) {
   return strict(1, 1, ([text]) => {
-    if (typeof text !== 'string') return wrong('this function', 'a string')
+    if (typeof text !== 'string') return argumentError('this function', 'a string')
     const at = text.indexOf('@')
     return at === -1 ? whole(text) : [text.slice(0, at), text.slice(at + 1)]
   })

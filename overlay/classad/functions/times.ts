@@ -3,8 +3,8 @@ import { asInteger, asReal } from '../convert.ts'
 import { frameIn, type Run } from '../frame.ts'
 import { daysFromCivil, fieldsOf, parseAbsoluteTime, parseRelativeTime, two, type TimeFields } from '../time-text.ts'
 import { AbsoluteTime, ErrorValue, momentAt, RelativeTime, spanOf, type LiteralValue, type Value } from '../value.ts'
-import { strict, takes, wrong, type FunctionTable } from './function.ts'
-import { made } from './text.ts'
+import { strict, takes, argumentError, type FunctionTable } from './function.ts'
+import { chargeString } from './text.ts'
 
 const WITHOUT_CLOCK = new ErrorValue('the current time is not available in this context')
 
@@ -27,18 +27,18 @@ export const TIME_FUNCTIONS: FunctionTable = {
   getSeconds: field('second', (seconds) => asInteger(Math.trunc(seconds % 60))),
   splitTime: strict(1, 1, ([value]) => splitTime(value)),
   formatTime: strict(0, 2, ([value, format = '%c'], run) => {
-    if (typeof format !== 'string') return wrong('formatTime', 'a time and a format')
+    if (typeof format !== 'string') return argumentError('formatTime', 'a time and a format')
     if (value === undefined)
-      return withClock(run, (unixS) => made(formatTime(fieldsOf(new AbsoluteTime(unixS, 0)), format, 0), run))
-    if (value instanceof Ad) return made(formatTime(fieldsOfAd(value, run), format, 0), run)
+      return withClock(run, (unixS) => chargeString(formatTime(fieldsOf(new AbsoluteTime(unixS, 0)), format, 0), run))
+    if (value instanceof Ad) return chargeString(formatTime(fieldsOfAd(value, run), format, 0), run)
     const moment = momentOf(value)
     return moment
-      ? made(formatTime(fieldsOf(moment), format, moment.offsetS), run)
-      : wrong('formatTime', 'a time and a format')
+      ? chargeString(formatTime(fieldsOf(moment), format, moment.offsetS), run)
+      : argumentError('formatTime', 'a time and a format')
   }),
   interval: strict(1, 1, ([value]) => {
     const seconds = asInteger(value)
-    return typeof seconds === 'bigint' ? interval(seconds) : wrong('interval', 'a number of seconds')
+    return typeof seconds === 'bigint' ? interval(seconds) : argumentError('interval', 'a number of seconds')
   }),
 }
 
@@ -55,19 +55,20 @@ function absoluteTime(values: readonly Value[], run: Run): Value {
   const [value, zone] = values
   if (typeof value === 'string')
     return (
-      (zone === undefined ? parseAbsoluteTime(value) : undefined) ?? wrong('absTime', 'a date and time as a string')
+      (zone === undefined ? parseAbsoluteTime(value) : undefined) ??
+      argumentError('absTime', 'a date and time as a string')
     )
   if (zone === undefined && value instanceof AbsoluteTime) return value
   const offsetS = zone === undefined ? 0 : asReal(zone)
   const unixS = typeof value === 'boolean' ? undefined : asReal(value)
   const moment = typeof unixS === 'number' && typeof offsetS === 'number' ? momentAt(unixS, offsetS) : undefined
-  return moment ?? wrong('absTime', 'seconds since 1970 and an offset in seconds')
+  return moment ?? argumentError('absTime', 'seconds since 1970 and an offset in seconds')
 }
 
 function relativeTime(value: Value): Value {
-  if (typeof value === 'string') return parseRelativeTime(value) ?? wrong('relTime', 'a duration as a string')
+  if (typeof value === 'string') return parseRelativeTime(value) ?? argumentError('relTime', 'a duration as a string')
   const seconds = typeof value === 'boolean' ? undefined : asReal(value)
-  return (typeof seconds === 'number' ? spanOf(seconds) : undefined) ?? wrong('relTime', 'a number of seconds')
+  return (typeof seconds === 'number' ? spanOf(seconds) : undefined) ?? argumentError('relTime', 'a number of seconds')
 }
 
 function field(name: keyof TimeFields, ofSpan?: (seconds: number) => Value) {
@@ -78,7 +79,7 @@ function part(name: string, ofMoment?: (time: AbsoluteTime) => Value, ofSpan?: (
   return strict(1, 1, ([value]) => {
     if (value instanceof AbsoluteTime && ofMoment) return ofMoment(value)
     if (value instanceof RelativeTime && ofSpan) return ofSpan(value.seconds)
-    return wrong(name, ofMoment ? 'an absolute time' : 'a relative time')
+    return argumentError(name, ofMoment ? 'an absolute time' : 'a relative time')
   })
 }
 
@@ -91,7 +92,7 @@ function momentOf(value: Value): AbsoluteTime | undefined {
 function splitTime(value: Value): Value {
   if (value instanceof RelativeTime) return splitSpan(value.seconds)
   const moment = momentOf(value)
-  if (moment === undefined) return wrong('splitTime', 'a time')
+  if (moment === undefined) return argumentError('splitTime', 'a time')
   const { year, month, day, hour, minute, second } = fieldsOf(moment)
   return adOf({
     Type: 'AbsoluteTime',

@@ -1,5 +1,5 @@
 import { asText } from '../convert.ts'
-import { strict, wrong, type FunctionTable } from './function.ts'
+import { strict, argumentError, type FunctionTable } from './function.ts'
 
 /** Compares versions like GNU `strverscmp`: digit runs by value, with leading zeros sorting like fractions. */
 export function compareVersions(left: string, right: string): number {
@@ -36,7 +36,7 @@ function digitsFrom(text: string, from: number): number {
 function comparison(name: string, result: (order: number) => boolean | bigint) {
   return strict(2, 2, (values) => {
     const [left, right] = values.map(asText)
-    if (typeof left !== 'string' || typeof right !== 'string') return wrong(name, 'two versions')
+    if (typeof left !== 'string' || typeof right !== 'string') return argumentError(name, 'two versions')
     return result(compareVersions(left, right))
   })
 }
@@ -51,7 +51,7 @@ export const VERSION_FUNCTIONS: FunctionTable = {
   version_in_range: strict(3, 3, (values) => {
     const [version, least, most] = values.map(asText)
     if (typeof version !== 'string' || typeof least !== 'string' || typeof most !== 'string')
-      return wrong('version_in_range', 'three versions')
+      return argumentError('version_in_range', 'three versions')
     return compareVersions(least, version) <= 0 && compareVersions(version, most) <= 0
   }),
 }

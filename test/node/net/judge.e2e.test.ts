@@ -162,7 +162,7 @@ describe('a peer that was cut off', () => {
       })
     expect(other.network.metrics()['gate_refused_connections']).toBe(1)
     other.pass(REBUFF_MS)
-    timed.pass(SCORE_DEFAULTS.cutOffMsMin)
+    timed.pass(SCORE_DEFAULTS.banMsMin)
     expect(timed.network.cutOffs()).toEqual([])
     await other.network.connect(timed.network.self)
     expect(other.network.connected()).toEqual([timed.network.self])
@@ -173,7 +173,7 @@ describe('a peer that was cut off', () => {
     const other = await grid.add()
     offend(timed, other.network.self)
     await expect(timed.network.connect(other.network.self)).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
-    timed.pass(SCORE_DEFAULTS.cutOffMsMin)
+    timed.pass(SCORE_DEFAULTS.banMsMin)
     await timed.network.connect(other.network.self)
   })
 

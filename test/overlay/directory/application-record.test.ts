@@ -15,7 +15,7 @@ import {
   signedApplicationRecord,
   type ApplicationRecordFields,
   type MemberStatement,
-  type RecordJudge,
+  type RecordVerifier,
 } from '../../../overlay/index.ts'
 
 const [publisher, other, member] = [generateKey(), generateKey(), generateKey()]
@@ -51,7 +51,7 @@ function statementFor(fields: ApplicationRecordFields, action = PUBLISH_ACTION):
   )
 }
 
-function judge(wallMs = NOW_MS): RecordJudge {
+function verifier(wallMs = NOW_MS): RecordVerifier {
   return {
     runtime: { crypto: theirs, wallMs },
     vo,
@@ -74,11 +74,11 @@ function codeOf(run: () => unknown): string {
 describe('a signed record', () => {
   test('that its publisher signed is believed, after it crossed the wire', () => {
     const signed = signedApplicationRecord(structuredClone(signApplicationRecord(record(), ours)), 'record')
-    expect(codeOf(() => checkApplicationRecord(signed, judge()))).toBe('none')
+    expect(codeOf(() => checkApplicationRecord(signed, verifier()))).toBe('none')
   })
 
   test('that another node signed, or in which anything was changed, is not believed', () => {
-    expect(codeOf(() => checkApplicationRecord(signApplicationRecord(record(), theirs), judge()))).toBe(
+    expect(codeOf(() => checkApplicationRecord(signApplicationRecord(record(), theirs), verifier()))).toBe(
       'SIGNATURE_INVALID',
     )
     const signed = signApplicationRecord(record({ job: 'j' }), ours)
@@ -97,19 +97,19 @@ describe('a signed record', () => {
     ]
     for (const change of changes) {
       const changed = { ...signed, record: { ...signed.record, ...change } }
-      expect([change, codeOf(() => checkApplicationRecord(changed, judge()))]).toEqual([change, 'SIGNATURE_INVALID'])
+      expect([change, codeOf(() => checkApplicationRecord(changed, verifier()))]).toEqual([change, 'SIGNATURE_INVALID'])
     }
   })
 
   test('of another VO is not believed, whoever signed it', () => {
     const foreign = signApplicationRecord(record({ vo: 'b'.repeat(64) }), ours)
-    expect(codeOf(() => checkApplicationRecord(foreign, judge()))).toBe('DENIED')
+    expect(codeOf(() => checkApplicationRecord(foreign, verifier()))).toBe('DENIED')
   })
 
   test('is not believed past its time, nor before it, but for what honest clocks differ by', () => {
     const signed = signApplicationRecord(record(), ours)
     const tolerance = 5 * MINUTE_MS
-    const at = (wallMs: number): string => codeOf(() => checkApplicationRecord(signed, judge(wallMs)))
+    const at = (wallMs: number): string => codeOf(() => checkApplicationRecord(signed, verifier(wallMs)))
     expect(at(NOW_MS + MINUTE_MS + tolerance - 1)).toBe('none')
     expect(at(NOW_MS + MINUTE_MS + tolerance)).toBe('RECORD_STALE')
     expect(at(NOW_MS - tolerance)).toBe('none')
@@ -130,13 +130,13 @@ describe("a member's words", () => {
 
   test('that say what the record says are believed', () => {
     const signed = signApplicationRecord(named, ours, statementFor(named))
-    expect(codeOf(() => checkApplicationRecord(signed, judge()))).toBe('none')
+    expect(codeOf(() => checkApplicationRecord(signed, verifier()))).toBe('none')
   })
 
   test('still hold when the node has renewed the record', () => {
     const renewed = { ...named, sequence: 7, atMs: NOW_MS + 1_000 }
     const signed = signApplicationRecord(renewed, ours, statementFor(named))
-    expect(codeOf(() => checkApplicationRecord(signed, judge()))).toBe('none')
+    expect(codeOf(() => checkApplicationRecord(signed, verifier()))).toBe('none')
   })
 
   test('for another node, name, endpoint or attribute do not count', () => {
@@ -149,13 +149,13 @@ describe("a member's words", () => {
     ]
     for (const fields of others) {
       const signed = signApplicationRecord(named, ours, statementFor({ ...named, ...fields }))
-      expect([fields, codeOf(() => checkApplicationRecord(signed, judge()))]).toEqual([fields, 'SIGNATURE_INVALID'])
+      expect([fields, codeOf(() => checkApplicationRecord(signed, verifier()))]).toEqual([fields, 'SIGNATURE_INVALID'])
     }
   })
 
   test('that are missing, unnamed, of another member or for another purpose do not count', () => {
     const code = (fields: ApplicationRecordFields, statement?: MemberStatement): string =>
-      codeOf(() => checkApplicationRecord(signApplicationRecord(fields, ours, statement), judge()))
+      codeOf(() => checkApplicationRecord(signApplicationRecord(fields, ours, statement), verifier()))
     expect(code(named)).toBe('SIGNATURE_INVALID')
     expect(code(record(), statementFor(record()))).toBe('SIGNATURE_INVALID')
     expect(code(record({ member: other.id }), statementFor(record()))).toBe('SIGNATURE_INVALID')
@@ -177,8 +177,8 @@ describe('a name', () => {
 
   test('is taken back by its publisher, without another word of its member', () => {
     const fields = record({ member: member.id, endpoints: [] })
-    expect(codeOf(() => checkApplicationRecord(signApplicationRecord(fields, ours), judge()))).toBe('none')
-    expect(codeOf(() => checkApplicationRecord(signApplicationRecord(fields, theirs), judge()))).toBe(
+    expect(codeOf(() => checkApplicationRecord(signApplicationRecord(fields, ours), verifier()))).toBe('none')
+    expect(codeOf(() => checkApplicationRecord(signApplicationRecord(fields, theirs), verifier()))).toBe(
       'SIGNATURE_INVALID',
     )
   })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import {
-  HOLDERS_COUNT,
+  SHARD_REPLICA_COUNT,
   PUBLICATIONS_COUNT_MAX,
   PUBLISH_ACTION,
   RoostError,
@@ -49,7 +49,7 @@ describe('an application', () => {
     const grid = new ApplicationGrid({ count: 40 })
     await grid.publish(0)
     const heldCount = [...grid.nodes.values()].reduce((sum, node) => sum + node.heldCount, 0)
-    expect(heldCount).toBe(HOLDERS_COUNT)
+    expect(heldCount).toBe(SHARD_REPLICA_COUNT)
   })
 
   test('is gone a time to live after its publisher crashed, and not before others renewed theirs', async () => {
@@ -76,12 +76,12 @@ describe('an application', () => {
   test('is gone at once where it was taken back, also while some holders do not hear of it', async () => {
     const grid = new ApplicationGrid({ count: 20 })
     await grid.publish(1)
-    const holders = [...grid.nodes].filter(([, node]) => node.heldCount > 0).map(([id]) => id)
+    const replicas = [...grid.nodes].filter(([, node]) => node.heldCount > 0).map(([id]) => id)
     grid.simulation.network.cut(
       grid.ids[1]!,
-      holders.find((id) => id !== grid.ids[1])!,
+      replicas.find((id) => id !== grid.ids[1])!,
     )
-    await grid.ask(() => grid.at(1).takeBack(application()))
+    await grid.ask(() => grid.at(1).withdraw(application()))
     for (const index of [0, 1, 2, 3, 4]) expect(await grid.resolve(index)).toEqual([])
     expect(grid.at(1).published()).toEqual([])
   })
@@ -89,7 +89,7 @@ describe('an application', () => {
   test('that is published again after it was taken back is found', async () => {
     const grid = new ApplicationGrid({ count: 10 })
     await grid.publish(1)
-    await grid.ask(() => grid.at(1).takeBack(application()))
+    await grid.ask(() => grid.at(1).withdraw(application()))
     await grid.publish(1, { endpoints: ['tcp://127.0.0.1:81'] })
     const [found] = await grid.ask(() => grid.at(5).resolve('web', { timeoutMs: 5_000 }))
     expect(found!.record.endpoints).toEqual(['tcp://127.0.0.1:81'])
@@ -104,7 +104,7 @@ describe('an application', () => {
     for (const id of grid.ids.slice(20)) grid.gone.add(id)
     await grid.simulation.run(5_000)
     const heldCount = grid.ids.slice(0, 20).filter((id) => grid.nodes.get(id)!.heldCount > 0).length
-    expect(heldCount).toBe(HOLDERS_COUNT)
+    expect(heldCount).toBe(SHARD_REPLICA_COUNT)
   })
 
   test('reaches nodes that come and are nearer than those that keep it', async () => {
@@ -202,7 +202,7 @@ describe('a name of two owners', () => {
     await grid.ask(() => grid.at(2).publish(application(), { statement: wordsFor(grid, 2) }))
     expect(await publishers(grid, MEMBER)).toEqual([grid.ids[2]])
     expect(await publishers(grid, grid.ids[2])).toEqual([])
-    await grid.ask(() => grid.at(2).takeBack({ ...application(), member: MEMBER }))
+    await grid.ask(() => grid.at(2).withdraw({ ...application(), member: MEMBER }))
     expect(await publishers(grid)).toEqual([])
   })
 
@@ -216,7 +216,7 @@ describe('a name of two owners', () => {
     await grid.simulation.run(TTL_MS)
     expect(await publishers(grid, MEMBER)).toEqual([])
     expect(await publishers(grid)).toEqual([grid.ids[2]])
-    await grid.ask(() => grid.at(2).takeBack({ ...application(), member: MEMBER }))
+    await grid.ask(() => grid.at(2).withdraw({ ...application(), member: MEMBER }))
     expect(await publishers(grid)).toEqual([])
   })
 })
@@ -261,9 +261,9 @@ describe('a record that is forged, stale, of another VO or under another name', 
     const grid = new ApplicationGrid({ count: 2 })
     const [liar, victim] = grid.ids as [PeerId, PeerId]
     const nowMs = wallMsOf(grid)
-    const holder = grid.at(1)
+    const replica = grid.at(1)
     const put = (record: SignedApplicationRecord): string[] => {
-      const reply = holder.answer(liar, applicationsWire.parseRequest({ type: 'put', records: [record] }))
+      const reply = replica.answer(liar, applicationsWire.parseRequest({ type: 'put', records: [record] }))
       return reply.type === 'taken' ? [...reply.refusals] : []
     }
     expect(put(signedBy(liar, victim, nowMs))).toEqual(['SIGNATURE_INVALID'])
@@ -272,7 +272,7 @@ describe('a record that is forged, stale, of another VO or under another name', 
     expect(put(signedBy(liar, liar, 1_000))).toEqual(['RECORD_STALE'])
     expect(put(signedBy(liar, liar, nowMs * 2))).toEqual(['RECORD_STALE'])
     expect(put(signedBy(liar, liar, nowMs, { member: victim }))).toEqual(['SIGNATURE_INVALID'])
-    expect(holder.heldCount).toBe(0)
+    expect(replica.heldCount).toBe(0)
     expect(grid.refused.map(({ peer, reason }) => [peer, reason])).toEqual([
       [liar, 'forged'],
       [liar, 'forged'],
@@ -337,7 +337,7 @@ describe('a record that is forged, stale, of another VO or under another name', 
       expect(found!.record.endpoints).toEqual(['tcp://127.0.0.1:81'])
     }
     // Its publisher knows best, and needs nobody to have heard of it.
-    await grid.ask(() => grid.at(5).takeBack(application()))
+    await grid.ask(() => grid.at(5).withdraw(application()))
     for (const id of grid.ids.slice(0, 5)) grid.liars.set(id, () => ({ type: 'page', records: [old!] }))
     expect(await grid.resolve(5)).toEqual([])
     expect(await grid.find(5, 'version == 1')).toEqual([])
@@ -346,11 +346,11 @@ describe('a record that is forged, stale, of another VO or under another name', 
   test('holders that keep quiet do not hide a name, as long as one does not', async () => {
     const grid = new ApplicationGrid({ count: 30 })
     await grid.publish(0)
-    const holders = grid.ids.filter((id) => grid.nodes.get(id)!.heldCount > 0)
-    const asking = grid.ids.findIndex((id, index) => index > 0 && !holders.includes(id))
-    for (const honest of holders) {
+    const replicas = grid.ids.filter((id) => grid.nodes.get(id)!.heldCount > 0)
+    const asking = grid.ids.findIndex((id, index) => index > 0 && !replicas.includes(id))
+    for (const honest of replicas) {
       grid.liars.clear()
-      for (const id of holders) if (id !== honest) grid.liars.set(id, () => ({ type: 'page', records: [] }))
+      for (const id of replicas) if (id !== honest) grid.liars.set(id, () => ({ type: 'page', records: [] }))
       expect(await grid.resolve(asking)).toEqual([grid.ids[0]])
     }
   })
@@ -381,7 +381,7 @@ describe('bounds', () => {
     const grid = new ApplicationGrid({ count: 1 })
     for (let index = 0; index < PUBLICATIONS_COUNT_MAX; index++) {
       await grid.publish(0, { name: `brief${index}`, ttlMs: 3_600_000 })
-      await grid.ask(() => grid.at(0).takeBack(application({ name: `brief${index}`, ttlMs: 3_600_000 })))
+      await grid.ask(() => grid.at(0).withdraw(application({ name: `brief${index}`, ttlMs: 3_600_000 })))
     }
     // Its own shelf remembers for a while what was taken back, and has no room for more.
     await expect(grid.publish(0, { name: 'one' })).rejects.toMatchObject({ code: 'RECORD_REFUSED' })

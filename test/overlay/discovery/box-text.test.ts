@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { parseExpression } from '../../../overlay/index.ts'
 import { boxText } from '../../../overlay/discovery/box-text.ts'
-import { planQuery } from '../../../overlay/placement/index.ts'
+import { planQuery } from '../../../overlay/layout/index.ts'
 
 test.each([
   ['Cores >= 8 && Memory > 16GiB && Os == "LINUX"', ['Cores >= 8, Memory > 17179869184, Os = "linux"']],

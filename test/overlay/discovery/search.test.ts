@@ -8,11 +8,11 @@ import {
   type Descriptor,
   type PeerId,
 } from '../../../overlay/index.ts'
-import { planQuery } from '../../../overlay/placement/index.ts'
+import { planQuery } from '../../../overlay/layout/index.ts'
 import {
   Search,
   SEARCH_DEFAULTS,
-  type SearchAim,
+  type SearchRequest,
   type SearchOptions,
   type SearchResult,
 } from '../../../overlay/discovery/search.ts'
@@ -40,7 +40,7 @@ interface World {
   /** What each call of the source's `more` brings, and how long it takes. */
   readonly batches: readonly { readonly count: number; readonly afterMs: number; readonly ruledOutCount?: number }[]
   readonly manner?: (index: number) => Manner
-  readonly aim?: Partial<SearchAim>
+  readonly aim?: Partial<SearchRequest>
   readonly options?: Partial<SearchOptions>
   readonly onMatch?: (index: number) => void
 }
@@ -109,7 +109,7 @@ class Played {
           get isExhausted() {
             return nextBatch >= batches.length
           },
-          get trail() {
+          get stats() {
             return {
               grouping: ['Cores'],
               cellCount: nextBatch,

@@ -21,10 +21,10 @@ class Word implements Interned {
 test('equal values become one, and others stay what they are, whatever their digests', () => {
   const words = new Interning<Word>()
   const [hut, hat] = [new Word('hut'), new Word('hat')]
-  expect(words.one(hut)).toBe(hut)
-  expect(words.one(new Word('hut'))).toBe(hut)
-  expect(words.one(hat)).toBe(hat)
-  expect(words.one(new Word('hat'))).toBe(hat)
+  expect(words.intern(hut)).toBe(hut)
+  expect(words.intern(new Word('hut'))).toBe(hut)
+  expect(words.intern(hat)).toBe(hat)
+  expect(words.intern(new Word('hat'))).toBe(hat)
 })
 
 test('who changes what it holds again and again is asked to share it once, when another one begins to', () => {

@@ -78,7 +78,7 @@ describe('the reserve', () => {
   })
 
   test('drops who was heard of longest ago when it is full', () => {
-    const { env, sampling } = sampler({ reserveCountMax: 2 })
+    const { env, sampling } = sampler({ passiveCountMax: 2 })
     for (const index of [1, 2, 1, 3]) sampling.remember(descriptors[index]!, env)
     expect(sampling.snapshot()).toEqual([descriptors[1]!, descriptors[3]!].map(contactOf))
   })
@@ -219,7 +219,7 @@ describe('sampling', () => {
   ])('who knew %i and is left with %i greets %i of the others in its next cycle', (knownCount, leftCount, count) => {
     const past = peerIds(40 + knownCount).slice(40)
     const reserve = past.map((peer) => ({ peer, addresses: [] }))
-    const { env, pass } = withView(descriptors.slice(1, 1 + leftCount), { reserve, reserveCycleCount: 1e6 })
+    const { env, pass } = withView(descriptors.slice(1, 1 + leftCount), { reserve, passiveCycleCount: 1e6 })
     pass(999)
     expect(env.takeSent().filter(({ to }) => past.includes(to))).toHaveLength(count)
   })

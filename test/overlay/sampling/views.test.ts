@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { mintDescriptor, seededRng, type Descriptor } from '../../../overlay/index.ts'
-import { Book } from '../../../overlay/sampling/book.ts'
+import { PeerTable } from '../../../overlay/sampling/peer-table.ts'
 import { Views } from '../../../overlay/sampling/views.ts'
-import { entryOf, NOBODY, NUMBER_MASK, ROW } from '../../../overlay/sampling/words.ts'
+import { entryOf, NO_PEER, NUMBER_MASK, ROW } from '../../../overlay/sampling/words.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const SIZE = 5
@@ -14,26 +14,26 @@ const descriptors = peerIds(40).map((id) =>
 /** A message with these numbers and ages, in turn. */
 function message(...entries: readonly number[]): Int32Array {
   const words = entries.filter((_, at) => at % 2 === 0).map((number, index) => entryOf(number, entries[2 * index + 1]!))
-  return Int32Array.of(0, 0, NOBODY, words.length, ...words)
+  return Int32Array.of(0, 0, NO_PEER, words.length, ...words)
 }
 
 /** One of three views, between two that hold somebody and are to be left alone. */
 function made() {
-  const book = new Book({ countMax: 100 })
-  const views = new Views(book, { size: SIZE, count: 3 })
+  const peerTable = new PeerTable({ countMax: 100 })
+  const views = new Views(peerTable, { size: SIZE, count: 3 })
   const [before, row, after] = [views.open(0), views.open(1), views.open(2)] as const
   const others = [before, after] as const
-  for (const each of [before, row, after]) views.words[each + ROW.own] = NOBODY
-  for (const other of others) views.merge(other, message(book.numberOf(descriptors[39]!), 3), 0, 0, 0)
+  for (const each of [before, row, after]) views.words[each + ROW.own] = NO_PEER
+  for (const other of others) views.merge(other, message(peerTable.numberOf(descriptors[39]!), 3), 0, 0, 0)
   /** Whether it was taken. */
   const insert = (descriptor: Descriptor, age: number, end = 0): boolean =>
-    views.merge(row, message(book.numberOf(descriptor), age), 0, 0, end) === 1
+    views.merge(row, message(peerTable.numberOf(descriptor), age), 0, 0, end) === 1
   /** The numbers of what is drawn. */
-  const draw = (how: 'draw' | 'lend', count: number, seed: number): readonly number[] => {
+  const draw = (how: 'draw' | 'drawOffer', count: number, seed: number): readonly number[] => {
     const drawn = new Int32Array(SIZE)
     return [...drawn.subarray(0, views[how](row, count, seededRng(seed), drawn, 0))].map((entry) => entry & NUMBER_MASK)
   }
-  return { book, views, row, others, insert, draw }
+  return { peerTable, views, row, others, insert, draw }
 }
 
 describe('a view', () => {
@@ -42,13 +42,13 @@ describe('a view', () => {
     const gifts = fc.array(fc.array(entry, { maxLength: 8 }))
     fc.assert(
       fc.property(gifts, fc.nat(39), (messages, own) => {
-        const { book, views, row, others, draw } = made()
-        views.words[row + ROW.own] = book.numberOf(descriptors[own]!)
+        const { peerTable, views, row, others, draw } = made()
+        views.words[row + ROW.own] = peerTable.numberOf(descriptors[own]!)
         for (const given of messages) {
           const before = new Map(views.descriptors(row).map(({ peer, sequence }) => [peer, sequence]))
           const drawn = draw('draw', 2, given.length)
           const entries = given.flatMap(({ node, sequence, age }) => [
-            book.numberOf({ ...descriptors[node]!, sequence }),
+            peerTable.numberOf({ ...descriptors[node]!, sequence }),
             age,
           ])
           views.merge(row, message(...entries), 0, 0, drawn.length)
@@ -66,8 +66,8 @@ describe('a view', () => {
   })
 
   test('says which of what was given it took, into empty slots and then for what was given away', () => {
-    const { book, views, row } = made()
-    const numbers = descriptors.slice(0, 10).map((descriptor) => book.numberOf(descriptor))
+    const { peerTable, views, row } = made()
+    const numbers = descriptors.slice(0, 10).map((descriptor) => peerTable.numberOf(descriptor))
     const given = (...indices: readonly number[]): Int32Array =>
       message(...indices.flatMap((index) => [numbers[index]!, 0]))
     views.words[row + ROW.own] = numbers[9]!
@@ -77,24 +77,24 @@ describe('a view', () => {
   })
 
   test('offers to nobody else what it has lent, and keeps a slot for what is to come', () => {
-    const { book, views, row, insert, draw } = made()
+    const { peerTable, views, row, insert, draw } = made()
     for (const descriptor of descriptors.slice(0, 4)) insert(descriptor, 0)
-    const lent = draw('lend', 2, 1)
-    const offered = [...lent, ...draw('draw', 9, 2)].map((number) => book.at(number))
+    const onOffer = draw('drawOffer', 2, 1)
+    const offered = [...onOffer, ...draw('draw', 9, 2)].map((number) => peerTable.at(number))
     expect(new Set(offered)).toEqual(new Set(descriptors.slice(0, 4)))
     expect(insert(descriptors[5]!, 0)).toBe(false)
-    views.remove(row, lent[0]!)
+    views.remove(row, onOffer[0]!)
     expect(views.settle(row)).toBe(1)
-    expect(views.numbers(row)[0]).toBe(lent[1])
+    expect(views.numbers(row)[0]).toBe(onOffer[1])
     expect(insert(descriptors[5]!, 0)).toBe(true)
   })
 
   test('gives whoever has been silent for the longest', () => {
-    const { book, views, row, insert } = made()
+    const { peerTable, views, row, insert } = made()
     for (const [index, age] of [3, 9, 1].entries()) insert(descriptors[index]!, age)
     views.words[row + ROW.cycle]!++
     insert(descriptors[1]!, 0)
-    expect([views.takeOldest(row), views.takeOldest(row)].map((number) => book.at(number))).toEqual([
+    expect([views.takeOldest(row), views.takeOldest(row)].map((number) => peerTable.at(number))).toEqual([
       descriptors[0],
       descriptors[2],
     ])
@@ -104,25 +104,25 @@ describe('a view', () => {
 
 describe('a book', () => {
   test('keeps the newest word of a peer and the one before, each under its number', () => {
-    const book = new Book({ countMax: 10 })
+    const peerTable = new PeerTable({ countMax: 10 })
     const words = [1, 2, 3, 4].map((sequence) => ({ ...descriptors[0]!, sequence }))
-    const numbers = words.map((word) => book.numberOf(word))
-    expect(book.at(numbers[3]!)).toBe(words[3])
-    expect(book.at(numbers[2]!)).toBe(words[2])
-    expect(book.later(numbers[2]!, numbers[3]!)).toBe(numbers[3])
-    expect(book.numberOf(words[0]!)).toBe(numbers[3])
-    expect(book.peerAt(numbers[0]!)).toBe(descriptors[0]!.peer)
+    const numbers = words.map((word) => peerTable.numberOf(word))
+    expect(peerTable.at(numbers[3]!)).toBe(words[3])
+    expect(peerTable.at(numbers[2]!)).toBe(words[2])
+    expect(peerTable.later(numbers[2]!, numbers[3]!)).toBe(numbers[3])
+    expect(peerTable.numberOf(words[0]!)).toBe(numbers[3])
+    expect(peerTable.peerAt(numbers[0]!)).toBe(descriptors[0]!.peer)
   })
 
   test('takes nobody in beyond its bound, and has room again for whom it need not keep', () => {
-    const book = new Book({ countMax: 3 })
-    const numbers = descriptors.slice(0, 3).map((descriptor) => book.numberOf(descriptor))
-    expect(book.numberOf(descriptors[3]!)).toBe(book.find(descriptors[3]!.peer))
-    expect(book.room).toBe(0)
-    book.keepOnly(new Set([numbers[1]!]))
-    expect(book.room).toBe(2)
-    expect(book.find(descriptors[0]!.peer)).toBe(book.find('nobody'))
-    expect(book.at(book.numberOf(descriptors[3]!))).toBe(descriptors[3])
-    expect(book.at(numbers[1]!)).toBe(descriptors[1])
+    const peerTable = new PeerTable({ countMax: 3 })
+    const numbers = descriptors.slice(0, 3).map((descriptor) => peerTable.numberOf(descriptor))
+    expect(peerTable.numberOf(descriptors[3]!)).toBe(peerTable.find(descriptors[3]!.peer))
+    expect(peerTable.capacityLeft).toBe(0)
+    peerTable.keepOnly(new Set([numbers[1]!]))
+    expect(peerTable.capacityLeft).toBe(2)
+    expect(peerTable.find(descriptors[0]!.peer)).toBe(peerTable.find('nobody'))
+    expect(peerTable.at(peerTable.numberOf(descriptors[3]!))).toBe(descriptors[3])
+    expect(peerTable.at(numbers[1]!)).toBe(descriptors[1])
   })
 })

@@ -1,16 +1,16 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { OFFENCE_WEIGHTS, PeerScores, SCORE_DEFAULTS, weightOf, type CutOff } from '../../../overlay/index.ts'
+import { OFFENCE_WEIGHTS, PeerScores, SCORE_DEFAULTS, weightOf, type Ban } from '../../../overlay/index.ts'
 
-const { scoreMax, halfLifeMs, cutOffMsMin, cutOffMsMax, strikeMs, peerCountMax } = SCORE_DEFAULTS
+const { scoreMax, halfLifeMs, banMsMin, banMsMax, strikeMs, peerCountMax } = SCORE_DEFAULTS
 const forged = { protocol: 'sampling', reason: 'forged' }
 const malformed = { protocol: 'membership', reason: 'malformed' }
 
 /** Refuses again and again until the peer is cut off. */
-function provoke(scores: PeerScores, peer: string, nowMs: number): CutOff {
+function provoke(scores: PeerScores, peer: string, nowMs: number): Ban {
   for (let count = 0; count <= scoreMax; count++) {
-    const cutOff = scores.note(peer, forged, nowMs)
-    if (cutOff !== undefined) return cutOff
+    const ban = scores.note(peer, forged, nowMs)
+    if (ban !== undefined) return ban
   }
   throw new Error('it is never cut off')
 }
@@ -49,27 +49,27 @@ describe('a cut off', () => {
   test('names what weighed most, lasts its time, and ends with a clean sheet', () => {
     const scores = new PeerScores()
     scores.note('a', malformed, 0)
-    const cutOff = provoke(scores, 'a', 0)
-    expect(cutOff).toEqual({ peer: 'a', reason: 'sampling forged', sinceMs: 0, untilMs: cutOffMsMin, strikeCount: 1 })
-    expect(scores.cutOffOf('a', cutOffMsMin - 1)).toBe(cutOff)
-    expect(scores.cutOffs(cutOffMsMin - 1)).toEqual([cutOff])
-    expect(scores.cutOffOf('a', cutOffMsMin)).toBeUndefined()
-    expect(scores.cutOffs(cutOffMsMin)).toEqual([])
-    expect(scores.scoreOf('a', cutOffMsMin)).toBe(0)
+    const ban = provoke(scores, 'a', 0)
+    expect(ban).toEqual({ peer: 'a', reason: 'sampling forged', sinceMs: 0, untilMs: banMsMin, strikeCount: 1 })
+    expect(scores.banOf('a', banMsMin - 1)).toBe(ban)
+    expect(scores.bans(banMsMin - 1)).toEqual([ban])
+    expect(scores.banOf('a', banMsMin)).toBeUndefined()
+    expect(scores.bans(banMsMin)).toEqual([])
+    expect(scores.scoreOf('a', banMsMin)).toBe(0)
   })
 
   test('is of one peer, and not of the others', () => {
     const scores = new PeerScores()
     provoke(scores, 'a', 0)
-    expect(scores.cutOffOf('b', 0)).toBeUndefined()
+    expect(scores.banOf('b', 0)).toBeUndefined()
     expect(scores.note('b', malformed, 0)).toBeUndefined()
   })
 
   test('is not made longer by what still comes from before it', () => {
     const scores = new PeerScores()
-    const cutOff = provoke(scores, 'a', 0)
+    const ban = provoke(scores, 'a', 0)
     for (let count = 0; count < 1_000; count++) expect(scores.note('a', forged, 1)).toBeUndefined()
-    expect(scores.cutOffOf('a', 1)).toBe(cutOff)
+    expect(scores.banOf('a', 1)).toBe(ban)
     expect(scores.scoreOf('a', 1)).toBe(0)
   })
 
@@ -81,8 +81,8 @@ describe('a cut off', () => {
       nowMs = untilMs
       return untilMs - sinceMs
     })
-    expect(lengths.slice(0, 3)).toEqual([cutOffMsMin, 2 * cutOffMsMin, 4 * cutOffMsMin])
-    expect(lengths.at(-1)).toBe(cutOffMsMax)
+    expect(lengths.slice(0, 3)).toEqual([banMsMin, 2 * banMsMin, 4 * banMsMin])
+    expect(lengths.at(-1)).toBe(banMsMax)
   })
 
   test('is forgotten after a long time of peace', () => {
@@ -99,10 +99,10 @@ test('remembers a bounded number of peers, and those that are cut off longest', 
   provoke(scores, 'bad', 0)
   for (let index = 0; index < 2 * peerCountMax; index++) scores.note(`peer${index}`, malformed, index)
   expect(scores.count).toBe(peerCountMax)
-  expect(scores.cutOffOf('bad', 1)).toBeDefined()
+  expect(scores.banOf('bad', 1)).toBeDefined()
   const full = new PeerScores({ peerCountMax: 2 })
   for (const peer of ['a', 'b', 'c']) provoke(full, peer, 0)
-  expect(full.cutOffs(0).map(({ peer }) => peer)).toEqual(['b', 'c'])
+  expect(full.bans(0).map(({ peer }) => peer)).toEqual(['b', 'c'])
 })
 
 test('whatever comes: scores stay below the bound, cut offs end, and the table stays small', () => {
@@ -122,13 +122,13 @@ test('whatever comes: scores stay below the bound, cut offs end, and the table s
       for (const { peer, reason, afterMs, times } of taken) {
         nowMs += afterMs
         for (let time = 0; time < times; time++) {
-          const cutOff = scores.note(peer, { protocol: 'x', reason }, nowMs)
-          if (cutOff !== undefined) expect(cutOff.untilMs - nowMs).toBeLessThanOrEqual(cutOffMsMax)
+          const ban = scores.note(peer, { protocol: 'x', reason }, nowMs)
+          if (ban !== undefined) expect(ban.untilMs - nowMs).toBeLessThanOrEqual(banMsMax)
         }
         expect(scores.scoreOf(peer, nowMs)).toBeLessThan(scoreMax)
         expect(scores.count).toBeLessThanOrEqual(4)
       }
-      expect(scores.cutOffs(nowMs + cutOffMsMax)).toEqual([])
+      expect(scores.bans(nowMs + banMsMax)).toEqual([])
     }),
   )
 })

@@ -28,7 +28,7 @@ import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 const rng = seededRng(11)
 const env = new HandEnv(peerIds(1)[0]!)
 const NODE_COUNT = 400
-const OPTIONS = { cellCountMax: 12, cellCountMin: 3, growRestCycles: 16 }
+const OPTIONS = { cellCountMax: 12, cellCountMin: 3, mergeCooldownCycles: 16 }
 /** Of a node that is in no other grouping. */
 const members = (): Descriptor[] => []
 
@@ -287,7 +287,7 @@ describe('naming contacts', () => {
     expect(matches).toHaveLength(2)
     expect(referrals.map(({ key, depth }) => [key >>> 31, depth])).toEqual([[1, 1]])
     expect(keyAt(referrals[0]!.contacts[0]!) >>> 31).toBe(1)
-    grouping.noteLevel(keyAt(referrals[0]!.contacts[0]!), 0)
+    grouping.noteInSync(keyAt(referrals[0]!.contacts[0]!), 0)
     expect(ask().referrals).toEqual([])
     expect(ask().matches.length).toBeGreaterThan(2)
   })

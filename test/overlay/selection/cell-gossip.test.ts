@@ -12,7 +12,7 @@ import {
   type SelectionTimer,
 } from '../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
-import { checker, descriptorOf } from '../guests/support.ts'
+import { checker, descriptorOf } from '../secure-sampling/support.ts'
 
 const DEPTH = 3
 const HOME = { layout: 0, grouping: 0 }
@@ -25,7 +25,7 @@ const otherHalf = others.filter((other) => bitsOf(other) === DEPTH)
 /** A node that knows some, and has yet to find its cell. */
 function seekerAmong(known: readonly Descriptor[]) {
   const env = new HandEnv<SelectionMessage, SelectionTimer, SelectionEvent>(own.peer)
-  const grouping = new Grouping(own, keyOf, { cellCountMax: 64, cellCountMin: 16, growRestCycles: 4 })
+  const grouping = new Grouping(own, keyOf, { cellCountMax: 64, cellCountMin: 16, mergeCooldownCycles: 4 })
   const gossip = new CellGossip(
     HOME,
     grouping,
@@ -66,12 +66,12 @@ test('who is still seeking its cell, or has only just found it, says so to who a
 })
 
 describe('who seeks its cell', () => {
-  type Word = { depth: number; isNew?: true } | 'elsewhere'
+  type Confirmation = { depth: number; isNew?: true } | 'elsewhere'
   const [witness, guess] = [{ depth: DEPTH + 2 }, { depth: 0, isNew: true }] as const
   const near = others.filter((other) => bitsOf(other) >= DEPTH + 2)
 
   /** A node that knows these, when those whom it asks, nearest first, have said this in turn; and whom it has asked to tell of it. */
-  function afterHearing(known: readonly Descriptor[], words: readonly Word[]) {
+  function afterHearing(known: readonly Descriptor[], words: readonly Confirmation[]) {
     const { env, grouping, gossip } = seekerAmong(known)
     gossip.exchange(env)
     for (const word of words) {
@@ -99,8 +99,8 @@ describe('who seeks its cell', () => {
   })
 
   test('asks on as long as it hears newcomers, up to ten', () => {
-    expect(afterHearing(ownHalf, [witness, ...Array<Word>(8).fill(guess)]).depth).toBeUndefined()
-    expect(afterHearing(ownHalf, [witness, ...Array<Word>(9).fill(guess)]).depth).toBe(0)
+    expect(afterHearing(ownHalf, [witness, ...Array<Confirmation>(8).fill(guess)]).depth).toBeUndefined()
+    expect(afterHearing(ownHalf, [witness, ...Array<Confirmation>(9).fill(guess)]).depth).toBe(0)
   })
 
   test('does not wait where it has heard all whom it knows, as the second node of a grid has', () => {
@@ -123,11 +123,11 @@ describe('who seeks its cell', () => {
   test('and, where nobody tells it of itself, by two of those who are nearest', () => {
     const { tellers, env, gossip } = afterHearing(
       [...near.slice(0, 6), ...otherHalf],
-      Array<Word>(5).fill({ depth: DEPTH }),
+      Array<Confirmation>(5).fill({ depth: DEPTH }),
     )
     expect(tellers()).toHaveLength(1)
     gossip.sendOverdue(env)
-    expect(tellers().map((teller) => near.some(({ peer }) => peer === teller))).toEqual([true, true])
+    expect(tellers().map((sender) => near.some(({ peer }) => peer === sender))).toEqual([true, true])
   })
 })
 
@@ -222,7 +222,7 @@ describe('who hears from a finer cell that holds it', () => {
     const cell = { key: keyOf(own), depth, digests: new Cell().summary() }
     env.nowMs = nowMs
     gossip.onSummary(ownHalf[0]!.peer, { type: 'summary', ...HOME, ...NO_LAYOUT, ...cell }, env)
-    return grouping.wholeDepth
+    return grouping.completeDepth
   }
 
   test('speaks for no more than that, if it is a newcomer', () => {
@@ -263,7 +263,7 @@ describe('the first who is heard of at a level', () => {
     for (const contact of [nearer, further]) grouping.put(contact, keyOf(contact), 0)
     env.nowMs = nowMs
     return heard.map((one) => {
-      gossip.takeContact(one, keyOf(one), 0, env)
+      gossip.addContact(one, keyOf(one), 0, env)
       return env
         .takeSent()
         .map(({ to }) => to)
@@ -272,8 +272,8 @@ describe('the first who is heard of at a level', () => {
   }
 
   test('is told to some who have it at that level too, in the cell and in others; the second is not', () => {
-    const hearers = [...ownHalf.slice(0, 3), nearer].map(({ peer }) => peer).sort()
-    expect(hearersOf([first, second], 60_000)).toEqual([hearers, []])
+    const recipients = [...ownHalf.slice(0, 3), nearer].map(({ peer }) => peer).sort()
+    expect(hearersOf([first, second], 60_000)).toEqual([recipients, []])
   })
 
   test('is not told by a newcomer, to which all levels are new', () => {
@@ -315,7 +315,7 @@ test('word of a lone node is passed on once, of one a second at most, and only w
   const isTold = (lone: Descriptor, atMs: number): boolean => {
     env.wallMs += atMs - env.nowMs
     env.nowMs = atMs
-    gossip.tellOfLone(lone, env)
+    gossip.announceLone(lone, env)
     return env.takeSent().length > 0
   }
   expect([isTold(one!, 0), isTold(other!, 500), isTold(one!, 2_000), isTold(other!, 2_000)]).toEqual([

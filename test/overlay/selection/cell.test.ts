@@ -26,7 +26,7 @@ const change = fc.record({ node: fc.nat(599), sequence: fc.nat(3), remove: fc.bo
 describe('a cell', () => {
   test('shares what a run of changes has left, in every bucket, and nothing of what was there in between', () => {
     const pool = new Interning<Block>()
-    const one = vi.spyOn(pool, 'one')
+    const one = vi.spyOn(pool, 'intern')
     const cells = [new Cell(pool), new Cell(pool), new Cell(pool)]
     for (const cell of cells) for (const descriptor of all[0]!) cell.put(descriptor)
     const shared = one.mock.results.map(({ value }) => value as Block)
@@ -36,7 +36,7 @@ describe('a cell', () => {
 
   test('that came to the same as another when the pool had forgotten it gives up its copies', () => {
     const pool = new Interning<Block>()
-    const one = vi.spyOn(pool, 'one').mockImplementation((block) => block)
+    const one = vi.spyOn(pool, 'intern').mockImplementation((block) => block)
     const cells = [new Cell(pool), new Cell(pool)]
     for (const cell of cells) for (const descriptor of all[0]!) cell.put(descriptor)
     cells[1]!.share()
@@ -58,9 +58,9 @@ describe('a cell', () => {
             expect(cell.remove(descriptor.peer)).toBe(known)
             model.delete(descriptor.peer)
           } else {
-            const isNews = known === undefined || sequence > known.sequence
-            expect(cell.put(descriptor)).toBe(known === undefined ? 'new' : isNews ? 'newer' : 'old')
-            if (isNews) model.set(descriptor.peer, descriptor)
+            const isUpdate = known === undefined || sequence > known.sequence
+            expect(cell.put(descriptor)).toBe(known === undefined ? 'new' : isUpdate ? 'newer' : 'old')
+            if (isUpdate) model.set(descriptor.peer, descriptor)
           }
         }
         expect(cell.count).toBe(model.size)

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import {
   commonPrefix,
   Contacts,
-  Gone,
+  TombstoneRing,
   GONE_COUNT_MAX,
   Grouping,
   keyOf,
@@ -14,7 +14,7 @@ import {
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const descriptors = peerIds(2_000).map((id) => descriptorOf(id))
-const OPTIONS = { cellCountMax: 32, cellCountMin: 8, growRestCycles: 4 }
+const OPTIONS = { cellCountMax: 32, cellCountMin: 8, mergeCooldownCycles: 4 }
 
 function descriptorOf(id: string, sequence = 1): Descriptor {
   return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id))
@@ -77,16 +77,16 @@ describe('a grouping', () => {
     const own = grouping()
     fill(own, descriptors)
     const { depth } = own
-    const [teller] = own.contacts.level(depth - 1)
+    const [sender] = own.contacts.level(depth - 1)
     const others = own.cell.descriptors().filter((descriptor) => descriptor !== descriptors[0])
     for (const descriptor of others.slice(4)) own.remove(descriptor)
-    expect(own.join(teller!.peer, 1)).toBe(true)
+    expect(own.join(sender!.peer, 1)).toBe(true)
     expect(own.depth).toBe(depth - 1)
-    expect(new Set(own.cell.descriptors())).toEqual(new Set([descriptors[0], ...others.slice(0, 4), teller]))
+    expect(new Set(own.cell.descriptors())).toEqual(new Set([descriptors[0], ...others.slice(0, 4), sender]))
     fill(own, descriptors, 2)
     expect(own.depth).toBe(depth)
-    expect(own.join(teller!.peer, 2 * OPTIONS.growRestCycles)).toBe(false)
-    expect(own.join(teller!.peer, 2 + 2 * OPTIONS.growRestCycles)).toBe(true)
+    expect(own.join(sender!.peer, 2 * OPTIONS.mergeCooldownCycles)).toBe(false)
+    expect(own.join(sender!.peer, 2 + 2 * OPTIONS.mergeCooldownCycles)).toBe(true)
   })
 
   test('told by its own half that the cell is whole, it keeps the one of the other half who was heard of last', () => {
@@ -94,10 +94,10 @@ describe('a grouping', () => {
     fill(own, descriptors)
     const guide = own.contacts.level(own.depth - 1).at(-1)!
     own.put(guide, own.keyOf(guide), 9)
-    const [teller, ...others] = own.cell.descriptors().filter((descriptor) => descriptor !== descriptors[0])
+    const [sender, ...others] = own.cell.descriptors().filter((descriptor) => descriptor !== descriptors[0])
     for (const descriptor of others) own.remove(descriptor)
-    expect(own.join(teller!.peer, 9)).toBe(true)
-    expect(new Set(own.cell.descriptors())).toEqual(new Set([descriptors[0], teller, guide]))
+    expect(own.join(sender!.peer, 9)).toBe(true)
+    expect(new Set(own.cell.descriptors())).toEqual(new Set([descriptors[0], sender, guide]))
   })
 
   test('knows two of each part of the grid that is not its cell, and leads nearer to any key', () => {
@@ -174,15 +174,15 @@ describe('a grouping', () => {
     own.deepen(32, 1)
     own.grow(2)
     const { depth, ownKey } = own
-    expect(own.wholeDepth).toBe(32)
+    expect(own.completeDepth).toBe(32)
     const levels = own.cell.descriptors().map((member) => commonPrefix(keyOf(member), ownKey))
     // From the innermost on, as they are levelled with; in whatever order, all have to be.
     for (const level of new Set(levels.filter((one) => one < 32).toSorted((one, other) => other - one))) {
-      own.noteLevel(ownKey ^ (0x8000_0000 >>> level), level + 1)
-      expect(own.wholeDepth).toBeGreaterThan(level)
-      own.noteLevel(ownKey ^ (0x8000_0000 >>> level), level)
+      own.noteInSync(ownKey ^ (0x8000_0000 >>> level), level + 1)
+      expect(own.completeDepth).toBeGreaterThan(level)
+      own.noteInSync(ownKey ^ (0x8000_0000 >>> level), level)
     }
-    expect(own.wholeDepth).toBe(Math.max(depth, Math.min(...levels)))
+    expect(own.completeDepth).toBe(Math.max(depth, Math.min(...levels)))
   })
 
   test('does not speak for a part whose members have left it out of their cell, unless they say so of too few to be one', () => {
@@ -190,7 +190,7 @@ describe('a grouping', () => {
     fill(own, descriptors.slice(0, 30))
     const apartAt = (level: number, depth: number): number => {
       own.noteApart(own.ownKey ^ (0x8000_0000 >>> level), depth)
-      return own.wholeDepth
+      return own.completeDepth
     }
     expect(apartAt(1, 1)).toBe(0)
     expect(apartAt(6, 7)).toBe(0)
@@ -273,7 +273,7 @@ describe('contacts', () => {
 
 describe('who is gone', () => {
   test('is not taken back by an older word, but by a newer one', () => {
-    const gone = new Gone()
+    const gone = new TombstoneRing()
     const [id] = peerIds(1) as [string]
     expect(gone.add({ peer: id, sequence: 5 })).toBe(true)
     expect(gone.add({ peer: id, sequence: 4 })).toBe(false)
@@ -281,7 +281,7 @@ describe('who is gone', () => {
   })
 
   test('is forgotten after so many others', () => {
-    const gone = new Gone()
+    const gone = new TombstoneRing()
     const some = descriptors.slice(0, GONE_COUNT_MAX + 1)
     for (const { peer, sequence } of some) gone.add({ peer, sequence })
     expect(some.map((descriptor) => gone.has(descriptor))).toEqual(some.map((_, index) => index > 0))

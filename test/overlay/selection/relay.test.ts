@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { keyOf, mintDescriptor, type Descriptor, type PeerId } from '../../../overlay/index.ts'
 import { Cell } from '../../../overlay/selection/cell.ts'
-import { EVERYONE, NOBODY } from '../../../overlay/selection/messages.ts'
+import { RELAY_TO_ALL, NO_RELAY } from '../../../overlay/selection/messages.ts'
 import { Relay } from '../../../overlay/selection/relay.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
@@ -35,17 +35,17 @@ function spread(members: readonly Member[], first: Member): number {
   const byId = new Map<PeerId, Member>(members.map((member) => [member.own.peer, member]))
   let sentCount = 0
   first.hearings = 1
-  first.relay.tell(NEWS, EVERYONE)
+  first.relay.enqueue(NEWS, RELAY_TO_ALL)
   for (let fresh = [first]; fresh.length > 0;) {
     const next: Member[] = []
     for (const { own, relay } of fresh)
-      for (const { hearers, within } of relay.take(own, 7))
-        for (const peer of hearers) {
-          const hearer = byId.get(peer)!
+      for (const { recipients, within } of relay.take(own, 7))
+        for (const peer of recipients) {
+          const recipient = byId.get(peer)!
           sentCount++
-          if (++hearer.hearings > 1 || within === NOBODY) continue
-          hearer.relay.tell(NEWS, within)
-          next.push(hearer)
+          if (++recipient.hearings > 1 || within === NO_RELAY) continue
+          recipient.relay.enqueue(NEWS, within)
+          next.push(recipient)
         }
     fresh = next
   }
@@ -68,8 +68,8 @@ describe('news', () => {
   test('is sent by nobody to many: the first tells a head for each part, and a head its part', () => {
     const members = cellOf(400)
     const first = members[3]!
-    first.relay.tell(NEWS, EVERYONE)
-    expect(first.relay.take(first.own, 0).flatMap(({ hearers }) => hearers).length).toBeLessThanOrEqual(32 + 45)
+    first.relay.enqueue(NEWS, RELAY_TO_ALL)
+    expect(first.relay.take(first.own, 0).flatMap(({ recipients }) => recipients).length).toBeLessThanOrEqual(32 + 45)
   })
 
   test('is not left to whom it is of, whoever has the turn: a newcomer knows few of its part', () => {
@@ -77,8 +77,8 @@ describe('news', () => {
     cell.put(NEWS)
     const heads = new Set<PeerId>()
     for (let turn = 0; turn < cell.count; turn++) {
-      relay.tell(NEWS, EVERYONE)
-      for (const head of relay.take(own, turn)[0]!.hearers) heads.add(head)
+      relay.enqueue(NEWS, RELAY_TO_ALL)
+      for (const head of relay.take(own, turn)[0]!.recipients) heads.add(head)
     }
     const neverHeads = cell.descriptors().filter(({ peer }) => !heads.has(peer))
     expect(new Set(neverHeads)).toEqual(new Set([own, NEWS]))
@@ -86,29 +86,29 @@ describe('news', () => {
 
   test('of many at once goes out together, and beyond the bound it is left to the exchanges', () => {
     const [member] = cellOf(100) as [Member]
-    for (const descriptor of descriptors.slice(200, 220)) member.relay.tell(descriptor, EVERYONE)
-    const told = member.relay.take(member.own, 0)
-    for (const news of told) expect(news.descriptors).toHaveLength(16)
+    for (const descriptor of descriptors.slice(200, 220)) member.relay.enqueue(descriptor, RELAY_TO_ALL)
+    const batch = member.relay.take(member.own, 0)
+    for (const updates of batch) expect(updates.descriptors).toHaveLength(16)
     expect(member.relay.take(member.own, 0)).toEqual([])
   })
 })
 
 describe('news that came by an exchange', () => {
   const overheard = descriptors.slice(1, 41)
-  function memberExpecting(news: readonly Descriptor[]): Member {
+  function memberExpecting(updates: readonly Descriptor[]): Member {
     const member = cellOf(200).at(-1)!
-    for (const [index, one] of news.entries()) member.relay.expect(one, 1_000 + index)
+    for (const [index, one] of updates.entries()) member.relay.expect(one, 1_000 + index)
     return member
   }
 
   test('is told to the part, once, when no head has told of it in time', () => {
     const { own, relay, cell } = memberExpecting(overheard.slice(0, 3))
-    relay.noteTold(overheard[0]!)
+    relay.noteRelayed(overheard[0]!)
     expect(relay.takeOverdue(own, 1_000)).toEqual([])
-    const told = relay.takeOverdue(own, 1_001)
+    const batch = relay.takeOverdue(own, 1_001)
     const part = cell.partOf(keyOf(own), cell.partBits).filter((one) => one !== own)
-    expect(told.flatMap(({ hearers }) => hearers)).toEqual(part.map(({ peer }) => peer))
-    expect(told[0]).toMatchObject({ descriptors: [overheard[1]], within: NOBODY })
+    expect(batch.flatMap(({ recipients }) => recipients)).toEqual(part.map(({ peer }) => peer))
+    expect(batch[0]).toMatchObject({ descriptors: [overheard[1]], within: NO_RELAY })
     expect(relay.takeOverdue(own, 1_001)).toEqual([])
   })
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Descriptor } from '../../../overlay/index.ts'
-import { prefixMatches } from '../../../overlay/placement/index.ts'
+import { prefixMatches } from '../../../overlay/layout/index.ts'
 import { Density, Shortcuts, type Assignment } from '../../../overlay/selection/index.ts'
 import { isInRegion } from '../../../overlay/selection/region.ts'
 

@@ -43,7 +43,7 @@ class Story {
   }
 
   isFair(index: number): boolean {
-    return this.grid.discoveryAt(index).guestState.isFair
+    return this.grid.discoveryAt(index).secureSamplingState.isFair
   }
 }
 
@@ -127,7 +127,7 @@ describe('a grid of many cells where all are honest', () => {
     story.add(30)
     await story.cycles(6)
     expect(story.fairCount).toBe(30)
-    expect(story.grid.discoveryAt(0).guestState.guestCount).toBe(0)
+    expect(story.grid.discoveryAt(0).secureSamplingState.registrationCount).toBe(0)
     for (let wave = 0; wave < 6; wave++) {
       story.add(40)
       expect((await story.cycles(1)).components).toBe(1)

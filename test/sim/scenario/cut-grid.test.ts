@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { mintDescriptor, type Descriptor } from '../../../overlay/descriptor/index.ts'
-import { commonPrefix } from '../../../overlay/placement/index.ts'
+import { commonPrefix } from '../../../overlay/layout/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { CutGrid } from '../../../sim/scenario/cut-grid.ts'
 

@@ -10,8 +10,8 @@ test('who begins in the midst of a grid has a fair choice of guests, as many as 
   const grid = new DiscoveryGrid(simulation, { population: uniformPopulation(4, 1) })
   const stage = { simulation, nodesCount: 600, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }
   await establish(stage, grid, 600)
-  const guestStates = () => grid.up.map((index) => grid.discoveryAt(index).guestState)
-  const meanCount = (): number => guestStates().reduce((sum, { guestCount }) => sum + guestCount, 0) / 600
+  const guestStates = () => grid.up.map((index) => grid.discoveryAt(index).secureSamplingState)
+  const meanCount = (): number => guestStates().reduce((sum, { registrationCount }) => sum + registrationCount, 0) / 600
   expect(guestStates().filter(({ isFair }) => !isFair)).toEqual([])
   const begunWith = meanCount()
   await simulation.run(10 * CYCLE_MS)

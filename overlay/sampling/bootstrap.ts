@@ -1,0 +1,133 @@
+import { sample } from '../env/index.ts'
+import type { Contact } from './contact.ts'
+import { SEARCH, type SamplingBatchEnv } from './events.ts'
+import type { SamplingOptions } from './options.ts'
+import type { PassiveViews } from './passive-views.ts'
+import type { Views } from './views.ts'
+import * as layout from './words.ts'
+
+const { entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NO_PEER, ROW, SHUFFLE } = layout
+
+/**
+ * Connects a node with an empty view to the grid, by greeting seeds and past peers with backoff until one replies. A
+ * connected node also greets one occasionally. A greeting is a shuffle that contains only the sender's descriptor.
+ */
+export class Bootstrap {
+  readonly #views: Views
+  readonly #passiveViews: PassiveViews
+  readonly #options: SamplingOptions
+  readonly #ownOf: (place: number) => number
+  /** The seeds of each node that has any, by node index. */
+  readonly #seeds = new Map<number, readonly number[]>()
+  readonly #greeting = new Int32Array(MESSAGE.entries + 1)
+
+  /** `ownOf` gives the number of a node's newest descriptor. */
+  constructor(
+    dependencies: {
+      readonly views: Views
+      readonly passiveViews: PassiveViews
+      readonly ownOf: (place: number) => number
+    },
+    options: SamplingOptions,
+  ) {
+    this.#views = dependencies.views
+    this.#passiveViews = dependencies.passiveViews
+    this.#ownOf = dependencies.ownOf
+    this.#options = options
+  }
+
+  /** Clears a node's seeds and pending greetings. */
+  open(place: number): void {
+    this.#seeds.delete(place)
+    const greeted = this.#views.rowOf(place) + ROW.greeted
+    this.#views.words.fill(NO_PEER, greeted, greeted + GREETED_COUNT)
+  }
+
+  /** Adds seeds, dropping the oldest beyond `SEED_COUNT_MAX`. */
+  seed(place: number, contacts: readonly Contact[]): void {
+    const numbers = contacts.slice(-SEED_COUNT_MAX).map((contact) => this.#views.peerTable.meet(contact))
+    if (numbers.length > 0)
+      this.#seeds.set(place, [...this.#seedsOf(place), ...numbers].filter(isPeer).slice(-SEED_COUNT_MAX))
+  }
+
+  /** Returns a node's seeds and the peers whose replies it awaits. */
+  numbers(place: number): readonly number[] {
+    const greeted = this.#views.rowOf(place) + ROW.greeted
+    return [...this.#seedsOf(place), ...this.#views.words.subarray(greeted, greeted + GREETED_COUNT)]
+  }
+
+  /** Starts bootstrapping unless it is in progress. `resetBackoff` returns to the shortest delay. */
+  start(place: number, env: SamplingBatchEnv, { resetBackoff = false } = {}): void {
+    const { words } = this.#views
+    const row = this.#views.rowOf(place)
+    const isUnderWay = words[row + ROW.searchMs] !== 0
+    if (!isUnderWay || resetBackoff) words[row + ROW.searchMs] = this.#options.searchMsMin
+    if (!isUnderWay) this.retry(place, env)
+  }
+
+  retry(place: number, env: SamplingBatchEnv): void {
+    const { searchMsMax, searchContactCount } = this.#options
+    const { words } = this.#views
+    const row = this.#views.rowOf(place)
+    if (words[row + ROW.count]! > 0) {
+      words[row + ROW.searchMs] = 0
+      return
+    }
+    const seeds = sample(this.#seedsOf(place), searchContactCount, env.rng)
+    const past = this.#passiveViews.next(place, 2 * searchContactCount - seeds.length)
+    for (const number of [...seeds, ...past]) this.#greet(place, number, env)
+    const delayMs = words[row + ROW.searchMs]!
+    env.wakeAfter(delayMs / 2 + env.rng.below(delayMs), SEARCH)
+    words[row + ROW.searchMs] = Math.min(delayMs * 1.5, searchMsMax)
+  }
+
+  /** Greets a past peer or seed that is not in the view. */
+  greetForgotten(place: number, env: SamplingBatchEnv): void {
+    const seeds = this.#seedsOf(place)
+    let number = this.#passiveViews.draw(place, env.rng)
+    if (number === NO_PEER) number = seeds[env.rng.below(Math.max(1, seeds.length))] ?? NO_PEER
+    if (number !== NO_PEER && !this.#views.has(this.#views.rowOf(place), number)) this.#greet(place, number, env)
+  }
+
+  /** Returns whether a reply matches a pending greeting, and consumes the greeting if so. */
+  isAnswered(place: number, round: number, from: number): boolean {
+    const { words } = this.#views
+    const row = this.#views.rowOf(place)
+    const greeted = greetedAt(row, round)
+    if (words[row + ROW.round]! - round >= GREETED_COUNT || !isSamePeer(words[greeted]!, from)) return false
+    words[greeted] = NO_PEER
+    return true
+  }
+
+  #greet(place: number, number: number, env: SamplingBatchEnv): void {
+    const own = this.#ownOf(place)
+    if (isSamePeer(number, own)) return
+    const { words } = this.#views
+    const row = this.#views.rowOf(place)
+    const round = ++words[row + ROW.round]!
+    words[greetedAt(row, round)] = number
+    const greeting = this.#greeting
+    greeting[MESSAGE.type] = SHUFFLE
+    greeting[MESSAGE.round] = round
+    greeting[MESSAGE.from] = own
+    greeting[MESSAGE.count] = 1
+    greeting[MESSAGE.entries] = entryOf(own, 0)
+    env.sendPacked(number >> 1, greeting, greeting.length)
+  }
+
+  #seedsOf(place: number): readonly number[] {
+    return this.#seeds.get(place) ?? NONE
+  }
+}
+
+/** Returns the slot for the peer greeted in a round. A shuffle that uses the round clears it. */
+export function greetedAt(row: number, round: number): number {
+  return row + ROW.greeted + (round % GREETED_COUNT)
+}
+
+function isPeer(number: number): boolean {
+  return number !== NO_PEER
+}
+
+const NONE: readonly number[] = []
+export const SEED_COUNT_MAX = 64

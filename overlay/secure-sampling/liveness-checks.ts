@@ -1,0 +1,99 @@
+import type { Descriptor } from '../descriptor/index.ts'
+import type { PeerId } from '../env/index.ts'
+import type { SecureSamplingEnv } from './secure-sampling.ts'
+import type { SecureSamplingOptions } from './options.ts'
+
+/**
+ * Checks that the nodes in the view are alive. New entries are checked promptly and the rest in rotation, faster after
+ * recent failures. A node that misses two checks in a row is excluded for a term. Only first-hand results count, since
+ * attackers could use reports to drive out honest nodes.
+ */
+export class LivenessChecks {
+  readonly #options: SecureSamplingOptions
+  /** The view's nodes that have responded, least recent first. */
+  readonly #heard: PeerId[] = []
+  readonly #silentSinceMs = new Map<PeerId, number>()
+  readonly #open = new Map<number, { readonly descriptor: Descriptor; readonly isSecond: boolean }>()
+  #round = 0
+  #silentLatelyCount = 0
+
+  constructor(options: SecureSamplingOptions) {
+    this.#options = options
+  }
+
+  isSilent(peer: PeerId): boolean {
+    return this.#silentSinceMs.has(peer)
+  }
+
+  /** Excludes a node that is known to be down. */
+  noteGone(peer: PeerId, nowMs: number): void {
+    if (this.#silentSinceMs.size >= SILENT_COUNT_MAX)
+      this.#silentSinceMs.delete(this.#silentSinceMs.keys().next().value!)
+    this.#silentSinceMs.set(peer, nowMs)
+  }
+
+  /** Readmits nodes that have been excluded for a term. Called once per cycle. */
+  expireExclusions(nowMs: number): void {
+    for (const [peer, sinceMs] of this.#silentSinceMs)
+      if (nowMs - sinceMs >= this.#options.termMs) this.#silentSinceMs.delete(peer)
+  }
+
+  /** Sends this cycle's checks. */
+  run(view: readonly Descriptor[], env: SecureSamplingEnv): void {
+    const inView = new Map(view.map((descriptor) => [descriptor.peer, descriptor]))
+    for (const peer of this.#heard.filter((heard) => !inView.has(heard))) this.#forgetReply(peer)
+    const { checkCountMax } = this.#options
+    const unheard = view.filter(({ peer }) => !this.#heard.includes(peer)).slice(0, checkCountMax)
+    const others = this.#heard
+      .slice(0, this.#silentLatelyCount > 0 ? checkCountMax : 1)
+      .map((peer) => inView.get(peer)!)
+    this.#silentLatelyCount = Math.floor(this.#silentLatelyCount / 2)
+    const inFlight = new Set([...this.#open.values()].map(({ descriptor }) => descriptor.peer))
+    for (const descriptor of [...unheard, ...others])
+      if (!inFlight.has(descriptor.peer)) this.#ask(descriptor, false, env)
+  }
+
+  /** Handles a reply. Returns the checked descriptor, or undefined if the reply was unsolicited. */
+  onAlive(from: PeerId, round: number): Descriptor | undefined {
+    const asked = this.#open.get(round)
+    if (asked?.descriptor.peer !== from) return undefined
+    this.#open.delete(round)
+    this.#forgetReply(from)
+    this.#heard.push(from)
+    return asked.descriptor
+  }
+
+  /** Handles a timeout. Returns the peer if this was its second miss. */
+  onUnanswered(round: number, env: SecureSamplingEnv): PeerId | undefined {
+    const asked = this.#open.get(round)
+    if (asked === undefined) return undefined
+    this.#open.delete(round)
+    const { descriptor, isSecond } = asked
+    if (!isSecond) {
+      this.#ask(descriptor, true, env)
+      return undefined
+    }
+    this.#forgetReply(descriptor.peer)
+    this.#silentLatelyCount += ALARM_CYCLES
+    this.noteGone(descriptor.peer, env.nowMs)
+    return descriptor.peer
+  }
+
+  #forgetReply(peer: PeerId): void {
+    const index = this.#heard.indexOf(peer)
+    if (index >= 0) this.#heard.splice(index, 1)
+  }
+
+  #ask(descriptor: Descriptor, isSecond: boolean, env: SecureSamplingEnv): void {
+    if (descriptor.peer === env.self) return
+    const round = ++this.#round
+    this.#open.set(round, { descriptor, isSecond })
+    env.send(descriptor.peer, { type: 'check', round })
+    env.wakeAfter(this.#options.replyTimeoutMs, { type: 'unanswered', round })
+  }
+}
+
+/** Each failure adds this to a counter that halves every cycle. More nodes are checked until it reaches 0. */
+const ALARM_CYCLES = 4
+/** The limit on excluded nodes. The oldest is evicted, and checked again if it re-enters the view. */
+const SILENT_COUNT_MAX = 4_096

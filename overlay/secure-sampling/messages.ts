@@ -1,0 +1,80 @@
+import { DESCRIPTOR_BYTES_MAX, readDescriptor, type Descriptor } from '../descriptor/index.ts'
+import { shape, type Wire } from '../env/index.ts'
+import { readRegistration, type Registration } from './registration.ts'
+
+/**
+ * On the wire, the protocol is named "guests" and a registration is a `visit`. A member of the target cell accepts it
+ * with `welcome`; other nodes `refer` to closer ones. `ask` is a lookup without a registration.
+ *
+ * Within a cell, `push` carries registrations to forward and `give` carries requested ones. For anti-entropy, A sends a
+ * `summary`, and B always replies with its `holdings` in the buckets that differ. A then gives what B lacks and sends
+ * `want` for the rest. `check` is a liveness check. `round` matches a reply to its request.
+ */
+export type SecureSamplingMessage =
+  | { readonly type: 'visit'; readonly round: number; readonly visit: Registration }
+  | { readonly type: 'welcome'; readonly round: number }
+  | { readonly type: 'ask'; readonly round: number; readonly key: number }
+  | { readonly type: 'refer'; readonly round: number; readonly descriptors: readonly Descriptor[] }
+  | { readonly type: 'push'; readonly visits: readonly Registration[] }
+  | { readonly type: 'give'; readonly visits: readonly Registration[] }
+  | {
+      readonly type: 'summary'
+      /** The sender's key. Its home cell is the first `depth` bits. */
+      readonly key: number
+      readonly depth: number
+      /** A signed 32-bit digest for each bucket. */
+      readonly digests: readonly number[]
+      /** Unix time by the sender's clock. */
+      readonly wallMs: number
+    }
+  | {
+      readonly type: 'holdings'
+      /** The key and depth from the summary being answered. */
+      readonly key: number
+      readonly depth: number
+      readonly buckets: readonly number[]
+      readonly hashes: readonly number[]
+      readonly wallMs: number
+    }
+  | { readonly type: 'want'; readonly hashes: readonly number[] }
+  | { readonly type: 'check'; readonly round: number }
+  | { readonly type: 'alive'; readonly round: number }
+
+/** Nodes in one referral. */
+export const REFERRED_COUNT_MAX = 8
+/** The maximum number of registrations per message. More are split across messages. */
+export const REGISTRATION_COUNT_MAX = 16
+export const BUCKET_COUNT = 32
+/** The limits on hashes and registrations per exchange. The remainder waits for the next one. */
+export const HASH_COUNT_MAX = 1_024
+export const WANT_COUNT_MAX = 128
+
+const int32 = shape.integer(-0x8000_0000, 0x7fff_ffff)
+const round = shape.integer()
+const cell = { key: int32, depth: shape.integer(0, 32) }
+const wallMs = shape.integer()
+const registrations = shape.list(readRegistration, REGISTRATION_COUNT_MAX)
+const readMessage = shape.union({
+  visit: shape.record({ round, visit: readRegistration }),
+  welcome: shape.record({ round }),
+  ask: shape.record({ round, key: int32 }),
+  refer: shape.record({ round, descriptors: shape.list(readDescriptor, REFERRED_COUNT_MAX) }),
+  push: shape.record({ visits: registrations }),
+  give: shape.record({ visits: registrations }),
+  summary: shape.record({ ...cell, digests: shape.list(int32, BUCKET_COUNT), wallMs }),
+  holdings: shape.record({
+    ...cell,
+    buckets: shape.list(shape.integer(0, BUCKET_COUNT - 1), BUCKET_COUNT),
+    hashes: shape.list(int32, HASH_COUNT_MAX),
+    wallMs,
+  }),
+  want: shape.record({ hashes: shape.list(int32, WANT_COUNT_MAX) }),
+  check: shape.record({ round }),
+  alive: shape.record({ round }),
+})
+
+export const secureSamplingWire: Wire<SecureSamplingMessage> = {
+  id: '/roost/guests/1',
+  messageBytesMax: REGISTRATION_COUNT_MAX * (DESCRIPTOR_BYTES_MAX + 128) + 1_024,
+  parse: (value) => readMessage(value, 'message'),
+}

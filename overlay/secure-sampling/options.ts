@@ -1,0 +1,51 @@
+export interface SecureSamplingOptions {
+  /** The target size of the sample. */
+  readonly viewSize: number
+  /**
+   * How long a registration lasts. A shorter term refreshes the sample sooner but costs proportionally more messages.
+   * If it is much shorter than the clock skew, registrations are missed.
+   */
+  readonly termMs: number
+  /** How long before a term its registration is sent, so that the whole cell has it in time. */
+  readonly leadMs: number
+  /** The interval of the protocol's periodic work. */
+  readonly cycleMs: number
+  /** The anti-entropy interval, in cycles. */
+  readonly exchangeCycleCount: number
+  /** How long to batch registrations before pushing them. Those beyond `pushCountMax` are left to anti-entropy. */
+  readonly pushMs: number
+  readonly pushFanout: number
+  readonly pushCountMax: number
+  /** The number of members that should accept a registration, using at most `pathCountMax` paths per term. */
+  readonly welcomeCount: number
+  readonly pathCountMax: number
+  /** The maximum length of a lookup path, which limits how far an attacker can mislead it. */
+  readonly hopCountMax: number
+  /** How long an answer may take. */
+  readonly replyTimeoutMs: number
+  /** The limit on new view entries checked per cycle. One older entry is checked too. */
+  readonly checkCountMax: number
+  /**
+   * The capacity of the registration table. A cell has about one registrant per member, or two with early arrivals.
+   * This is enough unless half of a maximum-size cell consists of ids crafted to land in it.
+   */
+  readonly registrationCountMax: number
+}
+
+/** A term is 60 cycles. A cell of 500 then receives two or three registrations per second, each about twice. */
+export const SECURE_SAMPLING_DEFAULTS: SecureSamplingOptions = {
+  viewSize: 20,
+  termMs: 300_000,
+  leadMs: 90_000,
+  cycleMs: 5_000,
+  exchangeCycleCount: 3,
+  pushMs: 4_000,
+  pushFanout: 2,
+  pushCountMax: 128,
+  welcomeCount: 3,
+  pathCountMax: 12,
+  hopCountMax: 6,
+  replyTimeoutMs: 1_000,
+  checkCountMax: 4,
+  registrationCountMax: 2_048,
+}

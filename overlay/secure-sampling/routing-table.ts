@@ -1,0 +1,77 @@
+import { keyOf, type Columns, type Descriptor } from '../descriptor/index.ts'
+import type { PeerId } from '../env/index.ts'
+import { commonPrefix } from '../layout/index.ts'
+import { Contacts, slotOf } from '../selection/index.ts'
+import type { FairView } from './fair-view.ts'
+import type { RegistrationTable } from './registration-table.ts'
+import type { SecureSamplingEnv, HomeCell } from './secure-sampling.ts'
+import { REFERRED_COUNT_MAX } from './messages.ts'
+import { Nearest } from './picks.ts'
+
+/**
+ * Finds nodes close to a key among the current registrants, the cell's members and past registrants. The last are
+ * bucketed by distance, which provides a route to every cell. Attackers cannot place themselves in any of these sets.
+ */
+export class RoutingTable {
+  readonly #home: HomeCell
+  readonly #table: RegistrationTable
+  readonly #fairView: FairView
+  readonly #past: Contacts
+
+  constructor(home: HomeCell, table: RegistrationTable, fairView: FairView, columns?: Columns) {
+    this.#home = home
+    this.#table = table
+    this.#fairView = fairView
+    this.#past = new Contacts(columns)
+  }
+
+  /** Records a registrant that arrived in this cycle. */
+  remember(descriptor: Descriptor, cycle: number): void {
+    const key = keyOf(descriptor)
+    const level = commonPrefix(key, this.#home.ownKey)
+    if (level < this.#home.depth) this.#past.put(level, slotOf(key, level), descriptor, cycle)
+  }
+
+  forget(peer: PeerId, key: number): void {
+    this.#past.remove(commonPrefix(key, this.#home.ownKey), peer)
+  }
+
+  /** Returns the node closest to a key, breaking ties randomly. */
+  nearest(key: number, isOut: (peer: PeerId) => boolean, env: SecureSamplingEnv): Descriptor | undefined {
+    const nearest = new Nearest({ key, depth: this.#home.depth, count: 1 }, env.rng)
+    this.#offerAll(nearest, key, isOut, env)
+    return nearest.descriptors[0]
+  }
+
+  /**
+   * Sends a peer the nodes closest to a key, or random members if it is in this cell. Sends several, since one may be
+   * an attacker.
+   */
+  refer(to: PeerId, round: number, key: number, env: SecureSamplingEnv): void {
+    const isOut = (peer: PeerId): boolean => peer === to
+    const nearest = new Nearest({ key, depth: this.#home.depth, count: REFERRED_COUNT_MAX }, env.rng)
+    if (this.#home.encloses(key)) this.#offerMembers(nearest, isOut)
+    else this.#offerAll(nearest, key, isOut, env)
+    env.send(to, { type: 'refer', round, descriptors: nearest.descriptors })
+  }
+
+  #offerAll(nearest: Nearest, key: number, isOut: (peer: PeerId) => boolean, env: SecureSamplingEnv): void {
+    this.#table.forEach((registration) => nearest.offer(registration.key, registration.descriptor, isOut))
+    // Contacts at other levels are no closer than the cell's members.
+    offerEach(nearest, this.#past.level(commonPrefix(key, this.#home.ownKey)), isOut)
+    this.#offerMembers(nearest, isOut)
+    // Attackers can influence selection's contacts, so use them only while the view is not fair.
+    if (!this.#fairView.isFair(env)) offerEach(nearest, this.#home.contacts(), isOut)
+  }
+
+  /** Offers the members under this node's key, since all of them are equally close to any target. */
+  #offerMembers(nearest: Nearest, isOut: (peer: PeerId) => boolean): void {
+    const { ownKey } = this.#home
+    if (!nearest.wants(ownKey)) return
+    for (const member of this.#home.members()) nearest.offer(ownKey, member, isOut)
+  }
+}
+
+function offerEach(nearest: Nearest, descriptors: Iterable<Descriptor>, isOut: (peer: PeerId) => boolean): void {
+  for (const descriptor of descriptors) nearest.offer(keyOf(descriptor), descriptor, isOut)
+}

@@ -1,0 +1,78 @@
+import { beforeAll, expect, test, vi } from 'vitest'
+import { YieldEstimator } from '../../../overlay/discovery/yield-estimator.ts'
+import { parseExpression, type FindResult } from '../../../overlay/index.ts'
+import { planQuery } from '../../../overlay/layout/index.ts'
+import { Selection } from '../../../overlay/selection/index.ts'
+import { Simulation } from '../../../sim/engine/index.ts'
+import { mean } from '../../../sim/metrics/index.ts'
+import { drawsFor, uniformPopulation } from '../../../sim/population/index.ts'
+import { generateQuestions, type Question } from '../../../sim/queries/index.ts'
+import { establish } from '../../../sim/scenario/established.ts'
+import { DiscoveryGrid } from '../../../sim/scenario/grid.ts'
+
+const [seed, nodesCount] = [1, 3_000]
+const MATCH_COUNT = 100
+const WANTED_COUNT = 75
+const population = uniformPopulation(16, seed)
+const simulation = new Simulation({ seed })
+const grid = new DiscoveryGrid(simulation, { population })
+const questions = generateQuestions({
+  population,
+  nodesCount,
+  seed,
+  queriesCount: 60,
+  constrainCount: 3,
+  share: MATCH_COUNT / nodesCount,
+  want: WANTED_COUNT,
+})
+/** By the numbers of their nodes. */
+const selections: Selection[] = []
+
+beforeAll(async () => {
+  const start = vi.spyOn(Selection.prototype, 'start')
+  const stage = { simulation, nodesCount, settings: {}, samples: drawsFor(seed, 'story'), progress: () => {} }
+  await establish(stage, grid, nodesCount)
+  for (const [at, [env]] of start.mock.calls.entries())
+    selections[grid.indexOf(env.self)] = start.mock.contexts[at] as Selection
+  start.mockRestore()
+}, 240_000)
+
+function estimatorAt(index: number, where: string): YieldEstimator {
+  return new YieldEstimator(selections[index]!, planQuery(parseExpression(where)), grid.runtime)
+}
+
+test('nodes hold about the share of all matches that they promise, those who promise more too', () => {
+  const pairs = questions.flatMap(({ where, isMatch }, asker) => {
+    const estimator = estimatorAt(asker, where)
+    return grid.draw(10).map((index) => ({
+      promised: -Math.expm1(-estimator.yieldOf(grid.discoveryAt(index).own())),
+      held: selections[index]!.cells.held().filter(({ attributes }) => isMatch(attributes)).length / MATCH_COUNT,
+    }))
+  })
+  pairs.sort((one, other) => one.promised - other.promised)
+  const [least, most] = [pairs.slice(0, 100), pairs.slice(-100)].map((some) => ({
+    promised: mean(some.map(({ promised }) => promised)),
+    held: mean(some.map(({ held }) => held)),
+  }))
+  for (const { promised, held } of [least!, most!]) expect(Math.abs(promised - held)).toBeLessThan(0.08)
+  expect(most!.held).toBeGreaterThan(1.3 * least!.held)
+})
+
+test('where attributes have nothing to do with each other, the guess is near the truth', () => {
+  const errors = questions.map(({ where }, asker) => estimatorAt(asker, where).guessedCount() / MATCH_COUNT - 1)
+  expect(mean(errors.map(Math.abs))).toBeLessThan(0.2)
+})
+
+test('none are guessed to have what nobody is known to have', () => {
+  expect(estimatorAt(0, `${questions[0]!.where} && Site == "atlantis"`).guessedCount()).toBe(0)
+})
+
+// By what the cells of one grouping hold, five would be asked.
+test('a search counts on what those whom it asks know from all their cells', async () => {
+  const find = ({ where, count }: Question, asker: number): Promise<FindResult> =>
+    grid.discoveryAt(asker).find({ where, count }, { timeoutMs: 10_000 })
+  const results = await simulation.converse(() => Promise.all(questions.map(find)), 20_000)
+  expect(results.map(({ candidates }) => candidates.length)).toEqual(results.map(() => WANTED_COUNT))
+  expect(mean(results.map(({ explanation }) => explanation.contactCount))).toBeLessThan(4.25)
+  expect(Math.max(...results.map(({ explanation }) => explanation.roundTripCount))).toBeLessThanOrEqual(3)
+})

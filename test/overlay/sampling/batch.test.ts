@@ -1,0 +1,93 @@
+import { describe, expect, test } from 'vitest'
+import {
+  DescriptorChecker,
+  mintDescriptor,
+  Sampling,
+  SamplingBatch,
+  samplingWire,
+  type Descriptor,
+  type SamplingEvent,
+} from '../../../overlay/index.ts'
+import { Simulation, unheard, type SimulationOptions } from '../../../sim/engine/index.ts'
+
+const NODES_COUNT = 60
+
+/** A grid that starts from one seed; nodes of it stand still for a while, others die and come back, each life with a descriptor of its own. */
+async function play(options: { among: boolean; passage?: SimulationOptions['passage'] & string; heard?: boolean }) {
+  const { among, passage = 'plain', heard: isHeard = true } = options
+  const simulation = new Simulation({ seed: 3, passage, lossShare: 0.05, duplicateShare: 0.05 })
+  const batch = among ? new SamplingBatch({ nodesCountMax: NODES_COUNT }) : undefined
+  const checker = new DescriptorChecker()
+  const samplings: Sampling[] = []
+  const heard: (readonly Descriptor[])[] = []
+  const onEvent = (event: SamplingEvent): void => {
+    if (event.type === 'heard') heard.push(event.descriptors)
+  }
+  for (let index = 0; index < NODES_COUNT; index++)
+    simulation.addNode({
+      mount: (host) => {
+        const sequence = Math.floor(host.runtime.wallMs)
+        const own = mintDescriptor({ name: '', sequence, addresses: [], attributes: {} }, host.runtime)
+        const seeds = index === 0 ? [] : [{ peer: simulation.ids[0]!, addresses: [] }]
+        const sampling = new Sampling({ own, checker, ...(batch && { batch }) }, { seeds })
+        samplings[index] = sampling
+        host.mount(samplingWire, sampling, isHeard ? onEvent : unheard)
+      },
+    })
+  await simulation.run(60_000)
+  for (const id of simulation.ids.slice(0, 20)) simulation.crash(id)
+  for (const id of simulation.ids.slice(20, 30)) simulation.pause(id, 'held')
+  await simulation.run(30_000)
+  for (const id of simulation.ids.slice(0, 20)) simulation.restart(id)
+  for (const id of simulation.ids.slice(20, 30)) simulation.resume(id)
+  await simulation.run(60_000)
+  // Which of two words of a node stands where may differ: whoever checks anew takes the newest at once.
+  const views = samplings.map((sampling) => sampling.view().map(({ peer }) => peer))
+  const news = heard.map((descriptors) => descriptors.map(({ peer }) => peer))
+  return { views, news, snapshots: samplings.map((sampling) => sampling.snapshot()), simulation }
+}
+
+describe('nodes with a book in common', () => {
+  test('are no more than it was made for', () => {
+    const batch = new SamplingBatch({ viewSize: 5, nodesCountMax: 1 })
+    const made = (seed: number): Sampling => {
+      const simulation = new Simulation({ seed })
+      let own: Descriptor | undefined
+      simulation.addNode({
+        mount: ({ runtime }) => {
+          own = mintDescriptor({ name: '', sequence: 1, addresses: [], attributes: {} }, runtime)
+        },
+      })
+      return new Sampling({ own: own!, checker: new DescriptorChecker(), batch }, { viewSize: 5 })
+    }
+    expect(made(1).view()).toEqual([])
+    expect(() => made(2)).toThrow(RangeError)
+  })
+
+  test('come to hold and to tell what they would without, message for message', async () => {
+    const [apart, among] = [await play({ among: false }), await play({ among: true })]
+    expect(among.simulation.traceHash).toBe(apart.simulation.traceHash)
+    expect(among.views).toEqual(apart.views)
+    expect(among.news).toEqual(apart.news)
+    expect(among.snapshots).toEqual(apart.snapshots)
+    expect(among.simulation.counts.bytesSent).toBe(apart.simulation.counts.bytesSent)
+  })
+
+  test('do the same where nobody listens', async () => {
+    const [heard, unheeded] = [await play({ among: true }), await play({ among: true, heard: false })]
+    expect(unheeded.news).toEqual([])
+    expect(unheeded.simulation.traceHash).toBe(heard.simulation.traceHash)
+    expect(unheeded.views).toEqual(heard.views)
+    expect(unheeded.snapshots).toEqual(heard.snapshots)
+  })
+
+  test('send to each other, where messages are packed, what crosses a network', async () => {
+    const [apart, among] = [
+      await play({ among: false, passage: 'strict' }),
+      await play({ among: true, passage: 'strict' }),
+    ]
+    expect(among.simulation.counts).toEqual(apart.simulation.counts)
+    expect(among.simulation.counts.refused).toBe(0)
+    expect(among.views).toEqual(apart.views)
+  })
+})

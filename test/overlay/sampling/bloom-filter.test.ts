@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest'
+import { seededRng } from '../../../overlay/index.ts'
+import { BloomFilter } from '../../../overlay/sampling/bloom-filter.ts'
+import { entryOf } from '../../../overlay/sampling/words.ts'
+
+test('a sieve knows all that are in it, by either number and at any age, and few others however often it was emptied', () => {
+  const rng = seededRng(1)
+  const bloomFilter = new BloomFilter()
+  const somebody = (): number => 2 * rng.below(1_000_000)
+  const roundsCount = 3_000
+  let alarmsCount = 0
+  for (let round = 0; round < roundsCount; round++) {
+    bloomFilter.clear()
+    const numbers = Array.from({ length: 20 }, somebody)
+    for (const number of numbers) bloomFilter.add(entryOf(number, 3))
+    expect(numbers.filter((number) => !bloomFilter.mayHave(entryOf(number + 1, 500)))).toEqual([])
+    if (bloomFilter.mayHave(somebody())) alarmsCount++
+  }
+  expect(alarmsCount / roundsCount).toBeLessThan(0.03)
+})

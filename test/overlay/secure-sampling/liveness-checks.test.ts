@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { mintDescriptor, type Descriptor } from '../../../overlay/descriptor/index.ts'
+import { LivenessChecks } from '../../../overlay/secure-sampling/liveness-checks.ts'
+import type { SecureSamplingMessage } from '../../../overlay/secure-sampling/messages.ts'
+import { SECURE_SAMPLING_DEFAULTS } from '../../../overlay/secure-sampling/options.ts'
+import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+
+const guests = peerIds(3).map((id) =>
+  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
+)
+
+/** For each view, of one cycle each, the numbers of the guests who are asked. All answer, the last first. */
+function askedOf(views: readonly (readonly Descriptor[])[]): number[][] {
+  const checks = new LivenessChecks(SECURE_SAMPLING_DEFAULTS)
+  const env = new HandEnv<SecureSamplingMessage, unknown, unknown>(peerIds(1)[0]!)
+  return views.map((view) => {
+    checks.run(view, env)
+    const sent = env.takeSent()
+    for (const { to, message } of sent.toReversed()) if (message.type === 'check') checks.onAlive(to, message.round)
+    return sent.map(({ to }) => guests.findIndex(({ peer }) => peer === to))
+  })
+}
+
+test('new guests are asked at once, and then in each cycle the one whose word is oldest', () => {
+  expect(askedOf([guests, guests, guests, guests, guests])).toEqual([[0, 1, 2], [2], [1], [0], [2]])
+})
+
+test('who has left the view is not asked, and is new when it comes back', () => {
+  expect(askedOf([guests, guests.slice(0, 2), guests])).toEqual([[0, 1, 2], [1], [2, 0]])
+})
