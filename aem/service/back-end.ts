@@ -30,7 +30,7 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
     const { system, directory, ...place } = readBatch(config['batch'])
     const queue = new BatchQueue(batchSystem(system), place)
     const root = directory ?? join(dataDir, 'batch')
-    const isolationLacks = `${queue.name} runs all units as the daemon's user, on hosts that it cannot look into`
+    const isolationLacks = `${queue.name} runs all units as the daemon's user, on hosts that the daemon cannot inspect`
     const means = { users: usersOf(host), isolationLacks }
     const launcher = new BatchLauncher({ self, log, queue, root, means, ...dependencies })
     await launcher.ready()
@@ -51,7 +51,7 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
 function diskOf({ config: { disk } }: Host): number | undefined {
   const bytes = disk === undefined ? undefined : parseBytes(disk)
   if (disk === undefined || bytes) return bytes
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk is a size such as 20GiB')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk must be a size such as 20GiB')
 }
 
 /** Whom the units of other members run as, where the daemon is root. */
@@ -60,14 +60,14 @@ function usersOf({ config: { users }, trust }: Host): ExecutionMeans['users'] {
   if (ids === undefined && users !== false)
     throw new RoostError(
       'CONFIG_MALFORMED',
-      'plugins.aem.users is a range of user ids that nobody has, such as 200000-201000, or false',
+      'plugins.aem.users must be a range of unused user ids, such as 200000-201000, or false',
     )
   return ids && process.getuid?.() === 0 ? { self: trust.user, ids } : undefined
 }
 
 function imagesOf({ config: { images } }: Host): string | undefined {
   if (images === undefined || (typeof images === 'string' && isAbsolute(images))) return images
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.images is the absolute path of a directory')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.images must be the absolute path of a directory')
 }
 
 const batchSchema = z.strictObject({
@@ -92,6 +92,6 @@ function batchSystem(name: string | undefined): BatchSystem {
   const known = Object.keys(BATCH_SYSTEMS).join(', ')
   throw new RoostError(
     'CONFIG_MALFORMED',
-    `plugins.aem.batch.system: no batch system is on the PATH of the daemon; name one of ${known}`,
+    `plugins.aem.batch.system: no batch system found on the daemon's PATH; set it to one of ${known}`,
   )
 }

@@ -13,11 +13,11 @@ export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: n
       const last = (await jobs.read(jobId, 1)).at(-1)
       if (last?.type === 'ended') ended.push({ id: jobId, endedAtMs: last.atMs })
     } catch (error) {
-      log.error({ job: jobId, error }, 'the log of a job cannot be read')
+      log.error({ job: jobId, error }, 'failed to read job log')
     }
   }
   const removals = expired(ended, JOB_RETENTION, wallMs).map((jobId) =>
-    jobs.remove(jobId).catch((error: unknown) => log.warn({ job: jobId, error }, 'an old job stays')),
+    jobs.remove(jobId).catch((error: unknown) => log.warn({ job: jobId, error }, 'failed to remove expired job')),
   )
   await Promise.all(removals)
 }

@@ -77,7 +77,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const archive = new DiskArchive(database, {
     ageMaxMs: Math.max(JOB_RETENTION.ageMaxMs, keep.keepMs ?? 0),
     wallMs: () => host.runtime.wallMs,
-    onError: (error) => log.warn({ error }, 'old jobs stay in the archive'),
+    onError: (error) => log.warn({ error }, 'failed to trim the job archive'),
   })
   const localJobs = new LocalJobStore(
     withInputs(withArchive(jobLogs, archive), inputs),
@@ -156,7 +156,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       notifier.onJobEvent(view)
       if (event.type === 'submitted') records.submitted(view)
     },
-    onError: ({ about, error }) => log.warn({ about, error }, 'trouble with a job'),
+    onError: ({ about, error }) => log.warn({ about, error }, 'background job task failed'),
   }
   // What is taken while this node is alone goes onto a board later.
   const agent = new JobAgent(ports, {
@@ -263,7 +263,7 @@ async function publish(host: Host, jobId: string, event: ReturnType<typeof publi
   try {
     await host.events.publish(`job:${jobId}`, event)
   } catch (error) {
-    host.log.debug({ job: jobId, error }, 'event not published')
+    host.log.debug({ job: jobId, error }, 'failed to publish job event')
   }
 }
 
@@ -274,7 +274,7 @@ const COPIES_COUNT = 3
 function copiesOf({ config: { copies = COPIES_COUNT } }: Host): number {
   if (Number.isSafeInteger(copies) && (copies as number) >= 1 && (copies as number) <= REPLICAS_COUNT_MAX)
     return copies as number
-  throw new RoostError('CONFIG_MALFORMED', `plugins.aem.copies is a whole number from 1 to ${REPLICAS_COUNT_MAX}`)
+  throw new RoostError('CONFIG_MALFORMED', `plugins.aem.copies must be a whole number from 1 to ${REPLICAS_COUNT_MAX}`)
 }
 
 /** How long units run on without a word from here. */
@@ -283,7 +283,7 @@ function leaseOf({ config: { lease } }: Host): { readonly leaseMs?: number } {
   const leaseMs = parseDurationMs(lease)
   if (leaseMs !== undefined && leaseMs >= CONFIGURED_LEASE_MS_MIN && leaseMs <= CONFIGURED_LEASE_MS_MAX)
     return { leaseMs }
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.lease is a duration from 5s to 7d')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.lease must be a duration from 5s to 7d')
 }
 
 /** How long ended units keep their sandbox and output here. */
@@ -291,20 +291,20 @@ function keepOf({ config: { keep } }: Host): { readonly keepMs?: number } {
   if (keep === undefined) return {}
   const keepMs = parseDurationMs(keep)
   if (keepMs !== undefined && keepMs >= CONFIGURED_KEEP_MS_MIN) return { keepMs }
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.keep is a duration of at least 1m, such as 7d')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.keep must be a duration of at least 1m, such as 7d')
 }
 
 /** Whether units are stopped here for those of a higher priority. */
 function preemptsOf({ config: { preempt = false } }: Host): boolean {
   if (typeof preempt === 'boolean') return preempt
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.preempt is true or false')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.preempt must be true or false')
 }
 
 /** How much this node keeps for jobs that are checkpointed. */
 function checkpointBytesOf({ config: { checkpoints } }: Host): number | undefined {
   const bytes = checkpoints === undefined ? undefined : parseBytes(checkpoints)
   if (checkpoints !== undefined && bytes === undefined)
-    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.checkpoints is a size such as 100GiB')
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.checkpoints must be a size such as 100GiB')
   return bytes
 }
 
@@ -323,7 +323,7 @@ async function firstOf<Item, Result>(items: Iterable<Item>, ask: (item: Item) =>
 /** What sends mail for jobs that this node controls. */
 function mailCommandOf({ config: { mail } }: Host): string | undefined {
   if (mail === undefined || typeof mail === 'string') return mail
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.mail is a text for the shell, such as `sendmail -t`')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.mail must be a shell command, such as `sendmail -t`')
 }
 
 /** What the operator lets roost promise, if less or more than there is; a cluster may grow meanwhile. */
@@ -332,7 +332,7 @@ function capacityOf({ config }: Host, launcher: BackEnd): Capacity {
     const value = config[name]
     if (value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0))
       return value as number | undefined
-    throw new RoostError('CONFIG_MALFORMED', `plugins.aem.${name} is a whole number of at least 0`)
+    throw new RoostError('CONFIG_MALFORMED', `plugins.aem.${name} must be a whole number of at least 0`)
   }
   const [cores, memoryBytes] = [configured('cores'), configured('memoryBytes')]
   return {
@@ -363,13 +363,13 @@ function offerOf(agent: JobAgent, launcher: BackEnd, measured: Attributes): Attr
 function offerMetrics(host: Host, agent: JobAgent, growth: LogNotifier): void {
   const count = (isWanted: (state: ReturnType<JobAgent['views']>[number]['state']) => boolean): number =>
     agent.views().filter((view) => !view.reserved && isWanted(view.state)).length
-  host.metrics.gauge('jobs_running_count', 'Jobs that this node controls and that run', () =>
+  host.metrics.gauge('jobs_running_count', 'Running jobs controlled by this node', () =>
     count((state) => state === 'running'),
   )
-  host.metrics.gauge('jobs_waiting_count', 'Jobs that this node controls and that wait', () =>
+  host.metrics.gauge('jobs_waiting_count', 'Waiting jobs controlled by this node', () =>
     count((state) => !isFinal(state) && state !== 'running'),
   )
-  host.metrics.gauge('followers_count', 'Who follows events of a job here', () => growth.count)
+  host.metrics.gauge('followers_count', 'Clients following job events on this node', () => growth.count)
 }
 
 /** In less a few slow answers would end units; and who wants more than a week wants `on-node-loss: wait`. */

@@ -61,7 +61,7 @@ export class UsageSync {
     try {
       for (const kept of this.#dependencies.kept()) if (!this.#stopping.signal.aborted) await this.#lookAt(kept)
     } catch (error) {
-      this.#dependencies.log.warn({ error }, 'usage records of earlier times could not be kept')
+      this.#dependencies.log.warn({ error }, 'failed to store earlier usage records')
     } finally {
       this.#isPolling = false
     }
@@ -115,7 +115,7 @@ export class UsageSync {
     } catch (thrown) {
       log.debug(
         { home: origin, node, error: asRoostError(thrown) },
-        'usage records of earlier times are asked for again',
+        'failed to fetch earlier usage records; will retry',
       )
       return false
     }

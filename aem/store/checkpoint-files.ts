@@ -49,7 +49,7 @@ export class CheckpointFiles {
     if (keptBytes + bytes > this.#bytesMax)
       throw new RoostError(
         'DISK_FULL',
-        `this node keeps ${keptBytes} of at most ${this.#bytesMax} bytes of checkpoints`,
+        `not enough checkpoint space: ${keptBytes} of ${this.#bytesMax} bytes are in use (plugins.aem.checkpoints)`,
       )
     const unfinished = join(directory, `${UNFINISHED}${randomBytes(8).toString('hex')}`)
     this.#comingBytes += bytes
@@ -61,7 +61,7 @@ export class CheckpointFiles {
       await sync(directory)
     } catch (thrown) {
       await rm(unfinished, { force: true })
-      throw diskError(thrown, 'a checkpoint could not be kept', 'STORE_FAILED')
+      throw diskError(thrown, 'cannot store the checkpoint', 'STORE_FAILED')
     } finally {
       this.#comingBytes -= bytes
     }
@@ -72,7 +72,10 @@ export class CheckpointFiles {
     const directory = this.#directory(unit.jobId)
     const name = (await namesIn(directory)).find((one) => one.startsWith(nameOf(unit)))
     if (name === undefined)
-      throw new RoostError('RECORD_NOT_FOUND', `checkpoint ${unit.checkpoint} of job ${unit.jobId} is not here`)
+      throw new RoostError(
+        'RECORD_NOT_FOUND',
+        `checkpoint ${unit.checkpoint} of job ${unit.jobId} is not stored on this node`,
+      )
     const path = join(directory, name)
     return { path, bytes: (await stat(path)).size, sha256: name.slice(nameOf(unit).length) }
   }

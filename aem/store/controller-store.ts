@@ -17,7 +17,7 @@ export function openControllerStore(database: Database): ControllerStore {
     try {
       await database.write(writes)
     } catch (thrown) {
-      throw storeError(thrown, 'who controls jobs could not be written down')
+      throw storeError(thrown, 'cannot write the controller registry')
     }
   }
   return {
@@ -28,7 +28,7 @@ export function openControllerStore(database: Database): ControllerStore {
         const rows = await database.entries({ gte: PREFIX, lt: 'governor"' })
         return rows.map(([, value]) => controllerEntry(decode(value), 'governor'))
       } catch (thrown) {
-        throw storeError(thrown, 'who controls jobs could not be read')
+        throw storeError(thrown, 'cannot read the controller registry')
       }
     },
   }

@@ -29,7 +29,7 @@ export class InputFiles {
       await syncDirectory(directory)
     } catch (thrown) {
       await rm(directory, { recursive: true, force: true })
-      throw diskError(thrown, 'the input files could not be kept', 'STORE_FAILED')
+      throw diskError(thrown, 'cannot store the input files', 'STORE_FAILED')
     }
   }
 
@@ -38,9 +38,13 @@ export class InputFiles {
     try {
       await stat(file)
     } catch (cause) {
-      throw new RoostError('RECORD_NOT_FOUND', `the input file ${JSON.stringify(input.name)} is not here any more`, {
-        cause,
-      })
+      throw new RoostError(
+        'RECORD_NOT_FOUND',
+        `the input file ${JSON.stringify(input.name)} is no longer stored on this node`,
+        {
+          cause,
+        },
+      )
     }
     return Readable.toWeb(createReadStream(file)) as ReadableStream<Uint8Array>
   }
@@ -65,11 +69,11 @@ export class InputFiles {
 function checkBytes(input: InputFile, bytes: Uint8Array | undefined): void {
   const fault =
     bytes === undefined
-      ? 'did not come with the job'
+      ? 'was not uploaded with the job'
       : bytes.length !== input.bytes
-        ? `has ${bytes.length} bytes, and ${input.bytes} were signed`
+        ? `has ${bytes.length} bytes, but the signed size is ${input.bytes}`
         : createHash('sha256').update(bytes).digest('hex') !== input.sha256
-          ? 'has other bytes than were signed'
+          ? 'does not match its signed checksum'
           : undefined
   if (fault) throw new RoostError('JOB_MALFORMED', `the input file ${JSON.stringify(input.name)} ${fault}`)
 }

@@ -66,7 +66,8 @@ export class DiskArchive implements JobArchive {
    */
   async put(jobId: JobId, log: readonly JobEvent[]): Promise<void> {
     if (log.at(-1)?.type !== 'ended') return
-    if (this.#waiting.size >= WAITING_COUNT_MAX) throw new RoostError('BUSY', 'too many jobs wait for the archive')
+    if (this.#waiting.size >= WAITING_COUNT_MAX)
+      throw new RoostError('BUSY', 'too many jobs are waiting to be archived')
     this.#waiting.set(jobId, log)
     await this.#write()
   }
@@ -122,7 +123,7 @@ export class DiskArchive implements JobArchive {
     for (let at = 0; at < logs.length; at += PAGE_COUNT) {
       const page = logs.slice(at, at + PAGE_COUNT)
       await this.#database.write(page.flatMap(([id, log]) => this.#writesOf(id, log))).catch((thrown: unknown) => {
-        throw storeError(thrown, 'jobs could not be put into the archive')
+        throw storeError(thrown, 'cannot write to the job archive')
       })
       for (const [id] of page) this.#waiting.delete(id)
     }

@@ -43,7 +43,7 @@ export class NoticeCursorStore {
     try {
       await this.#database.write([{ type: 'put', key: PREFIX + jobId, value }])
     } catch (thrown) {
-      throw storeError(thrown, 'how far a job has told of itself could not be written down')
+      throw storeError(thrown, "cannot store a job's notification cursor")
     }
   }
 }

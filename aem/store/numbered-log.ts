@@ -26,10 +26,10 @@ export class NumberedLogs<Entry extends Numbered> {
   }
 
   async append(id: string, entries: readonly Entry[]): Promise<void> {
-    assert(!id.includes('!'), 'an id holds no separator')
+    assert(!id.includes('!'), 'an id must not contain the separator')
     assert(
       entries.every((entry, index) => entry.number === entries[0]!.number + index),
-      'entries are numbered without gaps',
+      'entries must be numbered without gaps',
     )
     const puts = entries.map((entry) => ({
       type: 'put' as const,
@@ -58,7 +58,7 @@ export class NumberedLogs<Entry extends Numbered> {
       const entry = this.#decode(key, value)
       const first = Number(rows[0]![0].slice(-NUMBER_DIGITS))
       if (entry.number !== first + index || key !== this.#key(id, entry.number))
-        throw new RoostError('STORE_FAILED', `the log of ${id} has a hole before ${key}`)
+        throw new RoostError('STORE_FAILED', `the log of ${id} has a gap before ${key}`)
       return entry
     })
   }

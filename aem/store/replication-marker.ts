@@ -11,7 +11,7 @@ export async function openReplicationMarker(database: Database): Promise<Replica
       try {
         await database.write([{ type: 'put', key: MARK, value: new Uint8Array() }])
       } catch (thrown) {
-        throw storeError(thrown, 'that a board has the jobs of this node could not be written down')
+        throw storeError(thrown, "cannot record that this node's jobs have moved to the replicated job log")
       }
     },
   }

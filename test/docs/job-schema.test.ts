@@ -23,7 +23,7 @@ test('the schema has exactly the fields that the parser accepts, at every level'
       readDescription(description)
       return []
     } catch (thrown) {
-      return asRoostError(thrown).hint.replace('known here: ', '').split(', ').toSorted()
+      return asRoostError(thrown).hint.replace('valid fields: ', '').split(', ').toSorted()
     }
   }
   const unknown = { xxxxxxxxxxxxxxxx: 1 }

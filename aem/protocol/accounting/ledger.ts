@@ -35,7 +35,7 @@ export class Ledger {
     if (!isOurs || !isAuthenticRecord(record, this.#context.runtime.crypto))
       return this.#context.onError(
         record.unitId,
-        new RoostError('DENIED', `${from} gave a usage record that is not true`),
+        new RoostError('DENIED', `invalid usage record from ${this.#context.nameOf(from)}`),
       )
     const waiting = this.#waiting.get(leadership.origin) ?? []
     if (waiting.length >= WAITING_COUNT_MAX) throw new RoostError('BUSY', 'too many usage records at once')
@@ -55,7 +55,10 @@ export class Ledger {
   ): Promise<void> {
     const { crypto, self } = this.#context.runtime
     if (!delegation.holders.includes(self) || !allows(delegation, from, crypto))
-      throw new RoostError('DENIED', `no usage records of ${delegation.home} are kept here for ${from}`)
+      throw new RoostError(
+        'DENIED',
+        `${this.#context.nameOf(from)} may not store usage records of ${this.#context.nameOf(delegation.home)} on this node`,
+      )
     if (!records.every((record) => record.home === delegation.home && isAuthenticRecord(record, crypto)))
       throw new RoostError('DENIED', 'a usage record was not signed by its node')
     await this.#store.put(records)

@@ -28,21 +28,21 @@ export interface CheckpointRequest {
 /** The next checkpoint of a job that runs; nothing where one is being made that will do. `CONFLICT` where none can be made now. */
 export function nextCheckpoint(view: JobView, { reason, ...request }: CheckpointRequest): JobEventPayload | undefined {
   if (!view.description.checkpoint)
-    throw new RoostError('CONFLICT', `job ${view.id} did not say that it can go on from a checkpoint`, {
-      hint: 'submit it with `checkpoint: true`: docs/checkpoints.md says what that asks of its program',
+    throw new RoostError('CONFLICT', `job ${view.id} was submitted without checkpoint support`, {
+      hint: 'submit it with `checkpoint: true`; see docs/guides/failures.md for what the program must do',
     })
-  if (!isRunning(view)) throw new RoostError('CONFLICT', `job ${view.id} does not run: it is ${view.state}`)
+  if (!isRunning(view)) throw new RoostError('CONFLICT', `job ${view.id} is not running: it is ${view.state}`)
   const { making, lastNumber = 0 } = view.checkpoints ?? {}
   if (making === undefined) return checkpointing(view, { reason, ...request })
   if (request.sequel === undefined || making.sequel === 'elsewhere') return undefined
-  throw new RoostError('CONFLICT', `checkpoint ${lastNumber} of job ${view.id} is being made`, {
-    hint: 'try again when it is there: `roost events -f JOB` tells',
+  throw new RoostError('CONFLICT', `checkpoint ${lastNumber} of job ${view.id} is in progress`, {
+    hint: 'try again when it has finished; watch it with `roost events -f JOB`',
   })
 }
 
 /** That of a job whose units have ended to be started again. */
 export function lastCheckpoint(view: JobView): JobEventPayload | undefined {
-  const reason = 'its program has written its state, and wants to be started again'
+  const reason = 'the program saved its state and asked to be restarted'
   return view.checkpoints?.making ? undefined : checkpointing(view, { reason, sequel: 'anew' })
 }
 
@@ -62,7 +62,7 @@ const CHECKPOINTS_PER_AGE = 4_000
 
 /** Has a job begin anew with a checkpoint that it has: the newest where none is named. */
 export function restarted(view: JobView, checkpoint: number | undefined): JobEventPayload {
-  if (!isActive(view)) throw new RoostError('CONFLICT', `job ${view.id} does not run: it is ${view.state}`)
+  if (!isActive(view)) throw new RoostError('CONFLICT', `job ${view.id} is not running: it is ${view.state}`)
   const numbers = (view.checkpoints?.kept ?? []).map(({ number }) => number)
   const chosen = checkpoint ?? numbers.at(-1)
   if (chosen === undefined || !numbers.includes(chosen))
@@ -70,10 +70,10 @@ export function restarted(view: JobView, checkpoint: number | undefined): JobEve
       'CONFLICT',
       numbers.length === 0
         ? `job ${view.id} has no checkpoint yet`
-        : `job ${view.id} has no checkpoint ${chosen}, but ${numbers.join(', ')}`,
-      { hint: '`roost checkpoint JOB` makes one' },
+        : `job ${view.id} has no checkpoint ${chosen}; available: ${numbers.join(', ')}`,
+      { hint: 'create one with `roost checkpoint JOB`' },
     )
-  const reason = `its owner has it begin anew with checkpoint ${chosen}`
+  const reason = `the owner requested a restart from checkpoint ${chosen}`
   return { type: 'retrying', attempt: view.attempt, cause: 'checkpoint', reason, checkpoint: chosen }
 }
 

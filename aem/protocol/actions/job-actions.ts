@@ -100,6 +100,6 @@ const signalBody = shape.record({ signal: signalName, units: shape.optional(shap
 /** What is signed beside the job where a signal is sent; `MESSAGE_MALFORMED` where there is no such signal. */
 export function readSignal(value: unknown): { readonly signal: string; readonly units?: readonly number[] } {
   const { signal, units } = signalBody(value, 'wish')
-  if (!(signal in SIGNAL_NUMBERS)) throw shape.malformed('wish.signal', 'a signal that there is')
+  if (!(signal in SIGNAL_NUMBERS)) throw shape.malformed('wish.signal', 'a known signal')
   return { signal, ...(units && { units }) }
 }

@@ -22,5 +22,5 @@ export function modifiedSpan(
 ): Span {
   const { jobId, reserved } = readModification(body)
   if (jobId === reservation.jobId && by === reservation.owner) return reserved
-  throw new RoostError('DENIED', 'what was signed is about another reservation')
+  throw new RoostError('DENIED', 'the signed request is for a different reservation')
 }

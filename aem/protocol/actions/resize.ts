@@ -20,19 +20,22 @@ export type Asker = { readonly wish: JobId } & ({ readonly by: string } | { read
 export function resized(view: JobView, size: Size, asker: Asker): JobEventPayload | undefined {
   if (view.resizes?.includes(asker.wish)) return undefined
   if (!isActive(view))
-    throw refusal(`job ${view.id} does not run: it is ${view.state}`, 'a job that waits starts as it was submitted')
-  if (view.description.attached) throw refusal('a process that was attached is one unit, and stays so', HINT)
+    throw refusal(
+      `job ${view.id} is not running: it is ${view.state}`,
+      'only running jobs can be resized; wait until it starts',
+    )
+  if (view.description.attached) throw refusal('an attached process cannot be resized', HINT)
   const running = runningUnits(view)
-  if (running.length === 0) throw refusal(`job ${view.id} is about to end: its units have ended`, HINT)
+  if (running.length === 0) throw refusal(`job ${view.id} is finishing: all of its units have ended`, HINT)
   const missingBefore = view.growth?.count ?? 0
   const { missing, surplus } =
     'units' in size
       ? { missing: missingBefore, surplus: namedUnits(view, size.units) }
       : changeOf(running, 'count' in size ? size.count : running.length + missingBefore + size.change)
   if (surplus.length === running.length)
-    throw refusal('a job that runs has at least one unit', '`roost cancel` ends the whole job')
+    throw refusal('a running job must keep at least one unit', 'use `roost cancel` to stop the whole job')
   if (view.units.length + missing > NODES_MAX)
-    throw refusal(`a job has at most ${NODES_MAX} units, with those that it gave back`, 'submit another job beside it')
+    throw refusal(`a job can have at most ${NODES_MAX} units, including removed ones`, 'submit a second job')
   if (missing === missingBefore && surplus.length === 0) return undefined
   return { type: 'resized', missing, units: surplus.map(({ index }) => index), ...asker }
 }
@@ -53,7 +56,7 @@ function namedUnits({ id, units }: JobView, indexes: readonly number[]): readonl
   })
 }
 
-const HINT = '`roost show JOB` says how its units stand'
+const HINT = 'see the state of each unit with `roost show JOB`'
 
 function refusal(message: string, hint: string): RoostError {
   return new RoostError('CONFLICT', message, { hint })

@@ -45,14 +45,15 @@ export class ControllerSet {
 
   requireOrigin(origin: PeerId, self: PeerId): HostedController {
     if (origin === self || this.#held.has(origin)) return this.requireLeadership(origin)
-    throw new RoostError('DENIED', `this job was signed for ${origin} to control, not for ${self}`, {
-      hint: 'submit it at that node, or sign it anew',
+    throw new RoostError('DENIED', `this job was signed for submission at node ${origin}, not at ${self}`, {
+      hint: 'submit it at that node, or sign it again for this one',
     })
   }
 
   requireLeadership(origin: PeerId): HostedController {
     const held = this.#held.get(origin)
-    if (!held?.isReady) throw new RoostError('CONTROLLER_SUPERSEDED', `the jobs of ${origin} are not controlled here`)
+    if (!held?.isReady)
+      throw new RoostError('CONTROLLER_SUPERSEDED', `this node does not control the jobs submitted at ${origin}`)
     return held
   }
 }

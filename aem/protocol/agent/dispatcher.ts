@@ -40,7 +40,7 @@ export class RequestDispatcher {
       case 'offer':
       case 'could-preempt': {
         const controller = this.#controllers.ready().find((one) => one.jobs.view(request.jobId))
-        if (!controller) return { type: 'given-up', reason: 'no such job is controlled here' }
+        if (!controller) return { type: 'given-up', reason: 'this node does not control the job' }
         return request.type === 'offer'
           ? controller.queue.offer(from, request)
           : controller.queue.couldPreempt(from, request)
@@ -90,7 +90,7 @@ export class RequestDispatcher {
       case 'who-has': {
         const isController = await this.#answersFor(request.jobId)
         if (isController || (await this.#ports.keeps?.(request.jobId))) return { type: 'has', isController }
-        return { type: 'refused', reason: 'no such job is kept here' }
+        return { type: 'refused', reason: 'this node does not store the job' }
       }
     }
   }

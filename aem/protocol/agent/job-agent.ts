@@ -65,6 +65,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
         to === env.self ? this.answer(to, request) : env.call(to, request, { timeoutMs: CALL_MS }),
       ),
       sleep: (delayMs, woken) => env.sleep(delayMs, woken),
+      nameOf: (node) => String(this.#ports.nodes.get(node)?.attributes?.['Name'] || node),
       onError: (about, error) => this.#ports.onError?.({ about, error }),
     })
     this.#ends = new EndWatcher({
@@ -172,7 +173,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** A program of a unit that runs here says something of itself: names that it does not say again stay as they were. */
   measured(unitId: UnitId, metrics: Attributes): void {
     const unit = this.#openHost().get(unitId)
-    if (!unit) throw new RoostError('UNIT_NOT_FOUND', `no unit ${unitId} runs here`)
+    if (!unit) throw new RoostError('UNIT_NOT_FOUND', `unit ${unitId} is not running on this node`)
     unit.metrics = checkAttributes({ ...unit.metrics, ...metrics })
   }
 
@@ -187,13 +188,13 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     requestOf: (asker: { readonly unitId: UnitId; readonly home: PeerId; readonly wish: JobId }) => JobRequest,
   ): Promise<void> {
     const order = this.#openHost().get(unitId)?.order
-    if (!order) throw new RoostError('UNIT_NOT_FOUND', `no unit ${unitId} runs here`)
+    if (!order) throw new RoostError('UNIT_NOT_FOUND', `unit ${unitId} is not running on this node`)
     const { crypto, rng } = this.#context!.runtime
     const requestId = jobIdOf([unitId, rng.real(), rng.real()], crypto)
     const request = requestOf({ unitId, home: order.controller, wish: requestId })
     const reply = await this.#context!.ask(this.controllerOf(order.controller), request)
     if (reply.type !== 'noted')
-      throw new RoostError('CONFLICT', 'reason' in reply ? reply.reason : 'the job does not take that')
+      throw new RoostError('CONFLICT', 'reason' in reply ? reply.reason : 'the controller rejected the request')
   }
 
   /** Lets go of a job that has ended, and removes its log; one that has not stays. */
@@ -230,7 +231,9 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     if (isJobId(text) && this.view(text)) return text
     const matching = text === '' ? [] : this.views().filter(({ id }) => id.startsWith(text))
     if (matching.length > 1)
-      throw new RoostError('ID_AMBIGUOUS', `${matching.length} jobs here begin with ${prefix}`, { data: { prefix } })
+      throw new RoostError('ID_AMBIGUOUS', `${matching.length} jobs on this node match the prefix ${prefix}`, {
+        data: { prefix },
+      })
     const [view] = matching
     if (view === undefined) throw jobNotFound(prefix)
     return view.id
@@ -338,5 +341,5 @@ export class JobAgent implements Service<JobRequest, JobReply> {
 }
 
 function notReady(): RoostError {
-  return new RoostError('BUSY', 'jobs are not open on this node yet', { hint: 'try again in a moment' })
+  return new RoostError('BUSY', 'the job plugin on this node is not ready', { hint: 'try again in a moment' })
 }

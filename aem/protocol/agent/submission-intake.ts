@@ -63,9 +63,9 @@ export class SubmissionIntake {
 
 function requireSizeLimit(statement: NonNullable<Plain>, bytesMax: number): void {
   if (plainBytes(statement, bytesMax) > bytesMax)
-    throw new RoostError('JOB_MALFORMED', `a signed job has at most ${bytesMax} bytes`, {
+    throw new RoostError('JOB_MALFORMED', `the signed job exceeds the limit of ${bytesMax} bytes`, {
       data: { path: [] },
-      hint: 'put the program into a file and stage it in',
+      hint: 'move the script into a file and list it under `stage.in`',
     })
 }
 

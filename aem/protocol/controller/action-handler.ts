@@ -79,15 +79,16 @@ export class ActionHandler {
   }
 
   protected async hold({ jobId, owned: job, by, reason = 'by its owner' }: AuthorisedAction): Promise<JobView> {
-    if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is held with its array, not alone')
+    if (jobId !== job.id) throw new RoostError('CONFLICT', 'cannot hold a single array element; hold the whole array')
     await job.append((view) => (isHoldable(view) ? { type: 'held', by, reason } : undefined))
-    if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} does not wait: it is ${job.view.state}`)
+    if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} is not waiting: it is ${job.view.state}`)
     for (const one of [job, ...this.#table.targetsOf(job, jobId)]) one.placing.wake()
     return job.view
   }
 
   protected async release({ jobId, owned: job, by }: AuthorisedAction): Promise<JobView> {
-    if (jobId !== job.id) throw new RoostError('CONFLICT', 'an element is released with its array, not alone')
+    if (jobId !== job.id)
+      throw new RoostError('CONFLICT', 'cannot release a single array element; release the whole array')
     await job.append((view) => (view.held && !isFinal(view.state) ? { type: 'released', by } : undefined))
     for (const one of [job, ...this.#table.targetsOf(job, jobId)]) one.placing.wake()
     return job.view
@@ -125,7 +126,7 @@ export class ActionHandler {
       state === 'running' && (wanted === undefined || wanted.includes(index))
     const jobs = this.#requireRunning(owned, jobId)
     if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isSelected)))
-      throw new RoostError('CONFLICT', `job ${jobId} has no unit ${wanted.join(' or ')} that runs`)
+      throw new RoostError('CONFLICT', `job ${jobId} has no running unit ${wanted.join(' or ')}`)
     for (const job of jobs) {
       const units: number[] = []
       const sendSignal = async ({ index, unitId, node }: UnitView): Promise<void> => {
@@ -144,9 +145,13 @@ export class ActionHandler {
       )
     }
     if (silent.length > 0)
-      throw new RoostError('PEER_UNREACHABLE', `${silent.join(', ')} did not say whether the signal has arrived`, {
-        certain: false,
-      })
+      throw new RoostError(
+        'PEER_UNREACHABLE',
+        `${silent.map(this.#context.nameOf).join(', ')} did not acknowledge the signal`,
+        {
+          certain: false,
+        },
+      )
     return this.#table.find(jobId)
   }
 
@@ -155,7 +160,7 @@ export class ActionHandler {
     const payload = { type: 'sent', by, ...readEvent(body) } as const
     const jobs = this.#table.targetsOf(owned, jobId).filter(({ view }) => !isFinal(view.state))
     if (jobs.length === 0)
-      throw new RoostError('CONFLICT', `nothing of job ${jobId} listens: it has ended, or not begun`)
+      throw new RoostError('CONFLICT', `job ${jobId} cannot receive events: it has ended or not started`)
     for (const job of jobs) {
       const refusal = await appendSentEvent(job, payload)
       if (refusal !== undefined) throw new RoostError('CONFLICT', refusal)
@@ -173,7 +178,7 @@ export class ActionHandler {
   protected async modify({ jobId, statement, owned: job, body }: AuthorisedAction): Promise<JobView> {
     const { reserved } = readModification(body)
     if (!job.view.reserved || !isActive(job.view))
-      throw new RoostError('CONFLICT', `${jobId} is no reservation that is confirmed: it is ${job.view.state}`)
+      throw new RoostError('CONFLICT', `${jobId} is not a confirmed reservation: it is ${job.view.state}`)
     const reason = await this.#placer.move(job, { reserved, statement })
     if (reason !== undefined) throw new RoostError('CONFLICT', reason)
     job.wakeAll()
@@ -181,7 +186,12 @@ export class ActionHandler {
   }
 
   /** Has the units of a running job saved, for its owner. */
-  protected async checkpoint({ jobId, owned, by, reason = 'its owner wants one' }: AuthorisedAction): Promise<JobView> {
+  protected async checkpoint({
+    jobId,
+    owned,
+    by,
+    reason = 'requested by the owner',
+  }: AuthorisedAction): Promise<JobView> {
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, { reason, by }))
   }
 
@@ -191,7 +201,7 @@ export class ActionHandler {
     owned,
     by,
     body,
-    reason = 'its owner moves it',
+    reason = 'migration requested by the owner',
   }: AuthorisedAction): Promise<JobView> {
     const request = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, request))
@@ -212,13 +222,10 @@ export class ActionHandler {
     const isRetry = view !== undefined && isApplied?.(view, requestId) === true
     const { owner: by, body } = this.#ports.check(statement, signedNameOf(action), { fresh: !isRetry })
     const signed = readActionBody(body)
-    if (signed.jobId !== jobId) throw new RoostError('DENIED', 'what was signed is about another job')
+    if (signed.jobId !== jobId) throw new RoostError('DENIED', 'the signed request is for a different job')
     if (by !== owned.view.owner) throw new RoostError('DENIED', `job ${jobId} belongs to another user`)
     if (owned.view.reserved && !appliesToReservations)
-      throw new RoostError(
-        'CONFLICT',
-        `${jobId} is a reservation: it is modified and cancelled, and runs nothing itself`,
-      )
+      throw new RoostError('CONFLICT', `${jobId} is a reservation: it can only be modified, resized or cancelled`)
     return { jobId, owned, by, reason: signed.reason, body, statement, requestId }
   }
 
@@ -233,7 +240,7 @@ export class ActionHandler {
     if (running.length === 0)
       throw new RoostError(
         'CONFLICT',
-        `job ${jobId} does not run: it is ${(this.#table.view(jobId) ?? owned.view).state}`,
+        `job ${jobId} is not running: it is ${(this.#table.view(jobId) ?? owned.view).state}`,
       )
     return running
   }

@@ -27,7 +27,7 @@ export function afterUnits(view: JobView): JobEventPayload | undefined {
   if (!view.units.every(isUnitOver)) return undefined
   if (view.retrying && !view.cancelling && view.units.every(isKnownStopped)) {
     const { cause, reason } = view.retrying
-    const how = cause === 'node-loss' || cause === 'exit' ? 'failed' : 'is over'
+    const how = cause === 'node-loss' || cause === 'exit' ? 'failed' : 'ended'
     return { type: 'queued', reason: shorten(`attempt ${view.attempt} ${how}: ${reason}`) }
   }
   if (awaitsFinalCheckpoint(view)) return lastCheckpoint(view)

@@ -123,12 +123,12 @@ function isMaking(view: JobView, checkpoint: number): boolean {
 }
 
 function due(view: JobView): JobEventPayload | undefined {
-  return isRunning(view) ? nextCheckpoint(view, { reason: 'it was time for one' }) : undefined
+  return isRunning(view) ? nextCheckpoint(view, { reason: 'periodic checkpoint' }) : undefined
 }
 
 /** Units that run go on. Where all have ended to be started again, what they had is lost with the sandboxes, and it begins with what was saved before. */
 function failed(view: JobView, reason: string): JobEventPayload {
-  const words = shorten(`its state could not be saved: ${reason}`)
+  const words = shorten(`checkpoint failed: ${reason}`)
   if (!awaitsFinalCheckpoint(view))
     return { type: 'checkpoint-failed', checkpoint: view.checkpoints!.lastNumber, reason: shorten(reason) }
   if (view.retried.nodeLoss < view.description.retries.nodeLoss)

@@ -71,7 +71,9 @@ function refusalOf({ id, description, awaited }: JobView): JobEventPayload | und
   if (parseElementId(id)) return undefined
   const missed = description.after?.find(({ job, on }) => awaited?.[job] && !isMet(on, awaited[job]))
   if (!missed) return undefined
-  const reason = shorten(`it was to run ${describeDependency(missed)}, which ended as ${awaited![missed.job]}`)
+  const reason = shorten(
+    `dependency not met: it was to start ${describeDependency(missed)}, but that job ended as ${awaited![missed.job]}`,
+  )
   return { type: 'ended', state: 'cancelled', exitCode: EXIT_CODES.neverStarted, reason }
 }
 
@@ -80,7 +82,7 @@ function waiting(view: JobView): JobEventPayload | undefined {
   const [first, ...others] = openConditions(view)
   if (!first || view.held || view.cancelling || isFinal(view.state)) return undefined
   const reason = shorten(
-    `to run ${describeDependency(first)}${others.length === 0 ? '' : `, and after ${others.length} more`}`,
+    `starts ${describeDependency(first)}${others.length === 0 ? '' : `, and after ${others.length} more`}`,
   )
   return view.reason === reason ? undefined : { type: 'queued', reason }
 }

@@ -8,8 +8,7 @@ export const SENT_COUNT_MAX = 10_000
 
 /** Records a new size, requested by the owner or by a program in the job. */
 export async function resizeJob(job: ControlledJob, size: Size, asker: Asker): Promise<void> {
-  if (job.view.description.array)
-    throw new RoostError('CONFLICT', 'the elements of an array keep the size that they began with')
+  if (job.view.description.array) throw new RoostError('CONFLICT', 'array elements cannot be resized')
   if (await job.append((view) => resized(view, size, asker))) job.wakeAll()
 }
 
@@ -22,5 +21,7 @@ export async function appendSentEvent(
     isFinal(view.state) || (view.sentCount ?? 0) >= SENT_COUNT_MAX ? undefined : payload,
   )
   if (isSent) return undefined
-  return isFinal(job.view.state) ? 'the job has ended' : `${SENT_COUNT_MAX} events were sent already`
+  return isFinal(job.view.state)
+    ? 'the job has ended'
+    : `the job has reached its limit of ${SENT_COUNT_MAX} sent events`
 }

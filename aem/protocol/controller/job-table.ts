@@ -205,7 +205,7 @@ export class JobTable {
   #evictIfFull(): void {
     if (this.#jobs.size + this.#accepting.size < JOBS_COUNT_MAX) return
     const { oldest } = this.#ended
-    if (!oldest) throw new RoostError('BUSY', `this node controls ${JOBS_COUNT_MAX} unfinished jobs already`)
+    if (!oldest) throw new RoostError('BUSY', `this node has reached its limit of ${JOBS_COUNT_MAX} unfinished jobs`)
     // Here it is gone at once; nobody has to wait until it is from the disk.
     inBackground(this.#context, oldest, this.forget(oldest))
   }

@@ -138,7 +138,7 @@ export class JobLifecycle {
     // An attempt of an earlier life: some node may have confirmed, none was told to start. It ends here, and its nodes hear so when they ask.
     if (job.view.placement === 'matched')
       await retryForever(this.#context, job.id, () =>
-        job.append(queuedFor('its controller restarted, or was taken over, while it was being placed')),
+        job.append(queuedFor('the controller restarted or failed over during placement')),
       )
     while (isUnplaced(job.view)) {
       if (!needsNodes(job.view)) this.#placer.leaveQueues(job)
@@ -186,7 +186,7 @@ export class JobLifecycle {
   async #run(job: ControlledJob, first = 0): Promise<void> {
     if (job.view.units.some(({ state }) => state === 'waiting'))
       await retryForever(this.#context, job.id, () =>
-        job.append(delayedFor('its controller restarted, or was taken over, while more units were to join')),
+        job.append(delayedFor('the controller restarted or failed over while adding units')),
       )
     const following = job.view.units.slice(first).map(({ index }) => this.#monitor.follow(job, index))
     await Promise.all([...following, this.#grow(job)])

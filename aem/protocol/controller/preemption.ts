@@ -14,7 +14,7 @@ export function preempted(view: JobView, { by, reason }: { by: PeerId; reason: s
   if (canBeSaved(view)) return nextCheckpoint(view, { reason, sequel: 'anew' })
   if (view.description.retries.nodeLoss > 0 && view.attempt <= RETRIES_COUNT_MAX)
     return { type: 'retrying', attempt: view.attempt, cause: 'preemption', reason }
-  return { type: 'cancelling', by, reason: shorten(`${reason}; it may not begin anew`) }
+  return { type: 'cancelling', by, reason: shorten(`${reason}; the job may not be restarted`) }
 }
 
 /** Not where that was tried last in this attempt, and has failed. */

@@ -18,7 +18,7 @@ export function afterReserved(view: JobView, wallMs: number): JobEventPayload | 
   const units = ownUnits(view)
   if (view.cancelling || view.reserved!.untilMs <= wallMs || units.some(isDone)) {
     if (!view.units.every(isUnitOver)) return undefined
-    const done = { state: 'done', exitCode: 0, reason: 'its time is over' } as const
+    const done = { state: 'done', exitCode: 0, reason: 'the reserved period has ended' } as const
     return { type: 'ended', ...(view.cancelling ? outcomeOf(view) : done) }
   }
   const gone = units.filter((unit) => isGone(unit, wallMs))

@@ -87,7 +87,8 @@ export class UnitMonitor {
         acknowledged.stop = true
       } else if (unit.state === 'starting' && !acknowledged.start) {
         const reply = await this.#context.ask(node, { type: 'start', unitId })
-        if (reply.type === 'refused') return { lost: `${node} did not start it: ${reply.reason}` }
+        if (reply.type === 'refused')
+          return { lost: `${this.#context.nameOf(node)} did not start the unit: ${reply.reason}` }
         acknowledged.start = true
         return undefined
       } else if (!ending && unit.state === 'running' && acknowledged.isSuspended !== job.view.suspension?.isOn) {
@@ -108,7 +109,8 @@ export class UnitMonitor {
       return undefined
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      if (asRoostError(thrown).code === 'UNIT_NOT_FOUND') return { lost: `${node} has no record of it` }
+      if (asRoostError(thrown).code === 'UNIT_NOT_FOUND')
+        return { lost: `${this.#context.nameOf(node)} has no record of the unit` }
       return {}
     }
   }
@@ -141,8 +143,8 @@ export class UnitMonitor {
 
   #silenceOf(node: PeerId, awaySinceMs: number | undefined): string {
     const { nowMs, wallMs } = this.#context.runtime
-    if (awaySinceMs === undefined) return `${node} does not answer`
-    return `${node} has been away since ${utcText(wallMs - (nowMs - awaySinceMs))}`
+    if (awaySinceMs === undefined) return `${this.#context.nameOf(node)} is not responding`
+    return `${this.#context.nameOf(node)} has been unreachable since ${utcText(wallMs - (nowMs - awaySinceMs))}`
   }
 }
 
@@ -178,7 +180,7 @@ function isUnwanted({ cancelling }: JobView, unit: UnitView | undefined): boolea
 
 /** Why a unit is to end, where it is. */
 function endingOf({ cancelling, retrying }: JobView, { isGivenBack }: UnitView): { reason: string } | undefined {
-  return cancelling ?? retrying ?? (isGivenBack ? { reason: 'the job has given it back' } : undefined)
+  return cancelling ?? retrying ?? (isGivenBack ? { reason: 'the unit was removed from the job' } : undefined)
 }
 
 /** Whether the end of its lease decides about a unit. A cancelled job never runs anew: nobody has to be sure. */

@@ -56,11 +56,11 @@ export class UnitReports {
   async #applyReport(from: PeerId, { unitId, events }: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
     const { jobId, index } = parseUnitId(unitId)!
     const job = this.#table.record(jobId)
-    if (!job) return { type: 'given-up', reason: `${this.#context.runtime.self} has no job ${jobId}` }
+    if (!job) return { type: 'given-up', reason: `the controller has no job ${jobId}` }
     if (this.#placer.isConfirming(job, unitId, from)) return { type: 'noted' }
     const unit = job.view.units[index]
     if (unit?.unitId !== unitId || unit.node !== from)
-      return { type: 'given-up', reason: 'that attempt to place the job was given up' }
+      return { type: 'given-up', reason: 'this placement attempt was aborted' }
     return this.applyUnitEvents(job, unit, events)
   }
 
@@ -97,9 +97,9 @@ export class UnitReports {
     if (isFurther || (isCurrent && isUnitOver(unit))) inBackground(this.#context, job.id, this.advance(job, isFurther))
     const isEnded = unitEvents.some((event) => event.type === 'exited' || event.type === 'released')
     if (isEnded && (isNew || isCurrent)) return { type: 'noted' }
-    if (!isCurrent) return { type: 'given-up', reason: 'that attempt to place the job was given up' }
+    if (!isCurrent) return { type: 'given-up', reason: 'this placement attempt was aborted' }
     if (isFinal(job.view.state)) return { type: 'given-up', reason: `the job has ended: ${job.view.state}` }
-    if (unit.isGivenBack) return { type: 'given-up', reason: 'the job has given it back' }
+    if (unit.isGivenBack) return { type: 'given-up', reason: 'the unit was removed from the job' }
     return { type: 'noted' }
   }
 
@@ -152,7 +152,7 @@ function toJobEvent(
   if (view.placement !== 'placed' || isFinal(view.state) || !unit || unit.unitId !== unitId) return undefined
   const about = { unit: index, node: unit.node!, attempt: unit.attempt! }
   if (unit.state === 'lost' && hasRun(event))
-    return { type: 'unit-found', ...about, reason: `${unit.node} is back with it` }
+    return { type: 'unit-found', ...about, reason: 'its node is reachable again' }
   if (unit.state === 'starting' && event.type === 'started') return { type: 'unit-started', ...about }
   if (unit.state !== 'starting' && unit.state !== 'running') return undefined
   if (event.type === 'exited') {

@@ -104,4 +104,4 @@ export class UnitRequests {
   }
 }
 
-const NO_SUCH_UNIT: JobReply = { type: 'refused', reason: 'that attempt to place the job was given up' }
+const NO_SUCH_UNIT: JobReply = { type: 'refused', reason: 'this placement attempt was aborted' }

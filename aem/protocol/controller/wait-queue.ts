@@ -110,7 +110,7 @@ export class WaitQueue {
   offer(from: PeerId, { jobId }: JobRequest & { type: 'offer' }): JobReply {
     const job = this.#table.record(jobId)
     if (!job || !needsNodes(job.view) || !this.#placer.offered(job, from))
-      return { type: 'given-up', reason: 'it does not wait there any more' }
+      return { type: 'given-up', reason: 'the job is no longer queued on this node' }
     if (this.#placer.hasOffers(job)) job.placing.wake()
     return { type: 'noted' }
   }
@@ -118,8 +118,10 @@ export class WaitQueue {
   /** The same where it would have to stop others for that. */
   couldPreempt(from: PeerId, { jobId }: JobRequest & { type: 'could-preempt' }): JobReply {
     const job = this.#table.record(jobId)
-    if (!job || !needsNodes(job.view)) return { type: 'given-up', reason: 'it does not wait there any more' }
-    return this.#placer.couldPreempt(job, from) ? { type: 'noted' } : { type: 'refused', reason: 'not there, for now' }
+    if (!job || !needsNodes(job.view)) return { type: 'given-up', reason: 'the job is no longer queued on this node' }
+    return this.#placer.couldPreempt(job, from)
+      ? { type: 'noted' }
+      : { type: 'refused', reason: 'the job does not need preemption on this node now' }
   }
 
   /** Membership has changed its mind about a node, or learnt something new of it. */

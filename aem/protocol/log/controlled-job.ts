@@ -39,7 +39,7 @@ export class ControlledJob {
   constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: ControlledJobPorts) {
     const [first] = events
     if (first?.type !== 'submitted' || first.statement === undefined)
-      throw new TypeError('a log begins with a signed submission')
+      throw new TypeError('a job log must start with a signed submission')
     this.#view = viewOf(events)!
     this.id = first.jobId
     this.statement = first.statement

@@ -19,8 +19,8 @@ export class IdempotencyKeys {
   find(job: CheckedStatement): JobId | undefined {
     const found = this.#jobs.get(keyOf(job) ?? '')
     if (found && found.digest !== this.#digestOf(job))
-      throw new RoostError('CONFLICT', `another job was submitted under this key: ${found.jobId}`, {
-        hint: 'give a new job a new key',
+      throw new RoostError('CONFLICT', `this idempotency key already belongs to a different job: ${found.jobId}`, {
+        hint: 'use a new key for a different job',
         data: { id: found.jobId },
       })
     return found?.jobId

@@ -20,6 +20,6 @@ export class InactiveElements {
     if (view) return view
     const [first] = this.#log
     const waiting = viewOf([submissionOf(first!, { element, atMs: first!.atMs })])!
-    return { ...waiting, state: 'queued', reason: 'waits for its turn among the elements' }
+    return { ...waiting, state: 'queued', reason: 'waiting for its turn in the array' }
   }
 }

@@ -57,7 +57,8 @@ export class LocalJobStore implements JobStore {
   }
 
   async #write(write: () => Promise<void>): Promise<void> {
-    if (this.#isClosed) throw new RoostError('CONTROLLER_SUPERSEDED', 'the board of this node has its jobs now')
+    if (this.#isClosed)
+      throw new RoostError('CONTROLLER_SUPERSEDED', "this node's jobs have moved to the replicated job log")
     const writing = write()
     this.#writing.add(writing)
     try {

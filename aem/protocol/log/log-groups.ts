@@ -127,8 +127,10 @@ export class LogGroups {
       onOrigin: (origin, jobLog) => this.#logs.set(this.#nameOf(origin), jobLog),
       onRemoved: (jobId, log, origin) => {
         if (!this.#isSubmittedAt(origin, jobId, log)) return
-        archive(jobId, log).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'a job is not archived'))
-        inputs.remove(jobId).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'input files stay'))
+        archive(jobId, log).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'failed to archive job'))
+        inputs
+          .remove(jobId)
+          .catch((error: unknown) => host.log.warn({ job: jobId, error }, 'failed to remove input files'))
       },
     }
     const watcher = (this.#watcher = new LeaderWatcher(agent, () => this.#replicas(), {
@@ -235,7 +237,7 @@ export class LogGroups {
       )
         throw new RoostError(
           'MESSAGE_TOO_LARGE',
-          `job ${id} is too large to be kept by several nodes, and has to end first`,
+          `job ${id} is too large to replicate; replication starts after it ends`,
         )
     }
   }
@@ -338,9 +340,12 @@ export class LogGroups {
       if (first?.type !== 'submitted' || view === undefined || view.inputs.length === 0) continue
       if (isFinal(view.state) || this.#given.has(given)) continue
       const copiesCount = 1 + (await inputs.spread({ id, statement: first.statement!, inputs: view.inputs }, others))
-      host.log.info({ job: id, copiesCount }, 'input files are kept by several nodes')
+      host.log.info({ job: id, copiesCount }, 'replicated input files')
       if (2 * copiesCount <= 1 + others.length)
-        throw new RoostError('GROUP_UNREACHABLE', `only ${copiesCount} nodes keep the input files of job ${id}`)
+        throw new RoostError(
+          'GROUP_UNREACHABLE',
+          `the input files of job ${id} reached only ${copiesCount} nodes, fewer than a majority`,
+        )
       this.#given.add(given)
     }
   }
@@ -352,11 +357,14 @@ export class LogGroups {
       for (const events of inAppends(await jobLogs.read(jobId, there.length + 1))) await jobLog.append(jobId, events)
     } catch (error) {
       if (asRoostError(error).code !== 'MESSAGE_TOO_LARGE') throw error
-      host.log.warn({ job: jobId, error }, 'a job that has ended is too large for a board, and is shown no more')
+      host.log.warn(
+        { job: jobId, error },
+        'finished job is too large for the replicated job log and will no longer be listed',
+      )
       return
     }
     await jobLogs.remove(jobId)
-    host.log.info({ job: jobId }, 'a job is kept by several nodes from now on')
+    host.log.info({ job: jobId }, 'moved job to the replicated job log')
   }
 
   #replicas(): LogReplica[] {
@@ -392,7 +400,7 @@ export class LogGroups {
         if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0) await this.#maintainOnce()
       } catch (error) {
         if (asRoostError(error).code === 'CANCELLED') throw error
-        this.#dependencies.host.log.debug({ error }, 'the board of jobs could not be looked after')
+        this.#dependencies.host.log.debug({ error }, 'job log maintenance failed')
       }
     }
   }
@@ -422,7 +430,7 @@ export class LogGroups {
 
   #logError(jobLog: string, thrown: unknown): void {
     if (asRoostError(thrown).code !== 'CANCELLED')
-      this.#dependencies.host.log.warn({ board: jobLog, error: thrown }, 'trouble with a board of jobs')
+      this.#dependencies.host.log.warn({ board: jobLog, error: thrown }, 'job log operation failed')
   }
 
   #client(name: string): LogGroupClient {

@@ -137,7 +137,7 @@ export class OwnLogGroup {
     if (fresh.length === 0 && leaving === undefined) return false
     for (const peer of fresh) this.#awaitingInputs.set(peer, 0)
     await (leaving === undefined ? this.#change('add', fresh) : this.#change('remove', [leaving]))
-    host.log.info({ fresh, leaving }, 'the board of jobs has other members')
+    host.log.info({ fresh, leaving }, 'job log replicas changed')
     return true
   }
 
@@ -174,7 +174,7 @@ export class OwnLogGroup {
       if (voters.length > 1 && voters.length % 2 === 1 && learners.length === 0) return
       if (host.runtime.nowMs > untilMs || learners.some((peer) => this.#absences.awayMs(peer) > 0)) {
         await this.#change('remove', learners)
-        throw new RoostError('GROUP_UNREACHABLE', `${learners.length} nodes did not come into the group ${name}`)
+        throw new RoostError('GROUP_UNREACHABLE', `${learners.length} nodes did not join job log group ${name}`)
       }
       await sleep(POLL_MS)
     }

@@ -78,8 +78,9 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   /** By the home itself, once: from then on only whom it named may hold the board. */
   #create({ mandate: delegation }: LogCommand & { type: 'found' }, peer: PeerId): LogReply {
     const head = this.head
-    if (head && peer !== head.mandate.home) throw new RoostError('DENIED', 'only its home says who may hold a board')
-    if (peer !== delegation.home) throw new RoostError('DENIED', 'a board is founded by its home')
+    if (head && peer !== head.mandate.home)
+      throw new RoostError('DENIED', 'only the origin node may change the replicas of its job log')
+    if (peer !== delegation.home) throw new RoostError('DENIED', 'only the origin node may create its job log')
     this.#setHead({ ...(head ?? { epoch: 0 }), mandate: delegation })
     this.#listeners.onOrigin?.(delegation.home, this)
     return this.read()
@@ -87,10 +88,10 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
 
   #lead(peer: PeerId, index: number): LogReply {
     const head = this.head
-    if (!head) throw new RoostError('CONFLICT', 'this board was not founded yet')
+    if (!head) throw new RoostError('CONFLICT', 'the job log has not been created yet')
     const { home: origin, holders: replicas } = head.mandate
     if (peer !== origin && !replicas.includes(peer))
-      throw new RoostError('DENIED', `${peer} may not hold the board of ${origin}`)
+      throw new RoostError('DENIED', `${peer} may not lead the job log of ${origin}`)
     this.#setHead({ ...head, epoch: index, holder: peer })
     return this.read()
   }
@@ -102,7 +103,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     const length = lengths.get(id) ?? 0
     const last = this.#eventRow(id, length)
     if (last && last.epoch === epoch && serial <= last.serial)
-      throw new RoostError('CONFLICT', 'a later word of the same holder stands there already')
+      throw new RoostError('CONFLICT', 'stale append: the same leader has written a later one')
     const first = events[0]?.number ?? 0
     const isNext = events.every((event, at) => event.number === first + at)
     if (!isNext || (first !== length + 1 && !(last?.epoch === epoch && first === this.#firstOfAppend(id, length))))
@@ -140,7 +141,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   #requireLeader(epoch: number, peer: PeerId): void {
     const head = this.head
     if (head?.holder === peer && head.epoch === epoch) return
-    throw new RoostError('CONTROLLER_SUPERSEDED', `${head?.holder ?? 'nobody'} holds this board`)
+    throw new RoostError('CONTROLLER_SUPERSEDED', `${head?.holder ?? 'no node'} leads this job log`)
   }
 
   #setHead(head: LogHead): void {

@@ -70,7 +70,7 @@ export class ReplicatedJobStore implements JobStore {
     const { epoch, holder: leader } = await this.#client.read({}, { timeoutMs: CALL_MS })
     if (epoch === this.#epoch) return
     this.#onSuperseded()
-    throw new RoostError('CONTROLLER_SUPERSEDED', `${leader} holds this board`)
+    throw new RoostError('CONTROLLER_SUPERSEDED', `${leader} leads this job log`)
   }
 
   async #execute(command: LogCommand): Promise<void> {

@@ -26,7 +26,7 @@ export function viewOf(events: readonly JobEvent[]): JobView | undefined {
 /** The view after one more event. Events come in order, `submitted` first: only a log's keeper and a feed apply them. */
 export function applyEvent(view: JobView | undefined, event: JobEvent): JobView {
   if (event.type === 'submitted') return firstView(event)
-  if (view === undefined) throw new TypeError('a job begins with its submission')
+  if (view === undefined) throw new TypeError('a job log must start with a submission')
   const next = { ...view, lastNumber: event.number }
   switch (event.type) {
     case 'queued': {
@@ -77,7 +77,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         {
           ...view.units[event.unit]!,
           state: 'running',
-          reason: view.reserved ? 'keeps its room' : 'its process runs',
+          reason: view.reserved ? 'resources reserved' : 'process is running',
           startedAtMs: event.atMs,
         },
       )
@@ -121,7 +121,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
     case 'retrying':
       return {
         ...next,
-        reason: `begins anew: ${event.reason}`,
+        reason: `restarting: ${event.reason}`,
         retrying: { cause: event.cause, reason: event.reason },
         ...(event.checkpoint !== undefined && {
           checkpoints: { ...view.checkpoints!, chosen: event.checkpoint },
@@ -223,12 +223,12 @@ function retriedOnce({ nodeLoss, exit }: RetryCounts, cause: RetryCause): RetryC
 }
 
 function unplaced(index: number): UnitView {
-  return { index, state: 'waiting', reason: 'has no node yet' }
+  return { index, state: 'waiting', reason: 'waiting for a node' }
 }
 
 function matchedUnit(jobId: JobId, unit: UnitView, attempt: number, node: PeerId): UnitView {
   const unitId = unitIdOf(jobId, attempt, unit.index)
-  return { index: unit.index, state: 'waiting', reason: 'its node is asked to confirm', node, attempt, unitId }
+  return { index: unit.index, state: 'waiting', reason: 'waiting for its node to confirm', node, attempt, unitId }
 }
 
 function placedUnit(unit: UnitView, { leaseMs, unleased = [] }: JobEvent & { type: 'placed' }): UnitView {
@@ -262,7 +262,7 @@ function progressOf({ reserved, growth }: JobView, units: readonly UnitView[]): 
     .map((state) => ({ state, count: count(state) }))
     .filter((entry) => entry.count > 0)
     .map((entry) => `${entry.count} ${entry.state}`)
-  return `of ${units.length} ${units.length === 1 ? 'unit' : 'units'}: ${counts.join(', ')}`
+  return `${units.length} ${units.length === 1 ? 'unit' : 'units'}: ${counts.join(', ')}`
 }
 
 function nodeCount(count: number): string {

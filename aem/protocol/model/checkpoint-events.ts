@@ -30,7 +30,7 @@ export function checkpointed(view: JobView, event: CheckpointEvent): JobView {
   const from = view.units.map(({ node }) => node!)
   return {
     ...view,
-    ...(sequel && { reason: `begins anew: ${reason}`, retrying: { cause: 'checkpoint', reason } }),
+    ...(sequel && { reason: `restarting: ${reason}`, retrying: { cause: 'checkpoint', reason } }),
     checkpoints: {
       ...settled,
       kept: [...settled.kept, checkpoint].slice(-CHECKPOINTS_KEPT_MAX),

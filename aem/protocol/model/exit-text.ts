@@ -10,22 +10,22 @@ export function describeExit(exit: UnitExit): string {
     case 'timeout':
       return 'stopped at its time limit'
     case 'oom':
-      return 'killed by the kernel: it had used up the memory that it may have'
+      return 'killed by the kernel: out of memory'
     case 'over-quota':
-      return `killed: its sandbox took more of the disk than its quota of ${bytesText(exit.quotaBytes)}`
+      return `killed: its sandbox exceeded the disk quota of ${bytesText(exit.quotaBytes)}`
     case 'unstartable':
       return `could not be started: ${exit.reason}`
     case 'vanished':
-      return `gone without a trace of how it ended: ${exit.reason}`
+      return `disappeared without an exit status: ${exit.reason}`
     case 'unleased':
-      return 'stopped by its node, which had no word from who controls the job for too long'
+      return 'stopped by its node: the lease expired without contact with the controller'
     case 'unpublished':
-      return `exited with 0, but its files could not be put into ${exit.reason}`
+      return `exited with 0, but its outputs could not be copied to ${exit.reason}`
   }
 }
 
 /** Where a unit is a shell, this is all that is left of a program that crashed in it. */
 function codeText(code: number): string {
   const signal = code > 128 && Object.keys(SIGNAL_NUMBERS).find((name) => SIGNAL_NUMBERS[name] === code - 128)
-  return signal ? `${code}, as a shell also does whose program got signal ${signal}` : `${code}`
+  return signal ? `${code} (from a shell, this means signal ${signal})` : `${code}`
 }

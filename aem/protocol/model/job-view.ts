@@ -142,5 +142,5 @@ export interface ReservationView extends Pick<JobView, 'owner' | 'state' | 'rese
 }
 
 export function jobNotFound(id: string): RoostError {
-  return new RoostError('JOB_NOT_FOUND', `no job ${id.slice(0, REASON_CHARS_MAX)} is controlled here`)
+  return new RoostError('JOB_NOT_FOUND', `this node does not control job ${id.slice(0, REASON_CHARS_MAX)}`)
 }

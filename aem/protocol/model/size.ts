@@ -105,7 +105,7 @@ function joiningUnits({ id, units }: JobView, { attempt, nodes }: SizeEvent & { 
   return nodes.map((node, at) => {
     const index = units.length + at
     const unitId = unitIdOf(id, attempt, index)
-    return { index, state: 'waiting', reason: 'its node is asked to confirm', node, attempt, unitId }
+    return { index, state: 'waiting', reason: 'waiting for its node to confirm', node, attempt, unitId }
   })
 }
 
@@ -119,7 +119,7 @@ type Joined = Pick<SizeEvent & { type: 'joined' }, 'units' | 'leaseMs' | 'unleas
 
 /** Without an id: whoever asks for it hears that it is not wanted. */
 function unjoinedUnit({ index, node }: UnitView): UnitView {
-  return { index, state: 'exited', reason: 'never began', isGivenBack: true, ...(node !== undefined && { node }) }
+  return { index, state: 'exited', reason: 'never started', isGivenBack: true, ...(node !== undefined && { node }) }
 }
 
 /** How many units a job is to have, how many more or, below 0, fewer; or which of them it gives back. */

@@ -72,21 +72,21 @@ export function readSubmission(value: unknown): Submission {
   const { controller, description: raw, inputs, key, loans } = submissionBody(value, 'submission')
   const description = readDescription(raw)
   const unresolved = description.after?.findIndex(({ job }) => !isJobId(job)) ?? -1
-  if (unresolved !== -1) throw malformedJob(['after', unresolved], 'the whole id of a job is expected here')
+  if (unresolved !== -1) throw malformedJob(['after', unresolved], 'expected a full job id')
   if (description.reservation !== undefined && !isJobId(description.reservation))
-    throw malformedJob(['reservation'], 'the whole id of a reservation is expected here')
+    throw malformedJob(['reservation'], 'expected a full reservation id')
   for (const { name, url } of description.stage.from ?? []) {
     const { job = '' } = sandboxFileOf(url) ?? {}
     if (job !== '' && !isJobId(job) && !parseElementId(job))
-      throw malformedJob(['stage', 'from', name], 'the whole id of a job is expected here')
+      throw malformedJob(['stage', 'from', name], 'expected a full job id')
   }
   const named = new Set(description.stage.in)
   const given = new Set(inputs.map((input) => input.name))
   if (given.size !== inputs.length || named.size !== given.size || !inputs.every((input) => named.has(input.name)))
-    throw malformedJob(['stage', 'in'], 'the files that come with the job are not the ones that it names')
+    throw malformedJob(['stage', 'in'], 'the uploaded files do not match the files listed here')
   const unlent = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
   if (unlent !== undefined)
-    throw malformedJob(['stage'], `its owner has not lent volume ${unlent} (\`${VOLUME_GRANT_ACTION}\`) to the job`)
+    throw malformedJob(['stage'], `the job has no access grant for volume ${unlent} (\`${VOLUME_GRANT_ACTION}\`)`)
   return { controller, description, inputs, ...(key !== undefined && { key }), ...(loans && { loans }) }
 }
 
@@ -147,6 +147,6 @@ function elementOf({ array }: JobDescription, jobId: JobId): UnitOrder['array'] 
   const element = parseElementId(jobId)?.element
   if (element === undefined && array === undefined) return undefined
   if (element === undefined || array === undefined || !hasElement(array, element))
-    throw new RoostError('DENIED', `the user signed no job ${jobId}`)
+    throw new RoostError('DENIED', `the signed submission does not include job ${jobId}`)
   return { index: element, count: elementCountOf(array) }
 }

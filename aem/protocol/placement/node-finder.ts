@@ -116,14 +116,14 @@ export class NodeFinder {
       const candidates = nearestFirst(answer.candidates, await input, { rank, runtime: this.#context.runtime })
       const found = this.#arranged(job, candidates, count).map(({ id }) => id)
       if (found.length < countMin) {
-        const free = `${count} nodes wanted, ${answer.candidates.length} free that match`
+        const free = `${count} nodes requested, ${answer.candidates.length} available`
         return `${free}; ${unarrangedText(answer.candidates, countMin, arrangement!)}`
       }
       const isFirst = to !== undefined && (found.includes(to) || (!arrangement && (await this.#isFit(to, query))))
       return isFirst ? [to, ...found.filter((id) => id !== to)] : found
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      return `the search for nodes failed: ${reasonOf(thrown)}`
+      return `node search failed: ${reasonOf(thrown)}`
     }
   }
 

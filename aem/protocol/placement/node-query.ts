@@ -57,13 +57,13 @@ export function shortageOf(
   const because = (reason: FindAnswer['rejections'][number]['reason']): number =>
     rejections.filter((rejection) => rejection.reason === reason).length
   const parts = [
-    `${count} ${count === 1 ? 'node' : 'nodes'} wanted, ${candidates.length} free that match`,
+    `${count} ${count === 1 ? 'node' : 'nodes'} requested, ${candidates.length} available`,
     because('static') > 0 ? `${because('static')} do not match \`where\`` : '',
-    because('dynamic') > 0 ? `${because('dynamic')} have not enough free` : '',
+    because('dynamic') > 0 ? `${because('dynamic')} without enough free resources` : '',
     because('silent') > 0 ? `${because('silent')} did not answer` : '',
-    takenCount > 0 ? `${takenCount} run one of its units` : '',
-    unwillingCount > 0 ? `${unwillingCount} would not confirm it` : '',
-    badCount > 0 ? `${badCount} avoided, where jobs have failed or that it was to leave` : '',
+    takenCount > 0 ? `${takenCount} already in use by this job` : '',
+    unwillingCount > 0 ? `${unwillingCount} refused the job` : '',
+    badCount > 0 ? `${badCount} excluded after job failures or for migration` : '',
   ]
   return parts.filter((part) => part !== '').join('; ')
 }

@@ -39,7 +39,7 @@ export function decided(view: JobView, confirmed: Confirmed): JobEventPayload | 
 export function joined(view: JobView, { attempt }: PlacementGroup, confirmed: Confirmed): JobEventPayload | undefined {
   const units = confirmed.units.slice(0, isGrowing(view) ? view.growth!.count : 0)
   if (units.length > 0) return { type: 'joined', attempt, units, ...leasesOf({ ...confirmed, units }) }
-  return { type: 'delayed', reason: shorten(confirmed.reason ?? 'no more units are wanted') }
+  return { type: 'delayed', reason: shorten(confirmed.reason ?? 'no more units are needed') }
 }
 
 /** A reservation that cannot be had, or a job that was to run in one that is over. */

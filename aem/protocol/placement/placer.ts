@@ -107,16 +107,16 @@ export class Placer {
         )
         single.node = undefined
         single.next = attempt + 1
-        if (!isPlaced) this.#workers.release(job, group, [node], 'the job was cancelled, or is held')
+        if (!isPlaced) this.#workers.release(job, group, [node], 'the job was cancelled or held')
         return undefined
       }
       single.node = undefined
       if (refusal.isOver || !refusal.isAnswer) single.next = group.attempt + 1
       if (refusal.isPermanent) this.#finder.avoid(job, node)
-      if (!refusal.isAnswer) this.#workers.release(job, group, [node], 'it did not say whether it takes the unit')
-      refusals.push(`${node}: ${refusal.reason}`)
+      if (!refusal.isAnswer) this.#workers.release(job, group, [node], 'the node did not confirm the unit')
+      refusals.push(`${this.#context.nameOf(node)}: ${refusal.reason}`)
     }
-    return `no room for a unit (${refusals.join('; ')})`
+    return `no capacity for a unit (${refusals.join('; ')})`
   }
 
   /** Whether a node may have confirmed a unit that its job's log does not know yet. */
@@ -150,7 +150,8 @@ export class Placer {
     const [count = held.nodes.length] = held.missing.toSorted((one, other) => one - other)
     const nodes = held.nodes.slice(0, count)
     this.#workers.release(job, { ...group, first: group.first + count }, held.nodes.slice(count), ONLY_HELD)
-    if (count === 0) return held.reason ?? `an attempt has at most ${NODES_MAX} units, with those that never began`
+    if (count === 0)
+      return held.reason ?? `an attempt can have at most ${NODES_MAX} units, including those that never started`
     const isJoining = await this.#write(job, { group, nodes }, (view) =>
       isGrowing(view) ? { type: 'joining', attempt: group.attempt, nodes } : undefined,
     )
@@ -159,7 +160,12 @@ export class Placer {
     await retryForever(this.#context, job.id, () => job.append((view) => joined(view, group, confirmed)))
     const isLeft = (index: number): boolean => job.view.units[group.first + index]!.isGivenBack === true
     for (const index of [...nodes.keys()].filter(isLeft))
-      this.#workers.release(job, { ...group, first: group.first + index }, [nodes[index]!], 'it does not join the job')
+      this.#workers.release(
+        job,
+        { ...group, first: group.first + index },
+        [nodes[index]!],
+        'the unit was not added to the job',
+      )
     return undefined
   }
 
@@ -175,19 +181,19 @@ export class Placer {
     const refusal = refusals.find((one) => one !== undefined)
     if (refusal || nodes.length === 0 || group.first + nodes.length > NODES_MAX) {
       this.#workers.release(job, group, nodes, ONLY_HELD)
-      return refusal?.reason ?? 'it has no nodes at the moment, or was modified too often'
+      return refusal?.reason ?? 'the reservation has no nodes at the moment, or was modified too often'
     }
     const isJoining = await this.#write(job, { group, nodes }, (view) =>
       isActive(view) && view.units.length === group.first
         ? { type: 'joining', attempt: group.attempt, nodes }
         : undefined,
     )
-    if (!isJoining) return 'something else has changed at the same moment'
+    if (!isJoining) return 'the reservation changed concurrently; try again'
     const { reason } = await this.#workers.confirmAll(job, group, nodes)
     await retryForever(this.#context, job.id, () => job.append((view) => moved(view, group, reason)))
     if (job.view.reserved === modification.reserved) return undefined
-    this.#workers.release(job, group, nodes, 'the reservation stays as it is')
-    return reason ?? 'something else has changed at the same moment'
+    this.#workers.release(job, group, nodes, 'the reservation was not modified')
+    return reason ?? 'the reservation changed concurrently; try again'
   }
 
   /** Writes down who is asked to confirm, or lets them go. */

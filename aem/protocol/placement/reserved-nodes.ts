@@ -68,7 +68,7 @@ export class ReservedNodes {
     const { candidates, rejections } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
     const silentCount = rejections.filter(({ reason }) => reason === 'silent').length
     if (candidates.length < countMin) {
-      const reason = `${nodesText(countMin)} wanted, ${candidates.length} match \`where\` and answer`
+      const reason = `${nodesText(countMin)} requested, ${candidates.length} reachable and matching \`where\``
       return candidates.length + silentCount < countMin ? refused(reason) : reason
     }
     const free = await this.#freeOf(job, candidates, { span, countMin })
@@ -77,7 +77,7 @@ export class ReservedNodes {
     const how = description.reserve!
     const chosen = arranged(inOrder, count, how, placedAmong(this.#ports.nodes, except))
     if (chosen.length >= countMin) return chosen.map(({ id }) => id)
-    const reason = `${nodesText(countMin)} wanted, ${free.length} free then; ${unarrangedText(free, countMin, how)}`
+    const reason = `${nodesText(countMin)} requested, ${free.length} free then; ${unarrangedText(free, countMin, how)}`
     return job.view.placement === 'placed' ? reason : refused(reason)
   }
 
@@ -96,13 +96,13 @@ export class ReservedNodes {
       reservation = await this.#ports.reservationOf(description.reservation!)
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
-      return `nobody says how its reservation stands: ${reasonOf(thrown)}`
+      return `cannot look up its reservation: ${reasonOf(thrown)}`
     }
     const { wallMs, nowMs, rng } = this.#context.runtime
     const { reserved, state } = reservation
-    if (!reserved) return refused(`${description.reservation} is a job, and no reservation`)
+    if (!reserved) return refused(`${description.reservation} is a job, not a reservation`)
     if (reservation.owner !== owner) return refused('its reservation belongs to another member')
-    if (isFinal(state) || wallMs >= reserved.untilMs) return refused('its reservation is over')
+    if (isFinal(state) || wallMs >= reserved.untilMs) return refused('its reservation has ended')
     this.#beginMs.set(job, nowMs + reserved.fromMs - wallMs)
     if (wallMs < reserved.fromMs) return `its reservation begins at ${utcText(reserved.fromMs)}`
     const { count, countMin, taken } = shortfallOf(job.view)
@@ -113,7 +113,7 @@ export class ReservedNodes {
     }
     const kept = reservation.units.filter(({ state, isGivenBack }) => state === 'running' && !isGivenBack)
     const fitting = kept.map(({ node }) => node!).filter((node) => !taken.has(node) && isFit(node))
-    const reason = `${nodesText(countMin)} wanted, ${fitting.length} of its reservation match`
+    const reason = `${nodesText(countMin)} requested, ${fitting.length} matching in its reservation`
     if (fitting.length < countMin) return reason
     const { arrangement = {} } = description
     const inOrder = shuffle(fitting, rng).map((id) => ({ id, attributes: this.#ports.nodes.get(id)?.attributes ?? {} }))
@@ -142,16 +142,14 @@ export class ReservedNodes {
     if (free.length >= countMin) return free
     const silentCount = answers.filter(({ isSilent }) => isSilent).length
     if (free.length + silentCount >= countMin)
-      return `${nodesText(countMin)} wanted, ${free.length} free then, ${silentCount} did not answer`
+      return `${nodesText(countMin)} requested, ${free.length} free then, ${silentCount} did not answer`
     const reasons = answers.flatMap(({ reason }, index) =>
-      reason === undefined ? [] : `${nodes[index]!.id}: ${reason}`,
+      reason === undefined ? [] : `${this.#context.nameOf(nodes[index]!.id)}: ${reason}`,
     )
     const earliestMs = await this.#earliest(job, nodes, { ...wanted, answers })
     const earliest =
-      earliestMs === undefined
-        ? 'there is no time in sight that works'
-        : `the earliest time that works is ${utcText(earliestMs)}`
-    const what = `${nodesText(countMin)} wanted ${timesText(span)}, ${free.length} free then`
+      earliestMs === undefined ? 'no available time was found' : `the earliest available time is ${utcText(earliestMs)}`
+    const what = `${nodesText(countMin)} requested ${timesText(span)}, ${free.length} free then`
     // The time comes before the reasons: these may be cut.
     return refused(`${what}; ${earliest} (${reasons.slice(0, REASONS_COUNT_MAX).join('; ')})`)
   }

@@ -43,13 +43,13 @@ export class WorkerClient {
         const refusal = await this.hold(job, group, { node, place })
         if (refusal === undefined) return
         refused.push(place)
-        refusals.push(`${node}: ${refusal.reason}`)
+        refusals.push(`${this.#context.nameOf(node)}: ${refusal.reason}`)
       })
       if (refused.length > spares.length)
         return {
           nodes,
           missing: refused,
-          reason: `no room for ${count === 1 ? 'a unit' : `${count} units at once`} (${refusals.join('; ')})`,
+          reason: `no capacity for ${count === 1 ? 'a unit' : `${count} units at once`} (${refusals.join('; ')})`,
         }
       for (const place of refused) nodes[place] = spares.shift()!
       missing = refused
@@ -96,7 +96,8 @@ export class WorkerClient {
         if (isLeased) leased.add(index)
         if (refusal === undefined) return void units.push(index)
         if (refusal.isPermanent) this.#finder.avoid(job, node)
-        if (refusal.isPermanent || tries === CONFIRM_TRIES) reason ??= `${node} did not confirm: ${refusal.reason}`
+        if (refusal.isPermanent || tries === CONFIRM_TRIES)
+          reason ??= `${this.#context.nameOf(node)} did not confirm: ${refusal.reason}`
       }
     })
     return { reason, units: units.toSorted((one, other) => one - other), leased, leaseMs: this.leaseMsOf(job) }
@@ -148,7 +149,7 @@ export class WorkerClient {
     reason: string | typeof ONLY_HELD,
   ): void {
     const details =
-      reason === ONLY_HELD ? { reason: 'it is not asked to confirm', isOnlyHeld: true } : { reason: shorten(reason) }
+      reason === ONLY_HELD ? { reason: 'the hold is no longer needed', isOnlyHeld: true } : { reason: shorten(reason) }
     const stopping = this.#each([...nodes.keys()], async (place) => {
       const unitId = unitIdOf(job.id, attempt, first + place)
       await this.#ask(nodes[place]!, { type: 'stop', unitId, ...details })

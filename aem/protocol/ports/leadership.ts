@@ -56,6 +56,8 @@ export class LeaderContext implements JobContext {
     this.#requireLeadership()
   }
 
+  readonly nameOf: JobContext['nameOf'] = (node) => this.#context.nameOf(node)
+
   readonly onError: JobContext['onError'] = (about, error) => {
     if (!this.#isOver) this.#context.onError(about, error)
   }

@@ -85,6 +85,8 @@ export interface JobContext {
   ask(to: PeerId, request: JobRequest): Promise<JobReply>
   /** Rejects with `CANCELLED` when the daemon stops. */
   sleep(delayMs: number, woken?: Promise<void>): Promise<void>
+  /** Returns a node's name for use in messages, or its id if the name is unknown. */
+  readonly nameOf: (node: PeerId) => string
   onError(about: string, error: unknown): void
 }
 

@@ -74,10 +74,10 @@ export class ReservationCalendar {
   /** Why what is held cannot be kept. */
   confirm(unitId: UnitId, { cores, memoryBytes, jobId, owner, span }: Reserved): string | undefined {
     const held = this.#all().find(([id]) => id === unitId)?.[1]
-    if (!held) return 'nothing is held for it, or not any more'
+    if (!held) return 'the unit has no hold, or its hold has expired'
     const isHeld =
       fits({ cores, memoryBytes }, held) && span.fromMs === held.span.fromMs && span.untilMs === held.span.untilMs
-    if (!isHeld || owner !== held.owner) return 'something else is held for it than was signed'
+    if (!isHeld || owner !== held.owner) return 'the hold does not match the signed reservation'
     this.restore(unitId, { cores, memoryBytes, jobId, owner, span })
     return undefined
   }
@@ -130,18 +130,20 @@ export class ReservationCalendar {
     if (openFrom(unit, wallMs, closures) === wallMs) return undefined
     const untilMs = wallMs + (unit.limitMs ?? Infinity) + CLEARANCE_MS
     const reserved = this.list.find(({ span }) => span.fromMs < untilMs && wallMs < span.untilMs)
-    return reserved ? inTheWayText(reserved, unit.limitMs, wallMs) : 'somebody reserves that room at this moment'
+    return reserved
+      ? inTheWayText(reserved, unit.limitMs, wallMs)
+      : 'the resources are being reserved by another request'
   }
 
   /** Why a unit of this size, for a job of the same member, has no room in a reservation now. */
   reservationBlocker(jobId: JobId, needed: Resources): string | undefined {
     const { wallMs } = this.#runtime
     const reserved = this.list.find((one) => one.jobId === jobId && wallMs < one.span.untilMs)
-    if (!reserved) return 'its reservation is not here, or over'
+    if (!reserved) return 'its reservation has ended or does not include this node'
     if (wallMs < reserved.span.fromMs) return `its reservation begins at ${utcText(reserved.span.fromMs)}`
     const used = this.#node.present().filter(({ within }) => within === jobId)
     const left = used.reduce<Resources>(minus, reserved)
-    return fits(needed, left) ? undefined : `${needed.cores} cores wanted, ${left.cores} of its reservation left`
+    return fits(needed, left) ? undefined : `${needed.cores} cores requested, ${left.cores} left in its reservation`
   }
 
   /** The times at which something is reserved, and what is left of the node then. */
@@ -182,23 +184,23 @@ export class ReservationCalendar {
       .filter(({ within, endsByMs }) => within === undefined && endsByMs === undefined)
     const left = endless.reduce<Resources>(minus, capacity)
     if (!fits({ cores, memoryBytes }, left))
-      return `${capacity.cores - left.cores} of ${capacity.cores} cores there run units without a time limit`
+      return `${capacity.cores - left.cores} of ${capacity.cores} cores are used by units without a time limit`
     const [, reserved] = others.find(([, other]) => overlaps(other.span, span)) ?? []
     return reserved
       ? reservedText(reserved, this.#runtime.wallMs)
-      : 'units may run there until then, or it is in maintenance'
+      : 'units may still be running at that time, or the node is in maintenance'
   }
 
   /** Why the node keeps no more of this, whenever it is. */
   #excess({ cores, memoryBytes, span, owner, jobId }: Reserved, othersCount: number): string | undefined {
     const { capacity } = this.#node
-    if (!fits({ cores, memoryBytes }, capacity)) return `${cores} cores wanted, the node has ${capacity.cores}`
-    if (othersCount >= RESERVED_COUNT_MAX) return `it keeps ${RESERVED_COUNT_MAX} reservations already`
+    if (!fits({ cores, memoryBytes }, capacity)) return `${cores} cores requested, the node has ${capacity.cores}`
+    if (othersCount >= RESERVED_COUNT_MAX) return `the node has reached its limit of ${RESERVED_COUNT_MAX} reservations`
     const own = this.#all().filter(([, one]) => one.owner === owner && one.jobId !== jobId)
     const lengthOf = ({ fromMs, untilMs }: Span): number => untilMs - fromMs
     const coreMs = own.reduce((sum, [, one]) => sum + one.cores * lengthOf(one.span), cores * lengthOf(span))
     if (coreMs > capacity.cores * RESERVED_MS_MAX)
-      return `a member may reserve all cores of a node for ${RESERVED_MS_MAX / 86_400_000} days in all, and this is more`
+      return `the request exceeds the limit per member: all cores of a node for ${RESERVED_MS_MAX / 86_400_000} days in total`
     return spanFault(span, this.#runtime.wallMs)
   }
 

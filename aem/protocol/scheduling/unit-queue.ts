@@ -36,7 +36,7 @@ export class UnitQueue {
     if (this.#waiting.has(request.unitId)) return { isAccepted: true }
     const { capacity } = this.#node
     if (!fits(request, capacity)) {
-      const reason = `${request.cores} cores and ${request.memoryBytes} bytes of memory wanted, the node has ${capacity.cores} and ${capacity.memoryBytes}`
+      const reason = `${request.cores} cores and ${request.memoryBytes} bytes of memory requested, the node has ${capacity.cores} and ${capacity.memoryBytes}`
       return { isAccepted: false, reason }
     }
     const full = this.#waiting.size >= this.#countMax ? this.#displace(request.owner) : undefined
@@ -110,7 +110,7 @@ export class UnitQueue {
       if (count > mostCount || (count === mostCount && other > most!)) [most, mostCount] = [other, count]
     const ownCount = this.#countByOwner.get(owner) ?? 0
     if (ownCount + 1 >= mostCount)
-      return `the queue is full: ${this.#waiting.size} units wait, ${ownCount} of them yours`
+      return `the queue is full: ${this.#waiting.size} units are waiting, ${ownCount} of them yours`
     let last: UnitRequest | undefined
     for (const request of this.#waiting.values())
       if (request.owner === most && (!last || isBehind(request, last))) last = request

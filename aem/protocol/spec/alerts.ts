@@ -33,7 +33,7 @@ export function readAlerts(job: FieldReader): Alerts | undefined {
   const names = table.names()
   if (names.length > ALERTS_COUNT_MAX) throw malformedJob(['alerts'], `more than ${ALERTS_COUNT_MAX} alerts`)
   const wrong = names.find((name) => !isEventName(name))
-  if (wrong !== undefined) throw malformedJob(['alerts', wrong], `\`${wrong}\` is no name for an event`)
+  if (wrong !== undefined) throw malformedJob(['alerts', wrong], `\`${wrong}\` is not a valid event name`)
   return Object.fromEntries(names.map((name) => [name, table.expression(name, ALERT_CHARS_MAX) ?? 'false']))
 }
 

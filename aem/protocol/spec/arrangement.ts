@@ -18,7 +18,7 @@ const ATTRIBUTE_CHARS_MAX = 100
 export function readArrangement(fields: FieldReader): Arrangement | undefined {
   const spread = readPlaces(fields, 'spread', 'min')
   const pack = readPlaces(fields, 'pack', 'max')
-  if (spread && pack) throw fields.fault(['pack'], 'nodes are spread or packed, not both')
+  if (spread && pack) throw fields.fault(['pack'], '`spread` and `pack` cannot be combined')
   if (spread) return { spread: spread.by, ...(spread.count !== undefined && { placesMin: spread.count }) }
   return pack && { pack: pack.by, ...(pack.count !== undefined && { placesMax: pack.count }) }
 }
@@ -38,7 +38,7 @@ function readPlaces(
   const by = table.text('by', ATTRIBUTE_CHARS_MAX)
   const count = table.count(bound, NODES_MAX)
   table.refuseOthers({})
-  if (by === undefined) throw fields.fault([name], `an attribute is expected here, or \`{ by: Site, ${bound}: 1 }\``)
+  if (by === undefined) throw fields.fault([name], `expected an attribute name or \`{ by: Site, ${bound}: 1 }\``)
   return { by, count }
 }
 

@@ -19,10 +19,10 @@ export function readArray(value: unknown): ArrayDescription | string {
   if (typeof text !== 'string' || text.length > INDEXES_CHARS_MAX) return EXPECTED
   const [, indexes, bound] = /^([^%]*)(?:%(\d{1,7}))?$/.exec(text.replaceAll(/\s+/g, '')) ?? []
   if (indexes === undefined) return EXPECTED
-  if (bound !== undefined && Number(bound) === 0) return 'at least one element runs at a time'
+  if (bound !== undefined && Number(bound) === 0) return 'the limit after `%` must be at least 1'
   const ranges = parseRanges(indexes)
   if (typeof ranges === 'string') return ranges
-  if (countIn(ranges) > ELEMENTS_COUNT_MAX) return `an array has at most ${ELEMENTS_COUNT_MAX} elements`
+  if (countIn(ranges) > ELEMENTS_COUNT_MAX) return `an array can have at most ${ELEMENTS_COUNT_MAX} elements`
   return { indexes, ...(bound !== undefined && { atOnce: Number(bound) }) }
 }
 
@@ -64,7 +64,7 @@ interface Range {
   readonly step: number
 }
 
-const EXPECTED = 'indexes such as `1-100`, `0-99:2`, `1,5,9-12` or `1-10000%50` are expected here'
+const EXPECTED = 'expected indexes such as `1-100`, `0-99:2`, `1,5,9-12` or `1-10000%50`'
 
 function rangesOf({ indexes }: ArrayDescription): readonly Range[] {
   const ranges = parseRanges(indexes)
@@ -80,8 +80,9 @@ function parseRanges(text: string): readonly Range[] | string {
     const first = Number(match[1])
     const last = Number(match[2] ?? first)
     const step = Number(match[3] ?? 1)
-    if (last < first || step === 0) return `\`${part}\` names no index`
-    if (first <= (ranges.at(-1)?.last ?? -1)) return `\`${part}\`: indexes are written in ascending order, each once`
+    if (last < first || step === 0) return `\`${part}\` is an empty range`
+    if (first <= (ranges.at(-1)?.last ?? -1))
+      return `\`${part}\`: indexes must be in ascending order, without duplicates`
     ranges.push({ first, last, step })
   }
   return ranges

@@ -32,12 +32,11 @@ export function readAttached(job: FieldReader): AttachedProcess | undefined {
   const table = job.table('attach')
   if (!table) return undefined
   const needless = LAUNCH_FIELDS.find((name) => job.take(name) !== undefined)
-  if (needless !== undefined)
-    throw malformedJob([needless], 'a process that is attached has begun, and has no such field')
+  if (needless !== undefined) throw malformedJob([needless], 'this field does not apply to an attached process')
   const pid = table.count('pid', PID_MAX)
   const begun = table.text('begun', BEGUN_CHARS_MAX)
   table.refuseOthers({})
   if (pid === undefined || begun === undefined)
-    throw malformedJob(['attach'], 'a process is given as `{ pid, begun }`: `roost attach PID` knows both')
+    throw malformedJob(['attach'], 'expected `{ pid, begun }`; `roost attach PID` fills in both')
   return { pid, begun }
 }

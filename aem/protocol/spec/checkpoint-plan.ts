@@ -48,7 +48,7 @@ export function readCheckpointPlan(job: FieldReader): CheckpointPlan | undefined
   if (value === undefined || value === false) return undefined
   if (value === true) return {}
   if (typeof value !== 'object' || value === null)
-    throw malformedJob(['checkpoint'], 'true, or `{ every: 10m, signal: USR1, within: 30s }`, is expected here')
+    throw malformedJob(['checkpoint'], 'expected true, or `{ every: 10m, signal: USR1, within: 30s }`')
   const table = job.table('checkpoint')!
   const duration = (name: string, [min, max]: readonly [number, number], words: string): number | undefined => {
     const parse = (text: unknown): number | undefined => {
@@ -57,20 +57,20 @@ export function readCheckpointPlan(job: FieldReader): CheckpointPlan | undefined
     }
     return table.quantity(name, parse, `a duration ${words}`)
   }
-  const everyMs = duration('every', [EVERY_MS_MIN, EVERY_MS_MAX], 'from 1s to 366 days, such as `10m`,')
-  const withinMs = duration('within', [0, WITHIN_MS_MAX], 'of at most an hour, such as `30s`,')
+  const everyMs = duration('every', [EVERY_MS_MIN, EVERY_MS_MAX], 'from 1s to 366 days, such as `10m`')
+  const withinMs = duration('within', [0, WITHIN_MS_MAX], 'of at most an hour, such as `30s`')
   const signal = table.text('signal', SIGNAL_CHARS_MAX)?.replace(/^SIG/, '')
   const tool = table.text('with', TOOL_CHARS_MAX)
   const from = readPast(table.text('from', FROM_CHARS_MAX))
   table.refuseOthers({})
   if (signal !== undefined && !(signal in SIGNAL_NUMBERS))
-    throw malformedJob(['checkpoint', 'signal'], 'the name of a signal is expected here, such as `USR1`')
+    throw malformedJob(['checkpoint', 'signal'], 'expected a signal name such as `USR1`')
   if (tool !== undefined && !/^[a-z]+$/.test(tool))
-    throw malformedJob(['checkpoint', 'with'], 'the name of a program that saves processes, such as `dmtcp`')
+    throw malformedJob(['checkpoint', 'with'], 'expected the name of a checkpoint tool such as `dmtcp`')
   if (tool !== undefined && signal !== undefined)
-    throw malformedJob(['checkpoint', 'signal'], 'who is saved `with` another program is told nothing')
+    throw malformedJob(['checkpoint', 'signal'], '`signal` and `with` cannot be combined')
   if (signal === undefined && withinMs !== undefined)
-    throw malformedJob(['checkpoint', 'within'], 'this is the time after `signal`, which is not given')
+    throw malformedJob(['checkpoint', 'within'], '`within` requires `signal`')
   return {
     ...(from && { from }),
     ...(everyMs !== undefined && { everyMs }),
@@ -88,6 +88,6 @@ function readPast(text: string | undefined): PastCheckpoint | undefined {
   if (isJobId(job) && Number(number) > 0) return { job, checkpoint: Number(number) }
   throw malformedJob(
     ['checkpoint', 'from'],
-    'the whole id of a job and the number of a checkpoint, `ID/3`, are expected here: `roost restart` writes them',
+    'expected a full job id and a checkpoint number, as in `ID/3`; `roost restart` fills in both',
   )
 }

@@ -100,7 +100,7 @@ export const SAMPLE_MS_MIN = 5_000
 /** Fields that the design knows and this version does not do: refused by name rather than ignored. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
   queue: 'queues',
-  gpus: 'GPUs as something promised (`where: Gpus >= 1` finds nodes that have them)',
+  gpus: 'GPU allocation (use `where: Gpus >= 1` to select nodes with GPUs)',
 }
 
 /**
@@ -109,7 +109,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
  * `rank` is an `EXPRESSION_MALFORMED` with that path and with line and column inside the expression.
  */
 export function readDescription(value: unknown): JobDescription {
-  const job = FieldReader.of(value, [], 'a job description is a table: `run: ...` at least')
+  const job = FieldReader.of(value, [], 'a job description must be a mapping with at least `run: ...`')
   const attached = readAttached(job)
   const reserve = readPassiveView(job)
   const run = readRun(job) ?? ''
@@ -124,7 +124,7 @@ export function readDescription(value: unknown): JobDescription {
   const queueTimeoutMs = reserve ? RESERVE_TRY_MS : readTime(job, 'queue-timeout')
   const sampleMs = readTime(job, 'sample')
   if (sampleMs !== undefined && sampleMs < SAMPLE_MS_MIN)
-    throw malformedJob(['sample'], `samples are at least ${SAMPLE_MS_MIN / 1_000} s apart`)
+    throw malformedJob(['sample'], `the sampling interval must be at least ${SAMPLE_MS_MIN / 1_000} s`)
   const alerts = readAlerts(job)
   const notify = readNotify(job)
   const reservation = job.text('reservation', NAME_CHARS_MAX)
@@ -166,9 +166,9 @@ export function readDescription(value: unknown): JobDescription {
   job.refuseOthers(UNSUPPORTED)
   // After the fields that nobody knows: one of them may be a misspelt `run`.
   if (run === '' && !reserve && !attached)
-    throw malformedJob([], 'a job needs `run`: a shell text or a list of program and arguments')
+    throw malformedJob([], 'a job needs `run`: a shell command, or a list of a program and its arguments')
   checkVolumes(description)
-  if (/[\n\r]/.test(description.name)) throw malformedJob(['name'], 'a name is one line')
+  if (/[\n\r]/.test(description.name)) throw malformedJob(['name'], 'the name must be a single line')
   return description
 }
 
@@ -232,7 +232,7 @@ function readRun(job: FieldReader): string | readonly string[] | undefined {
   if (value === undefined) return undefined
   if (Array.isArray(value)) {
     const words = job.texts('run', { countMax: ARGUMENTS_COUNT_MAX, charsMax: RUN_CHARS_MAX })
-    if (words.length === 0 || words[0] === '') throw malformedJob(['run'], '`run` names no program')
+    if (words.length === 0 || words[0] === '') throw malformedJob(['run'], '`run` must start with a program')
     if (words.reduce((sum, word) => sum + word.length, 0) > RUN_CHARS_MAX)
       throw malformedJob(['run'], `\`run\` has more than ${RUN_CHARS_MAX} characters`)
     return words
@@ -262,11 +262,11 @@ function readEnv(job: FieldReader): Readonly<Record<string, string>> {
   let charsLeft = ENV_CHARS_MAX
   for (const name of names) {
     if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(name) || name === '__proto__')
-      throw malformedJob(['env', name], `\`${name}\` is no name for an environment variable`)
-    if (name.startsWith('ROOST_')) throw malformedJob(['env', name], 'variables `ROOST_...` are set by roost itself')
+      throw malformedJob(['env', name], `\`${name}\` is not a valid environment variable name`)
+    if (name.startsWith('ROOST_')) throw malformedJob(['env', name], 'variables that start with `ROOST_` are reserved')
     const value = table.scalar(name, ENV_CHARS_MAX)
     charsLeft -= name.length + value.length
-    if (charsLeft < 0) throw malformedJob(['env'], `more than ${ENV_CHARS_MAX} characters of variables`)
+    if (charsLeft < 0) throw malformedJob(['env'], `the variables exceed ${ENV_CHARS_MAX} characters in total`)
     env[name] = value
   }
   return env
@@ -279,9 +279,9 @@ function readLabels(job: FieldReader): Readonly<Record<string, string>> {
   const names = table.names()
   if (names.length > LABELS_COUNT_MAX) throw malformedJob(['labels'], `more than ${LABELS_COUNT_MAX} labels`)
   for (const name of names) {
-    if (!isLabelName(name)) throw malformedJob(['labels', name], `a label's name is ${LABEL_NAME_RULE}`)
+    if (!isLabelName(name)) throw malformedJob(['labels', name], `a label name must have ${LABEL_NAME_RULE}`)
     labels[name] = table.scalar(name, LABEL_VALUE_CHARS_MAX)
-    if (/[\n\r]/.test(labels[name])) throw malformedJob(['labels', name], 'a label is one line')
+    if (/[\n\r]/.test(labels[name])) throw malformedJob(['labels', name], 'a label value must be a single line')
   }
   return labels
 }
@@ -300,8 +300,8 @@ function readLimits(job: FieldReader): JobDescription['limits'] {
   const processesCount = limits.count('processes', PROCESSES_MAX)
   const diskBytes = limits.quantity('disk', parseBytes, 'a size such as `20GiB`')
   limits.refuseOthers({ cpu: 'CPU time limits' })
-  if (memoryBytes === 0) throw malformedJob(['limits', 'memory'], 'a memory limit is more than nothing')
-  if (diskBytes === 0) throw malformedJob(['limits', 'disk'], 'a disk limit is more than nothing')
+  if (memoryBytes === 0) throw malformedJob(['limits', 'memory'], 'the memory limit must be greater than 0')
+  if (diskBytes === 0) throw malformedJob(['limits', 'disk'], 'the disk limit must be greater than 0')
   return {
     ...(timeMs !== undefined && { timeMs }),
     ...(memoryBytes !== undefined && { memoryBytes }),
@@ -315,7 +315,7 @@ function readTime(fields: FieldReader, name: string): number | undefined {
     const timeMs = parseDurationMs(value)
     return timeMs === 0 || (timeMs ?? 0) > TIME_LIMIT_MS_MAX ? undefined : timeMs
   }
-  return fields.quantity(name, parse, 'a duration such as `2h` or `1h30m`, more than nothing and at most 366 days,')
+  return fields.quantity(name, parse, 'a duration such as `2h` or `1h30m`, greater than 0 and at most 366 days')
 }
 
 function readIsolation(job: FieldReader): Isolation | undefined {
@@ -323,21 +323,18 @@ function readIsolation(job: FieldReader): Isolation | undefined {
   if (value === undefined || value === false) return undefined
   if (value === true) return { network: false }
   if (typeof value !== 'object' || value === null)
-    throw malformedJob(['isolate'], 'true, false or `{ network: true }` is expected here')
+    throw malformedJob(['isolate'], 'expected true, false or `{ network: true }`')
   const table = job.table('isolate')!
   const network = table.take('network') ?? false
   table.refuseOthers({})
-  if (typeof network !== 'boolean') throw malformedJob(['isolate', 'network'], 'true or false is expected here')
+  if (typeof network !== 'boolean') throw malformedJob(['isolate', 'network'], 'expected true or false')
   return { network }
 }
 
 function readContainer(job: FieldReader, stage: JobDescription['stage']): string | undefined {
   const container = job.text('container', PATH_CHARS_MAX)?.replace(/^\.\//, '')
   if (container === undefined || isStaged(container, stage) || isImageName(container)) return container
-  throw malformedJob(
-    ['container'],
-    `\`${container}\` is neither a file that \`stage\` names nor the name of an image that nodes offer`,
-  )
+  throw malformedJob(['container'], `\`${container}\` is neither a file listed in \`stage\` nor a valid image name`)
 }
 
 function isStaged(name: string, stage: JobDescription['stage']): boolean {
@@ -362,7 +359,7 @@ function readStage(job: FieldReader): JobDescription['stage'] {
   if (twice !== -1)
     throw malformedJob(
       twice < read.in.length ? ['stage', 'in', twice] : ['stage', 'from'],
-      `\`${names[twice]}\` is named twice`,
+      `\`${names[twice]}\` is listed twice`,
     )
   return { ...read, ...(from.length > 0 && { from }), ...(to !== undefined && { to }) }
 }

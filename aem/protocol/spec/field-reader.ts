@@ -46,7 +46,7 @@ export class FieldReader {
 
   table(name: string): FieldReader | undefined {
     const value = this.take(name)
-    return value === undefined ? undefined : FieldReader.of(value, [...this.#path, name], 'a table is expected here')
+    return value === undefined ? undefined : FieldReader.of(value, [...this.#path, name], 'expected a mapping')
   }
 
   text(name: string, charsMax: number): string | undefined {
@@ -64,9 +64,8 @@ export class FieldReader {
   texts(name: string, bounds: ListBounds): string[] {
     const value = this.take(name)
     if (value === undefined) return []
-    if (!Array.isArray(value)) throw this.fault([name], 'a list is expected here')
-    if (value.length > bounds.countMax)
-      throw this.fault([name], `a list of at most ${bounds.countMax} is expected here`)
+    if (!Array.isArray(value)) throw this.fault([name], 'expected a list')
+    if (value.length > bounds.countMax) throw this.fault([name], `expected a list of at most ${bounds.countMax} items`)
     return value.map((item: unknown, index) => this.#text(item, [name, index], bounds.charsMax))
   }
 
@@ -89,7 +88,7 @@ export class FieldReader {
     const value = this.take(name)
     if (value === undefined) return undefined
     if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < min || value > max)
-      throw this.fault([name], `a whole number from ${min} to ${max} is expected here`)
+      throw this.fault([name], `expected a whole number from ${min} to ${max}`)
     return value
   }
 
@@ -97,7 +96,7 @@ export class FieldReader {
     const value = this.take(name)
     if (value === undefined) return undefined
     const quantity = parse(value)
-    if (quantity === undefined) throw this.fault([name], `${expected} is expected here`)
+    if (quantity === undefined) throw this.fault([name], `expected ${expected}`)
     return quantity
   }
 
@@ -129,29 +128,29 @@ export class FieldReader {
       if (Object.hasOwn(unsupported, name))
         throw new RoostError(
           'JOB_FIELD_UNSUPPORTED',
-          `${path.join('.')}: this version does not do ${unsupported[name]}`,
+          `${path.join('.')}: this version does not support ${unsupported[name]}`,
           {
             data: { path, at: 'key' },
           },
         )
       const guess = nearest(name, [...this.#known])
-      const hint = guess === undefined ? `known here: ${[...this.#known].join(', ')}` : `did you mean \`${guess}\`?`
+      const hint = guess === undefined ? `valid fields: ${[...this.#known].join(', ')}` : `did you mean \`${guess}\`?`
       throw new RoostError('JOB_MALFORMED', `${path.join('.')}: no such field`, { data: { path, at: 'key' }, hint })
     }
   }
 
   #text(value: unknown, path: FieldPath, charsMax: number): string {
-    if (typeof value !== 'string') throw this.fault(path, 'text is expected here')
-    if (value.length > charsMax) throw this.fault(path, `text of at most ${charsMax} characters is expected here`)
+    if (typeof value !== 'string') throw this.fault(path, 'expected text')
+    if (value.length > charsMax) throw this.fault(path, `expected text of at most ${charsMax} characters`)
     // Neither a program's arguments nor a path can hold a zero byte.
-    if (value.includes('\0')) throw this.fault(path, 'text without zero bytes is expected here')
+    if (value.includes('\0')) throw this.fault(path, 'expected text without NUL bytes')
     return value
   }
 
   #insidePath(path: string, at: FieldPath): string {
     const parts = path.split('/').filter((part) => part !== '' && part !== '.')
     if (path.startsWith('/') || parts.includes('..') || parts.length === 0)
-      throw this.fault(at, 'a relative path that stays inside the sandbox is expected here')
+      throw this.fault(at, 'expected a relative path that stays inside the sandbox')
     return parts.join('/')
   }
 

@@ -26,12 +26,12 @@ export function readNotify(job: FieldReader): Notify | undefined {
   const on = table.texts('on', { countMax: ON_COUNT_MAX, charsMax: 63 })
   table.refuseOthers({})
   if (mail === undefined && web === undefined)
-    throw malformedJob(['notify'], 'whom is expected here: `{ mail: ADDRESS }` or `{ web: URL }`')
-  if (mail !== undefined && !ADDRESS.test(mail)) throw malformedJob(['notify', 'mail'], 'an address is expected here')
+    throw malformedJob(['notify'], 'expected a recipient: `{ mail: ADDRESS }` or `{ web: URL }`')
+  if (mail !== undefined && !ADDRESS.test(mail)) throw malformedJob(['notify', 'mail'], 'expected an email address')
   if (web !== undefined && !WEB_URL.test(web))
-    throw malformedJob(['notify', 'web'], 'a URL with `https:` or `http:`, without user and password, is expected here')
+    throw malformedJob(['notify', 'web'], 'expected an http or https URL without credentials')
   const wrong = on.findIndex((name) => !isEventName(name))
   if (wrong !== -1)
-    throw malformedJob(['notify', 'on', wrong], '`begin`, `end`, `fail` or the name of an event is expected here')
+    throw malformedJob(['notify', 'on', wrong], 'expected `begin`, `end`, `fail` or the name of an event')
   return { ...(mail !== undefined && { mail }), ...(web !== undefined && { web }), on: on.length > 0 ? on : ['end'] }
 }

@@ -56,7 +56,7 @@ export function readRemoteFiles(stage: FieldReader, { countMax, charsMax }: Boun
     const sha256 = file.text('sha256', 64)?.toLowerCase()
     file.refuseOthers({})
     if (sha256 !== undefined && !/^[0-9a-f]{64}$/.test(sha256))
-      throw malformedJob(['stage', 'from', written, 'sha256'], '64 hexadecimal digits are expected here')
+      throw malformedJob(['stage', 'from', written, 'sha256'], 'expected 64 hexadecimal digits')
     return { name, url, ...(sha256 !== undefined && { sha256 }) }
   })
 }
@@ -66,10 +66,7 @@ function readUrl(fields: FieldReader, name: string, path: readonly string[]): st
   const inSandbox = url === undefined ? undefined : sandboxFileOf(url)
   const isKnown = (text: string): boolean => WEB_URL.test(text) || volumePathOf(text) !== undefined
   if (url !== undefined && (inSandbox ? isInside(inSandbox.path) : isKnown(url))) return url
-  throw malformedJob(
-    path,
-    'a URL with `https:` or `http:`, without user and password, `VOLUME:/path` or `job:ID/path` is expected here',
-  )
+  throw malformedJob(path, 'expected an http or https URL without credentials, `VOLUME:/path` or `job:ID/path`')
 }
 
 function isInside(path: string): boolean {

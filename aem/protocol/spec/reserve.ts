@@ -21,17 +21,17 @@ export function readPassiveView(job: FieldReader): Reserve | undefined {
   const table = job.table('reserve')
   if (!table) return undefined
   const needless = PROGRAM_FIELDS.find((name) => job.take(name) !== undefined)
-  if (needless !== undefined) throw malformedJob([needless], 'a reservation runs nothing, and has no such field')
+  if (needless !== undefined) throw malformedJob([needless], 'this field does not apply to a reservation')
   const fromMs = table.quantity('from', parseTime, 'a time in UTC such as `2026-11-22T08:00Z`')
   const forMs = table.quantity(
     'for',
     parseLength,
-    `a duration such as \`2h\`, at most ${RESERVE_FOR_MS_MAX / 86_400_000} days,`,
+    `a duration such as \`2h\`, at most ${RESERVE_FOR_MS_MAX / 86_400_000} days`,
   )
   const arrangement = readArrangement(table)
   table.refuseOthers({})
   if (fromMs === undefined || forMs === undefined)
-    throw malformedJob(['reserve'], 'a reservation says from when on, and for how long: `{ from: ..., for: 2h }`')
+    throw malformedJob(['reserve'], 'a reservation needs a start and a duration: `{ from: ..., for: 2h }`')
   return { fromMs, untilMs: fromMs + forMs, ...arrangement }
 }
 

@@ -31,8 +31,8 @@ export function readRetries(job: FieldReader): Retries {
   const codes = retry.take('codes')
   retry.refuseOthers({})
   if (codes === undefined) return { nodeLoss, exit }
-  if (!areCodes(codes)) throw retry.fault(['codes'], `a list of exit codes from 1 to ${EXIT_CODE_MAX} is expected here`)
-  if (exit === 0) throw retry.fault(['codes'], '`exit` has to say how often it may begin anew after these')
+  if (!areCodes(codes)) throw retry.fault(['codes'], `expected a list of exit codes from 1 to ${EXIT_CODE_MAX}`)
+  if (exit === 0) throw retry.fault(['codes'], '`codes` requires `exit`, the number of retries')
   return { nodeLoss, exit, codes }
 }
 
@@ -45,6 +45,6 @@ export function readNodeLossChoice(job: FieldReader): NodeLossChoice {
   const choice = job.take('on-node-loss') ?? 'rerun'
   const known = NODE_LOSS_CHOICES.find((one) => one === choice)
   if (known) return known
-  const message = '`rerun` or `wait` is expected here; with `retry: { node-loss: 0 }` the job ends as lost'
+  const message = 'expected `rerun` or `wait`; to end the job as lost instead, set `retry: { node-loss: 0 }`'
   throw malformedJob(['on-node-loss'], message)
 }

@@ -24,8 +24,8 @@ export function timesText({ fromMs, untilMs }: Span): string {
 /** Why nobody may reserve this at that moment. */
 export function spanFault({ fromMs, untilMs }: Span, nowMs: number): string | undefined {
   if (untilMs <= fromMs || untilMs - fromMs > RESERVE_FOR_MS_MAX)
-    return `a reservation lasts ${RESERVE_FOR_MS_MAX / 86_400_000} days at most, and has an end after its beginning`
-  if (untilMs <= nowMs) return `a reservation until ${utcText(untilMs)} is over already`
+    return `a reservation must end after it starts, and can last at most ${RESERVE_FOR_MS_MAX / 86_400_000} days`
+  if (untilMs <= nowMs) return `the reservation ends in the past, at ${utcText(untilMs)}`
   if (fromMs - nowMs <= RESERVE_AHEAD_MS_MAX) return undefined
-  return `a reservation begins ${RESERVE_AHEAD_MS_MAX / 86_400_000} days ahead at most, until ${utcText(nowMs + RESERVE_AHEAD_MS_MAX)}`
+  return `a reservation can start at most ${RESERVE_AHEAD_MS_MAX / 86_400_000} days ahead, by ${utcText(nowMs + RESERVE_AHEAD_MS_MAX)}`
 }

@@ -42,10 +42,10 @@ export function readDestination(stage: FieldReader, charsMax: number): string | 
   if (to === undefined) return undefined
   const { path } = volumePathOf(to) ?? {}
   if (path === undefined || path.split('/').some((part) => part === '..' || part === '.') || /^\/+$/.test(path))
-    throw malformedJob(['stage', 'to'], 'a directory of a volume is expected here: `home:/results/{job}`')
+    throw malformedJob(['stage', 'to'], 'expected a directory in a volume, such as `home:/results/{job}`')
   const unknown = to.match(/\{[^{}]*\}/g)?.find((place) => !Object.hasOwn(PLACES, place))
   if (unknown !== undefined)
-    throw malformedJob(['stage', 'to'], `${unknown} is not known here; these are: ${Object.keys(PLACES).join(', ')}`)
+    throw malformedJob(['stage', 'to'], `unknown placeholder ${unknown}; use ${Object.keys(PLACES).join(', ')}`)
   return to
 }
 
@@ -56,10 +56,10 @@ export function checkVolumes({
   array,
 }: Staging & { readonly nodes: number; readonly array?: ArrayDescription }): void {
   if (volumesOf({ stage }).length > VOLUMES_COUNT_MAX)
-    throw malformedJob(['stage'], `it uses more than ${VOLUMES_COUNT_MAX} volumes`)
+    throw malformedJob(['stage'], `a job can use at most ${VOLUMES_COUNT_MAX} volumes`)
   if (stage.to === undefined) return
   if (stage.out.length === 0)
-    throw malformedJob(['stage', 'to'], 'nothing is to be put there: `stage.out` names the files')
+    throw malformedJob(['stage', 'to'], 'there are no files to copy; list them in `stage.out`')
   const lacks = (place: string): boolean => !stage.to!.includes(place)
   if (array && lacks('{element}'))
     throw malformedJob(['stage', 'to'], 'each element needs a directory of its own: put `{element}` into the path')

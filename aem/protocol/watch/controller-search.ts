@@ -37,7 +37,7 @@ export async function findController(jobId: JobId, context: JobContext, ports: S
     if (!search.isKept && !search.isPointedTo) break
     await context.sleep(LOOK_AGAIN_MS)
   } while (runtime.nowMs < untilMs)
-  if (!search.isKept) throw new RoostError('JOB_NOT_FOUND', `no node that answers controls job ${jobId}`)
+  if (!search.isKept) throw new RoostError('JOB_NOT_FOUND', `job ${jobId} was not found on any reachable node`)
   throw new RoostError('GROUP_UNREACHABLE', `job ${jobId} exists, but its job log has no leader`, {
     certain: true,
     hint: 'a majority of its replicas must be up; `roost ps` names the machines that are down',

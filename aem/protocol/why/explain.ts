@@ -69,7 +69,7 @@ export function explain(
   return {
     headline:
       nodes.length === 0 && beside.length > 0
-        ? 'every node that is known runs one of its units already'
+        ? 'every known node already runs one of its units'
         : headlineOf(verdicts, conditions, { wanted, coverage, relaxation, wallMs: runtime.wallMs }),
     wantedCount: wanted.nodes,
     matchingCount: verdicts.filter(isMatching).length,

@@ -44,9 +44,9 @@ function textOf(members: readonly Verdict[], conditions: readonly Condition[]): 
   const [first] = members as readonly [Verdict, ...Verdict[]]
   if (members.length === 1) return first.text
   if (first.kind === 'condition') return conditionText(members, conditions[first.failed[0]!]!)
-  if (first.kind === 'busy') return 'busy: not enough free just now'
-  if (first.kind === 'avoided') return 'avoided: one job after another failed there within seconds'
-  if (first.kind === 'too-small') return 'smaller than a unit, even when they are empty'
+  if (first.kind === 'busy') return 'busy: not enough free resources'
+  if (first.kind === 'avoided') return 'blocklisted: several jobs in a row failed within seconds'
+  if (first.kind === 'too-small') return 'too small for a unit, even when idle'
   if (first.kind === 'refused') return `refused: ${first.node.refusal!.reason}`
   return first.text
 }
@@ -61,19 +61,18 @@ function conditionText(members: readonly Verdict[], condition: Condition): strin
 /** What several nodes have of one attribute. */
 function spreadText(members: readonly Verdict[], name: string, isNamed: boolean): string {
   const values = members.map(({ node }) => attributeOf(node.attributes, name)).filter((value) => value !== undefined)
-  if (values.length === 0) return `no ${name} there`
+  if (values.length === 0) return `${name} is not set`
   const prefix = isNamed ? `${name} ` : ''
-  const rest =
-    values.length < members.length ? `, and ${countText(members.length - values.length, 'node')} without` : ''
+  const rest = values.length < members.length ? `, not set on ${countText(members.length - values.length, 'node')}` : ''
   const numbers = values.filter((value) => typeof value === 'number')
   if (numbers.length === values.length) {
     const [low, high] = extremes(numbers)
     const spread = low === high ? numberText(name, low) : `${numberText(name, low)} to ${numberText(name, high)}`
-    return `${prefix}${spread} there${rest}`
+    return `found ${prefix}${spread}${rest}`
   }
   const texts = [...new Set(values.map((value) => valueText(name, value)))]
   const shown = texts.slice(0, VALUES_SHOWN_MAX).join(' or ')
-  return `${prefix}${shown}${texts.length > VALUES_SHOWN_MAX ? ` and ${texts.length - VALUES_SHOWN_MAX} others` : ''} there${rest}`
+  return `found ${prefix}${shown}${texts.length > VALUES_SHOWN_MAX ? ` and ${texts.length - VALUES_SHOWN_MAX} others` : ''}${rest}`
 }
 
 /** Different values of one attribute that are told of a group. */

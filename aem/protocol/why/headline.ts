@@ -69,7 +69,7 @@ export function headlineOf(
     readonly wallMs: number
   },
 ): string {
-  if (verdicts.length === 0) return 'no node is known that could run it'
+  if (verdicts.length === 0) return 'no known node could run it'
   const matching = verdicts.filter(isMatching)
   if (matching.length < wanted.nodes) {
     const shortfall = shortfallOf(verdicts, conditions, { matchingCount: matching.length, wanted, coverage })
@@ -78,14 +78,14 @@ export function headlineOf(
     return `${shortfall}; without ${without} ${countText(relaxation.matchCount, 'node')} would match`
   }
   const free = matching.filter(({ kind }) => kind === 'free')
-  const asked = `${countText(wanted.nodes, 'node')} wanted`
+  const asked = `${countText(wanted.nodes, 'node')} requested`
   const scattered = scatteredText(matching, wanted)
   if (scattered !== undefined)
     return `${asked}, ${countText(matching.length, 'node matches', 'nodes match')}; ${scattered}`
   const scatteredNow = free.length < wanted.nodes ? undefined : scatteredText(free, wanted)
-  if (scatteredNow !== undefined) return `${asked}, ${free.length} match and have room; ${scatteredNow}`
+  if (scatteredNow !== undefined) return `${asked}, ${free.length} available; ${scatteredNow}`
   if (free.length >= wanted.nodes)
-    return `nothing stands in its way: ${countText(free.length, 'node matches and has room', 'nodes match and have room')}, ${asked}`
+    return `nothing is blocking it: ${countText(free.length, 'node')} available, ${asked}`
   return `${asked}, ${countText(matching.length, 'node matches', 'nodes match')}, ${free.length} of them free: ${waitText(matching, wanted.nodes - free.length, wallMs)}`
 }
 
@@ -118,15 +118,15 @@ function shortfallOf(
   if (unmet.length > 0)
     return listText(unmet.slice(0, UNMET_SHOWN_MAX).map((index) => unmetText(verdicts, conditions[index]!, coverage)))
   const parts = [
-    `${countText(wanted.nodes, 'node')} wanted, ${countText(matchingCount, 'node matches', 'nodes match')}`,
+    `${countText(wanted.nodes, 'node')} requested, ${countText(matchingCount, 'node matches', 'nodes match')}`,
   ]
   const count = (kind: VerdictKind): number => verdicts.filter((verdict) => verdict.kind === kind).length
   if (count('unreachable') > 0) parts.push(`${count('unreachable')} that may match cannot be reached`)
   if (count('too-small') > 0)
-    parts.push(`${countText(count('too-small'), 'node gives', 'nodes give')} less to jobs than a unit takes`)
+    parts.push(`${countText(count('too-small'), 'node is', 'nodes are')} too small for a unit`)
   const isSplit = parts.length === 1 && matchingCount === 0 && conditions.length > 1
-  if (isSplit) parts.push('each condition is fulfilled somewhere, but no node fulfils them all')
-  if (!coverage.isWhole) parts.push(`${coverage.nodesCount} nodes were asked, and there are more`)
+  if (isSplit) parts.push('each condition is met by some node, but no node meets them all')
+  if (!coverage.isWhole) parts.push(`only a sample of ${coverage.nodesCount} nodes was checked`)
   return parts.join('; ')
 }
 
@@ -135,21 +135,21 @@ const UNMET_SHOWN_MAX = 3
 
 /** `no node has Memory >= 512GiB; the largest has 64GiB` */
 function unmetText(verdicts: readonly Verdict[], { text, names, comparison }: Condition, coverage: Coverage): string {
-  const nobody = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} nodes that were asked`
+  const subject = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} sampled nodes`
   const unheard = names.filter((name) => verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined))
   const [unknown] = unheard.filter((name) => knownAttribute(resolvedName(name)) === undefined)
   if (unknown !== undefined) {
     const guess = nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(verdicts)])
-    return `${nobody} fulfils \`${text}\`, or has an attribute ${unknown} at all${guess === undefined ? '' : ` (did you mean ${guess}?)`}`
+    return `${subject} satisfies \`${text}\` or has the attribute ${unknown}${guess === undefined ? '' : ` (did you mean ${guess}?)`}`
   }
-  if (comparison === undefined) return `${nobody} fulfils \`${text}\``
-  return `${nobody} has ${text}${offerText(verdicts, comparison)}`
+  if (comparison === undefined) return `${subject} satisfies \`${text}\``
+  return `${subject} has ${text}${offerText(verdicts, comparison)}`
 }
 
 /** What comes nearest to a comparison. */
 function offerText(verdicts: readonly Verdict[], { name, operator }: NonNullable<Condition['comparison']>): string {
   const values = verdicts.map(({ node }) => attributeOf(node.attributes, name)).filter((value) => value !== undefined)
-  if (values.length === 0) return `, and none says what ${name} it has`
+  if (values.length === 0) return `, and none reports ${name}`
   const numbers = values.filter((value) => typeof value === 'number')
   if (numbers.length === values.length && operator !== '==' && operator !== '!=') {
     const [low, high] = extremes(numbers)
@@ -157,7 +157,7 @@ function offerText(verdicts: readonly Verdict[], { name, operator }: NonNullable
     return `; the ${isAtLeast ? 'largest' : 'smallest'} has ${numberText(name, isAtLeast ? high : low)}`
   }
   const texts = [...new Set(values.map((value) => valueText(name, value)))]
-  return `; there is ${listText(texts.slice(0, OFFERS_SHOWN_MAX))}${texts.length > OFFERS_SHOWN_MAX ? ', and more' : ''}`
+  return `; found ${listText(texts.slice(0, OFFERS_SHOWN_MAX))}${texts.length > OFFERS_SHOWN_MAX ? ', and more' : ''}`
 }
 
 const OFFERS_SHOWN_MAX = 4
@@ -181,13 +181,15 @@ function waitText(matching: readonly Verdict[], missingCount: number, wallMs: nu
   if (of('draining').length > 0) parts.push(countText(of('draining').length, 'is in maintenance', 'are in maintenance'))
   if (of('avoided').length > 0)
     parts.push(
-      countText(of('avoided').length, 'is avoided, where jobs have failed', 'are avoided, where jobs have failed'),
+      countText(of('avoided').length, 'is blocklisted after job failures', 'are blocklisted after job failures'),
     )
   if (of('refused').length > 0) parts.push(`${of('refused').length} refused it`)
   const queued = busy.flatMap(({ node }) => node.queued ?? [])
   if (queued.length > 0) {
     const aheadCount = Math.min(...queued.map((place) => place.aheadCount))
-    parts.push(aheadCount === 0 ? 'it is the next' : `${countText(aheadCount, 'unit comes', 'units come')} before it`)
+    parts.push(
+      aheadCount === 0 ? 'it is next in the queue' : `${countText(aheadCount, 'unit is', 'units are')} ahead of it`,
+    )
     const startInMs = queued.map((place) => place.startInMs ?? Infinity).toSorted((a, b) => a - b)[missingCount - 1]
     if (startInMs !== undefined && startInMs < Infinity) parts.push(`it starts in about ${spanText(startInMs)}`)
   }
@@ -195,6 +197,6 @@ function waitText(matching: readonly Verdict[], missingCount: number, wallMs: nu
     .flatMap(({ roomAtMs: availableAtMs }) => (availableAtMs === undefined ? [] : [availableAtMs]))
     .toSorted((a, b) => a - b)
   const lastMs = known[missingCount - 1]
-  if (lastMs !== undefined) parts.push(`there is room in ${spanText(lastMs - wallMs)} at the latest`)
+  if (lastMs !== undefined) parts.push(`resources will be free within ${spanText(lastMs - wallMs)}`)
   return listText(parts)
 }

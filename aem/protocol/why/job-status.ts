@@ -20,17 +20,17 @@ export function describeStatus(view: JobView, nameOf: (node: string) => string):
   if (view.placement === 'matched') return `it is about to start${where}: ${view.reason}`
   if (view.placement === 'placed')
     return view.startedAtMs === undefined
-      ? `it starts${where}: ${view.reason}`
-      : `it runs${where}${began}: ${view.reason}`
+      ? `it is starting${where}: ${view.reason}`
+      : `it has been running${where}${began}: ${view.reason}`
   if (view.held) return `it is held by its owner: ${view.held.reason}`
   if (view.description.reservation !== undefined && view.state === 'queued')
-    return `it runs in a reservation, and not yet: ${view.reason}`
-  if (openConditions(view).length > 0) return `it looks for nodes later: ${view.reason}`
+    return `it is waiting to run in a reservation: ${view.reason}`
+  if (openConditions(view).length > 0) return `it is waiting for other jobs: ${view.reason}`
   // Nothing but its submission, which is that of its array.
-  if (parseElementId(view.id) && view.state === 'queued' && view.lastNumber === 1) return `it ${view.reason}`
+  if (parseElementId(view.id) && view.state === 'queued' && view.lastNumber === 1) return `it is ${view.reason}`
   if (view.array && countOf(view.array, 'queued') > 0) {
     const { atOnce = Infinity } = view.description.array!
-    return runningCountOf(view.array) < atOnce ? undefined : `it runs as much at once as it may: ${view.reason}`
+    return runningCountOf(view.array) < atOnce ? undefined : `the array is at its concurrency limit: ${view.reason}`
   }
   if (view.state !== 'submitted' && view.state !== 'queued') return `it is ${view.state}: ${view.reason}`
   return undefined

@@ -36,7 +36,7 @@ export function expressionText(expression: Parameters<typeof formatExpression>[0
 /** Why a unit does not start before maintenance that is so far away. */
 export function closingText(leftMs: number, limitMs: number | undefined): string {
   const length = limitMs === undefined ? 'has no time limit' : `may take ${spanText(limitMs)}`
-  return `maintenance begins there in ${spanText(leftMs)}, and the unit ${length}`
+  return `maintenance starts in ${spanText(leftMs)}, and the unit ${length}`
 }
 
 function setText(members: readonly string[]): string {

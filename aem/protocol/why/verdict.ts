@@ -74,11 +74,11 @@ export function verdictOf(
     return {
       ...about,
       kind: 'too-small',
-      text: `${needText(wanted)} wanted; ${capacityText(node.report)} is all that it gives to jobs`,
+      text: `${needText(wanted)} requested; the node offers only ${capacityText(node.report)}`,
     }
   if (node.avoided !== undefined) {
     const { jobsCount, leftMs } = node.avoided
-    const text = `avoided for ${spanText(leftMs)}: the last ${jobsCount} jobs there failed within seconds`
+    const text = `blocklisted for ${spanText(leftMs)}: the last ${jobsCount} jobs failed within seconds`
     return { ...about, kind: 'avoided', text }
   }
   const reserved = node.report && reservedInTheWay(node.report, wanted, runtime.wallMs)
@@ -91,12 +91,12 @@ export function verdictOf(
     const { reason, agoMs } = node.refusal
     return { ...about, kind: 'refused', text: `refused ${spanText(agoMs)} ago: ${reason}` }
   }
-  return { ...about, kind: 'free', text: 'matches, and has room' }
+  return { ...about, kind: 'free', text: 'matches and has free capacity' }
 }
 
 const UNREACHABLE: Readonly<Record<NodeFacts['state'], string>> = {
-  alive: 'does not answer',
-  suspect: 'does not answer, and is suspected to be dead',
+  alive: 'not responding',
+  suspect: 'not responding, suspected dead',
   dead: 'dead',
 }
 
@@ -112,8 +112,8 @@ function isKnowable(condition: Condition, { hasAnswered, attributes }: NodeFacts
 function conditionText(condition: Condition, { attributes }: NodeFacts): string {
   const values = valuesFor(condition, attributes)
   const here = values.map(({ name, value }) => {
-    if (value === undefined) return `no ${name} here`
-    return values.length === 1 ? `${valueText(name, value)} here` : `${name} ${valueText(name, value)} here`
+    if (value === undefined) return `${name} is not set`
+    return values.length === 1 ? `found ${valueText(name, value)}` : `found ${name} ${valueText(name, value)}`
   })
   return here.length === 0 ? condition.text : `${condition.text}: ${here.join(', ')}`
 }
@@ -121,7 +121,7 @@ function conditionText(condition: Condition, { attributes }: NodeFacts): string 
 /** Undefined where there is none, or it is far enough away. */
 function maintenanceText(attributes: Attributes, { limitMs }: Wanted): string | undefined {
   if (attributeOf(attributes, 'Production') === false)
-    return `draining: ${String(attributeOf(attributes, 'Maintenance') ?? 'it takes nothing new')}`
+    return `draining: ${String(attributeOf(attributes, 'Maintenance') ?? 'not accepting new jobs')}`
   const freeSeconds = attributeOf(attributes, 'FreeTime')
   if (typeof freeSeconds !== 'number' || freeSeconds * 1_000 >= (limitMs ?? UNLIMITED_MS)) return undefined
   return closingText(freeSeconds * 1_000, limitMs)
@@ -131,9 +131,10 @@ function maintenanceText(attributes: Attributes, { limitMs }: Wanted): string | 
 function shortfallOf(attributes: Attributes, { cores, memoryBytes }: Wanted): string | undefined {
   const freeCores = attributeOf(attributes, 'FreeCores')
   const freeBytes = attributeOf(attributes, 'FreeMemory')
-  if (typeof freeCores === 'number' && freeCores < cores) return `${countText(cores, 'core')} wanted, ${freeCores} free`
+  if (typeof freeCores === 'number' && freeCores < cores)
+    return `${countText(cores, 'core')} requested, ${freeCores} free`
   if (memoryBytes > 0 && typeof freeBytes === 'number' && freeBytes < memoryBytes)
-    return `${bytesText(memoryBytes)} of memory wanted, ${bytesText(freeBytes)} free`
+    return `${bytesText(memoryBytes)} of memory requested, ${bytesText(freeBytes)} free`
   return undefined
 }
 
@@ -155,12 +156,12 @@ function reservedInTheWay(
 /** Where a unit would be in the way of the next in the node's queue. */
 function keptForNext({ next }: CapacityReport, wanted: Wanted): string | undefined {
   if (!next || fits(wanted, next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs) return undefined
-  const start = `what is free is kept for the next in its queue, which starts in about ${spanText(next.startInMs)}`
-  return `${start}: only a job that ends by then, or comes before that one, starts now`
+  const start = `free resources are reserved for the next job in its queue, which starts in about ${spanText(next.startInMs)}`
+  return `${start}; another job can start now only if it ends by then or ranks higher`
 }
 
 function queueText({ aheadCount, startInMs }: NonNullable<NodeFacts['queued']>, attributes: Attributes): string {
-  const ahead = aheadCount === 0 ? 'next in its queue' : `${countText(aheadCount, 'unit')} before it in its queue`
+  const ahead = aheadCount === 0 ? 'next in its queue' : `${countText(aheadCount, 'unit')} ahead in its queue`
   return startInMs === undefined ? withForecast(ahead, attributes) : `${ahead}; starts in about ${spanText(startInMs)}`
 }
 
@@ -168,7 +169,7 @@ function queueText({ aheadCount, startInMs }: NonNullable<NodeFacts['queued']>, 
 function withForecast(text: string, attributes: Attributes): string {
   const waitSeconds = attributeOf(attributes, 'WaitTime')
   if (typeof waitSeconds !== 'number' || waitSeconds === 0) return text
-  return `${text}; a core is expected to be free there in ${spanText(waitSeconds * 1_000)}`
+  return `${text}; a core is expected to be free in ${spanText(waitSeconds * 1_000)}`
 }
 
 function busy(
@@ -179,7 +180,7 @@ function busy(
 ): Pick<Verdict, 'kind' | 'text' | 'roomAtMs'> {
   const atMs = report && availableAtMs(report, wanted)
   if (atMs === undefined) return { kind: 'busy', text: withForecast(shortfall, attributes) }
-  return { kind: 'busy', text: `${shortfall}; room in ${spanText(atMs - wallMs)} at the latest`, roomAtMs: atMs }
+  return { kind: 'busy', text: `${shortfall}; available within ${spanText(atMs - wallMs)}`, roomAtMs: atMs }
 }
 
 function needText({ cores, memoryBytes }: Wanted): string {

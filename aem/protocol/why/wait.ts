@@ -21,11 +21,11 @@ export interface BatchWait {
 
 export function waitText(wait: UnitWait): string {
   if ('file' in wait)
-    return `it fetches input file ${wait.fetchedCount + 1}, ${wait.file}: ${bytesText(wait.bytes)} so far`
+    return `it is fetching input file ${wait.fetchedCount + 1}, ${wait.file}: ${bytesText(wait.bytes)} so far`
   const { system, reason, startsAtMs } = wait
   const why = reason === undefined ? '' : `: ${reason}`
-  const until = startsAtMs === undefined ? '' : `, expected to begin at ${utcText(startsAtMs)}`
-  return `it waits in ${system}${why}${until}`
+  const until = startsAtMs === undefined ? '' : `, expected to start at ${utcText(startsAtMs)}`
+  return `it is queued in ${system}${why}${until}`
 }
 
 /** Of several units of one job, the one that begins last: a job is there when all of it is. */

@@ -30,9 +30,9 @@ export class Allocations {
     if (before?.untilMs === undefined && before) return undefined
     this.#allocations.delete(unitId)
     const free = this.free(nowMs)
-    if (free.cores < needed.cores) return `${needed.cores} cores wanted, ${free.cores} free`
+    if (free.cores < needed.cores) return `${needed.cores} cores requested, ${free.cores} free`
     if (free.memoryBytes < needed.memoryBytes)
-      return `${needed.memoryBytes} bytes of memory wanted, ${free.memoryBytes} free`
+      return `${needed.memoryBytes} bytes of memory requested, ${free.memoryBytes} free`
     this.#allocations.set(unitId, { ...needed, untilMs, claim, within })
     return undefined
   }
@@ -58,9 +58,10 @@ export class Allocations {
   confirm(unitId: UnitId, needed: Capacity, nowMs: number, within?: JobId): string | undefined {
     this.#expire(nowMs)
     const held = this.#allocations.get(unitId)
-    if (!held) return 'nothing is held for it, or not any more'
-    if (held.cores < needed.cores || held.memoryBytes < needed.memoryBytes) return 'less is held for it than it needs'
-    if (held.within !== within) return 'it is held in a reservation that is not what was signed'
+    if (!held) return 'the unit has no hold, or its hold has expired'
+    if (held.cores < needed.cores || held.memoryBytes < needed.memoryBytes)
+      return 'the hold is smaller than the unit needs'
+    if (held.within !== within) return 'the hold is in a different reservation than the signed job names'
     const { cores, memoryBytes } = needed
     this.#allocations.set(unitId, { cores, memoryBytes, claim: held.claim, within })
     return undefined

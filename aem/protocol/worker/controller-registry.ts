@@ -46,10 +46,10 @@ export class ControllerRegistry {
     { home: origin, epoch, mandate: delegation }: { home: PeerId; epoch: number; mandate?: Delegation | undefined },
   ): Promise<void> {
     const isDelegated = from === origin || (delegation?.home === origin && allows(delegation, from, this.#crypto))
-    if (!isDelegated) throw new RoostError('DENIED', `${from} has no mandate of ${origin} to control its jobs`)
+    if (!isDelegated) throw new RoostError('DENIED', `${from} has no delegation to control the jobs of ${origin}`)
     const known = this.#known.get(origin)
     if (known && (epoch < known.epoch || (epoch === known.epoch && from !== known.controller)))
-      throw new RoostError('CONTROLLER_SUPERSEDED', `${known.controller} controls the jobs of ${origin} since`)
+      throw new RoostError('CONTROLLER_SUPERSEDED', `${known.controller} has taken over the jobs of ${origin}`)
     const controllerEntry = { home: origin, controller: from, epoch }
     await this.#store.put(controllerEntry)
     // Another may have been heard while the disk was written; the highest counts, there and here.

@@ -109,7 +109,9 @@ export class UnitLeases {
   /** Where that cannot be written down their leases run out all the same. */
   async #giveUp(units: readonly UnitRecord[]): Promise<void> {
     for (const unit of units)
-      await retryForever(this.#context, unit.id, () => this.#actions.giveUp(unit, 'its controller has given it up'))
+      await retryForever(this.#context, unit.id, () =>
+        this.#actions.giveUp(unit, 'the controller no longer wants this unit'),
+      )
   }
 
   #leftMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number {

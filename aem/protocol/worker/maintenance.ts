@@ -26,7 +26,7 @@ export class Maintenance {
   get movesOut(): string | undefined {
     const { nowMs, ahead } = this.#look()
     const window = ahead.find((one) => isOn(one, nowMs) && one.movesOut)
-    return window && `its node drains: ${window.reason}`
+    return window && `its node is draining: ${window.reason}`
   }
 
   /** How long what starts now may run. */

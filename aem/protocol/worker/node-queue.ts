@@ -107,7 +107,7 @@ export class NodeQueue {
     const newcomer = entry ? undefined : this.#requestOf(from, asked, claim)
     const { starts } = this.#queue.plan(this.#node.state(), newcomer)
     if (!starts.some(({ unitId }) => unitId === id))
-      return `its turn has not come: ${count} ${count === 1 ? 'unit waits' : 'units wait'} there`
+      return `other jobs go first: ${count} ${count === 1 ? 'unit is' : 'units are'} queued`
     this.#forget(id)
     return undefined
   }

@@ -124,7 +124,7 @@ export class NodeResources {
   hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
     const { unitId, cores, memoryBytes, holdMs, claim, reservation } = asked
     const need = { cores, memoryBytes }
-    if (this.#isDraining) return refused('the node is going down')
+    if (this.#isDraining) return refused('the node is shutting down')
     const { nowMs } = this.#context.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
     const { jobId } = parseUnitId(unitId)!
@@ -178,7 +178,7 @@ export class NodeResources {
   }
 
   wait(from: PeerId, asked: RequestOf<'wait'>): JobReply {
-    return this.#isDraining ? refused('the node is going down') : this.#queue.wait(from, asked)
+    return this.#isDraining ? refused('the node is shutting down') : this.#queue.wait(from, asked)
   }
 
   leave(from: PeerId, { jobId }: RequestOf<'leave'>): JobReply {
@@ -228,7 +228,9 @@ export class NodeResources {
     const reserved = this.reserved.calendar.list.find(({ jobId }) => jobId === reservation)
     if (reserved && reserved.owner !== owner)
       throw new RoostError('DENIED', `reservation ${reservation} belongs to another member`)
-    return reserved ? this.maintenance.startBlocker({ limitMs: 0 }) : 'its reservation is not here, or over'
+    return reserved
+      ? this.maintenance.startBlocker({ limitMs: 0 })
+      : 'its reservation has ended or does not include this node'
   }
 
   #nodeState(): NodeState {

@@ -58,7 +58,7 @@ export class ReservedUnits {
     for (const unit of this.#node.units()) {
       const { reservation } = unit.order
       if (unit.status.phase === 'running' && reservation !== undefined && !reservations.has(reservation))
-        inBackground(this.#context, unit.id, this.#node.end(unit, 'its reservation is over'))
+        inBackground(this.#context, unit.id, this.#node.end(unit, 'its reservation has ended'))
     }
   }
 
@@ -73,7 +73,11 @@ export class ReservedUnits {
       if (unit.hasEnded || !isLate || reserved || reservation !== undefined) continue
       cores += unit.order.cores
       memoryBytes += unit.order.memoryBytes ?? 0
-      inBackground(this.#context, unit.id, this.#node.end(unit, 'its time limit is over, and its room is reserved'))
+      inBackground(
+        this.#context,
+        unit.id,
+        this.#node.end(unit, 'it is past its time limit, and its resources are reserved'),
+      )
     }
   }
 }

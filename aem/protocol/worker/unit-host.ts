@@ -88,19 +88,22 @@ export class UnitHost {
     this.resources.reserved.stopOrphanedUnits()
     for (const { order, state } of found.values()) {
       if (this.#units.has(order.unitId) || state === 'exited' || order.attached) continue
-      this.#context.onError(order.unitId, new RoostError('INTERNAL', 'a process runs for a unit that has no log here'))
+      this.#context.onError(
+        order.unitId,
+        new RoostError('INTERNAL', 'found a running process for a unit with no log on this node'),
+      )
       inBackground(this.#context, order.unitId, this.#ports.launcher.signal(order.unitId, 'KILL'))
     }
   }
 
   hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
-    return this.#isOver(asked.unitId) ? refused('the unit is over') : this.resources.hold(from, asked)
+    return this.#isOver(asked.unitId) ? refused('the unit has ended') : this.resources.hold(from, asked)
   }
 
   async confirm(from: PeerId, { room, ...assignment }: RequestOf<'confirm'>): Promise<JobReply> {
     const unitId = unitIdOf(assignment.jobId, assignment.attempt, assignment.index)
     if (!room) return this.#confirm(from, unitId, assignment)
-    if (this.#isOver(unitId)) return { type: 'given-up', reason: 'the unit is over' }
+    if (this.#isOver(unitId)) return { type: 'given-up', reason: 'the unit has ended' }
     const held = this.hold(from, { type: 'hold', unitId, ...room })
     if (held.type !== 'held') return held
     let reply: JobReply | undefined
@@ -117,14 +120,15 @@ export class UnitHost {
     const known = this.#units.get(unitId)
     if (known) {
       this.#require(known, from)
-      return known.status.phase === 'released' ? refused('it was stopped') : confirmed(known.order)
+      return known.status.phase === 'released' ? refused('the unit was stopped') : confirmed(known.order)
     }
-    if (this.#isUnloaded(unitId)) return refused('the unit is over')
+    if (this.#isUnloaded(unitId)) return refused('the unit has ended')
     this.#registry.require(assignment.controller, from)
     const order = verifyOrder(assignment, this.#context.runtime, this.#ports)
     const claim = this.resources.claimOf(unitId)
-    if (claim && !matchesClaim(claim, order)) return refused('it did not wait here as what was signed')
-    if (this.#units.size >= UNITS_COUNT_MAX) return refused('the node keeps too many units already')
+    if (claim && !matchesClaim(claim, order))
+      return refused('the owner, time limit or priority of the queue entry does not match the signed job')
+    if (this.#units.size >= UNITS_COUNT_MAX) return refused('the node has reached its limit of units')
     const { uptimeMs } = this.#ports.launcher
     const reason = this.resources.confirm(order)
     if (reason !== undefined) return refused(reason)
@@ -140,11 +144,11 @@ export class UnitHost {
   async start(from: PeerId, { unitId }: RequestOf<'start'>): Promise<JobReply> {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const unit = this.#units.get(unitId)
-    if (!unit) return refused('nothing is confirmed for it')
+    if (!unit) return refused('the unit is not confirmed on this node')
     this.#require(unit, from)
     const isFirst = await unit.append(({ phase }) => (phase === 'confirmed' ? { type: 'starting' } : undefined))
     if (isFirst) this.#runner.launch(unit)
-    return unit.status.phase === 'released' ? refused('it was stopped') : { type: 'noted' }
+    return unit.status.phase === 'released' ? refused('the unit was stopped') : { type: 'noted' }
   }
 
   async stop(from: PeerId, { unitId, reason, isOnlyHeld }: RequestOf<'stop'>): Promise<JobReply> {
@@ -163,8 +167,8 @@ export class UnitHost {
   async suspend(from: PeerId, { unitId, isOn }: RequestOf<'suspend'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }
-    if (unit.status.phase !== 'running') return refused('it has not begun yet')
-    if (unit.isBeingPacked) return refused('it is being saved')
+    if (unit.status.phase !== 'running') return refused('the unit has not started yet')
+    if (unit.isBeingPacked) return refused('the unit is being checkpointed')
     const { launcher } = this.#ports
     await (isOn ? launcher.suspend(unitId) : launcher.resume(unitId))
     return { type: 'noted' }
@@ -173,14 +177,14 @@ export class UnitHost {
   async regroup(from: PeerId, { unitId, ...peerList }: RequestOf<'regroup'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }
-    if (unit.status.phase !== 'running') return refused('it has not begun yet')
+    if (unit.status.phase !== 'running') return refused('the unit has not started yet')
     if (!unit.order.reserved) await this.#ports.launcher.regroup(unitId, peerList)
     return { type: 'noted' }
   }
 
   async signal(from: PeerId, { unitId, signal, wish: requestId }: RequestOf<'signal'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
-    if (unit.status.phase !== 'running') return refused('it does not run')
+    if (unit.status.phase !== 'running') return refused('the unit is not running')
     if (unit.signalled.isNew(requestId)) await this.#ports.launcher.signal(unitId, signal)
     return { type: 'noted' }
   }
@@ -198,7 +202,11 @@ export class UnitHost {
   async #find(unitId: UnitId, from: PeerId): Promise<UnitRecord> {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const unit = this.#units.get(unitId)
-    if (!unit) throw new RoostError('UNIT_NOT_FOUND', `${this.#context.runtime.self} has no unit ${unitId}`)
+    if (!unit)
+      throw new RoostError(
+        'UNIT_NOT_FOUND',
+        `${this.#context.nameOf(this.#context.runtime.self)} has no unit ${unitId}`,
+      )
     this.#require(unit, from)
     return unit
   }

@@ -38,7 +38,7 @@ export async function publishOutputs(
     if (unit.order.leaseMs !== undefined && launcher.uptimeMs > (unit.leasedUntilMs ?? Infinity))
       return { kind: 'unleased' }
     try {
-      if (!publisher) return { kind: 'unpublished', reason: 'this node has no volumes any more' }
+      if (!publisher) return { kind: 'unpublished', reason: `${publishTo}: this node no longer has the file plugin` }
       await publisher.publish(unit.order)
       return { ...exit, publishedTo: publishTo }
     } catch (thrown) {

@@ -89,7 +89,7 @@ export class UnitRunner {
   async #startProcess(unit: UnitRecord): Promise<void> {
     await this.leases.ready(unit)
     const { stopping } = unit.status
-    if (stopping !== undefined) throw new RoostError('UNIT_FAILED', `stopped before it began: ${stopping}`)
+    if (stopping !== undefined) throw new RoostError('UNIT_FAILED', `stopped before it started: ${stopping}`)
     this.leases.keep(unit)
     await this.#ports.launcher.start(unit.order, unit.order.leaseMs === undefined ? undefined : unit.leasedUntilMs)
   }
@@ -181,7 +181,8 @@ export class UnitRunner {
       this.leases.keep(unit)
       return this.#noteStart(unit)
     }
-    if (phase === 'running') return this.noteExit(unit, { kind: 'vanished', reason: 'no trace of it after a restart' })
+    if (phase === 'running')
+      return this.noteExit(unit, { kind: 'vanished', reason: 'its process was not found after a restart' })
     if (stopping === undefined) return this.launch(unit)
     // It may still wait in a batch system.
     await this.#ports.launcher.signal(unit.id, 'KILL')

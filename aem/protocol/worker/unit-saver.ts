@@ -18,7 +18,7 @@ export class UnitSaver {
   /** Begins to save a unit, or says how far that is. One at a time: what somebody has given up comes to its end first. */
   save(unit: UnitRecord, asked: JobRequest & { readonly type: 'save' }): JobReply {
     const { phase } = unit.status
-    if (phase !== 'running' && phase !== 'exited') return { type: 'refused', reason: 'it has not begun yet' }
+    if (phase !== 'running' && phase !== 'exited') return { type: 'refused', reason: 'the unit has not started yet' }
     const { checkpoint, outcome } = unit.saving ?? {}
     if (unit.saving && checkpoint === asked.checkpoint) return outcome ?? { type: 'saving' }
     if (unit.saving && !outcome) return { type: 'saving' }
@@ -60,12 +60,11 @@ export class UnitSaver {
     await this.#ports.launcher.signal(unit.id, signal)
     for (const untilMs = runtime.nowMs + withinMs; !unit.hasEnded && runtime.nowMs < untilMs;) {
       if (tool !== undefined && (await this.#ports.saver.hasToolFailed?.(unit.id)))
-        throw new RoostError('UNIT_FAILED', `${tool} could not save its processes; its stderr says why`)
+        throw new RoostError('UNIT_FAILED', `${tool} could not save the processes; see the unit's stderr`)
       await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - runtime.nowMs))
     }
     // Without its processes what is in its sandbox is not what it goes on with.
-    if (tool !== undefined && !unit.hasEnded)
-      throw new RoostError('UNIT_FAILED', 'its processes were not saved in time')
+    if (tool !== undefined && !unit.hasEnded) throw new RoostError('UNIT_FAILED', 'timed out saving the processes')
   }
 
   /** A unit runs that could go on elsewhere: as long as there are such, it is looked whether they are to. */

@@ -11,14 +11,14 @@ export function verifyOrder(
   ports: Pick<JobPorts, 'check' | 'launcher'>,
 ): UnitOrder {
   const { index, peers, absent, controller, jobId, statement } = assignment
-  if (peers[index] !== self) throw new RoostError('DENIED', `unit ${index} is not meant for ${self}`)
+  if (peers[index] !== self) throw new RoostError('DENIED', `unit ${index} is not assigned to this node`)
   if (jobIdOf(statement, crypto) !== submittedIdOf(jobId))
-    throw new RoostError('DENIED', 'the job id is not that of the statement')
+    throw new RoostError('DENIED', 'the job id does not match the signed submission')
   const { owner, submission } = VerifiedSubmission.verify(statement, ports.check)
   if (submission.controller !== controller)
-    throw new RoostError('DENIED', `the user signed this job for ${submission.controller} to control`)
+    throw new RoostError('DENIED', `this job was signed for submission at node ${submission.controller}`)
   if (absent === undefined && submission.description.nodes !== peers.length)
-    throw new RoostError('DENIED', `the user asked for ${submission.description.nodes} units, not ${peers.length}`)
+    throw new RoostError('DENIED', `the signed job requests ${submission.description.nodes} units, not ${peers.length}`)
   const { leaseMs, modified, ...unleased } = assignment
   const isLeased = leaseMs !== undefined && ports.launcher.holdsLeases
   const order = orderOf(submission, owner, isLeased ? assignment : unleased)

@@ -37,9 +37,9 @@ export class ExecSessions {
     const { jobId, unit: index, via, command, terminal } = readExec(body, 'exec')
     const { order } = unit
     if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !arrivedVia(via, caller, this.#self))
-      throw new RoostError('DENIED', `only its owner may run something in job ${order.jobId}`)
+      throw new RoostError('DENIED', `only its owner may run commands in job ${order.jobId}`)
     if (this.#sessions.size >= SESSIONS_COUNT_MAX)
-      throw new RoostError('BUSY', `${SESSIONS_COUNT_MAX} programs run beside units here already`)
+      throw new RoostError('BUSY', `this node has reached its limit of ${SESSIONS_COUNT_MAX} exec sessions`)
     const session = new ExecSession(unit, command, terminal)
     const name = randomUUID()
     this.#sessions.set(name, session)

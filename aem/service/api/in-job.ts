@@ -33,7 +33,7 @@ export class InJobApi {
 /** The unit that asks by its socket. */
 export function jobOf({ job }: Caller): JobCaller {
   if (job) return job
-  throw new RoostError('DENIED', 'this is for programs in a job', {
-    hint: '`roost event`, `roost events -f` and `roost resize` are for everybody else',
+  throw new RoostError('DENIED', 'this route is only available inside a job', {
+    hint: 'outside a job, use `roost event`, `roost events -f` or `roost resize`',
   })
 }

@@ -76,7 +76,7 @@ export class JobApi {
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
     // What its owner signs next is about the job that is named here.
     if (job.id !== place.id)
-      throw new RoostError('MESSAGE_MALFORMED', `asked about ${place.id}, a node told of another job`)
+      throw new RoostError('MESSAGE_MALFORMED', `the controller returned a different job than ${place.id}`)
     return job
   }
 
@@ -117,9 +117,9 @@ export class JobApi {
   async input(id: JobId, name: string, { caller }: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const { agent, inputs, logGroups } = this.#dependencies
     const view = agent.view(id) ?? logGroups.view(id)
-    if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control a job ${id}`)
+    if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control job ${id}`)
     const isOurs = caller.via === 'peer' && view.units.some((unit) => unit.node === caller.peer)
-    if (!isOurs) throw new RoostError('DENIED', 'input files are for the nodes that run the job')
+    if (!isOurs) throw new RoostError('DENIED', 'only the nodes that run a job may fetch its input files')
     const input = view.inputs.find((file) => file.name === name)
     if (input === undefined)
       throw new RoostError('RECORD_NOT_FOUND', `the job has no input file ${JSON.stringify(name)}`)

@@ -27,7 +27,7 @@ export class LocalUnitApi {
 
   /** Who is elsewhere has no business with the processes of this machine. */
   attachable(pid: number, { caller }: ApiRequest): Attachable {
-    if (caller.via === 'peer') throw new RoostError('DENIED', 'a process is attached by who is at its machine')
+    if (caller.via === 'peer') throw new RoostError('DENIED', 'a process can only be attached from its own machine')
     return this.#dependencies.launcher.attachable(pid)
   }
 

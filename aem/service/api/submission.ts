@@ -39,9 +39,9 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
   if (volume !== undefined && !dependencies.hasVolumes)
     throw new RoostError(
       'JOB_FIELD_UNSUPPORTED',
-      `stage: this node cannot use ${volume}:/, since it has no plugin for files`,
+      `stage: this node cannot use ${volume}:/ because it does not run the file plugin`,
       {
-        hint: 'submit it at a node that has: `roost fs ls` lists volumes there',
+        hint: 'submit the job at a node where `roost fs ls` lists the volume',
       },
     )
   requireFeasible(description)
@@ -62,7 +62,7 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
 /** Not where descriptions are read: so are the logs of jobs that were taken without this. */
 function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
   if ((arrangement?.placesMin ?? 0) > nodes)
-    throw malformedJob(['spread', 'min'], `${nodes} nodes cannot be in more places than that`)
+    throw malformedJob(['spread', 'min'], `must not exceed the number of nodes (${nodes})`)
   const fault = patternsFault(stage.out)
   if (fault !== undefined) throw malformedJob(['stage', 'out'], fault)
 }
@@ -74,10 +74,14 @@ async function spread(form: SubmittedForm, origin: PeerId, dependencies: SubmitD
   const others = replicas.filter((replica) => replica !== self)
   const copiesCount = 1 + (await replicateInputs(form, others, controllers))
   if (2 * copiesCount > replicas.length) return
-  throw new RoostError('GROUP_UNREACHABLE', `${copiesCount} of ${replicas.length} nodes keep the input files`, {
-    certain: true,
-    hint: "most of the nodes that keep this node's jobs must be there; try again in a moment",
-  })
+  throw new RoostError(
+    'GROUP_UNREACHABLE',
+    `the input files reached only ${copiesCount} of ${replicas.length} replicas`,
+    {
+      certain: true,
+      hint: 'a majority of the job log replicas must be up; check `roost nodes` and try again',
+    },
+  )
 }
 
 /** Keeps the input files of a job that another node is about to accept; `permit` throws where they are not for this node. */

@@ -19,7 +19,7 @@ const AGAIN_CODES: ReadonlySet<string> = new Set([
   'CANCELLED',
 ])
 
-const NO_MAIL = 'this node sends no mail: docs/configuration.md says how it does, under `plugins.aem.mail`'
+const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in docs/reference/configuration.md'
 
 type Dependencies = SubmitDependencies & Pick<ApiDependencies, 'sendsMail'>
 
@@ -68,7 +68,7 @@ export class SubmitApi {
     const { logGroups, agent, self } = this.#dependencies
     if (origin === undefined || !logGroups.replicasOf(origin).includes(self)) return
     if (!agent.leaderships.some((leadership) => leadership.origin === origin))
-      throw new RoostError('CONTROLLER_SUPERSEDED', `the jobs of ${origin} are not controlled here any more`)
+      throw new RoostError('CONTROLLER_SUPERSEDED', `this node no longer controls the jobs submitted at ${origin}`)
   }
 
   /** Keeps a copy of a job's input files, for a home whose board this node keeps. */
@@ -77,7 +77,7 @@ export class SubmitApi {
     const { statement, files } = await readForm(request)
     await copyInputs({ statement, files }, this.#dependencies, (origin) => {
       if (caller.peer !== undefined && logGroups.mayGive(caller.peer, origin)) return
-      throw new RoostError('DENIED', `no copies of the jobs of ${origin} are kept here`)
+      throw new RoostError('DENIED', `this node is not a replica for the jobs submitted at ${origin}`)
     })
   }
 }

@@ -65,7 +65,7 @@ export class TopSampler {
     const unreached = answers.flatMap((answer, index) =>
       answer.status === 'rejected' ? [unreachedNode(asked[index]!, answer.reason)] : [],
     )
-    const notAsked = others.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'not asked: too many nodes' }))
+    const notAsked = others.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'skipped: too many nodes' }))
     return { nodes: [own, ...nodes], ...controllers.nodeCoverage([...unreached, ...notAsked]) }
   }
 

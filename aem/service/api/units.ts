@@ -115,17 +115,14 @@ export class UnitApi {
   ): Promise<ReadableStream<Uint8Array>> {
     const unit = job.units[index]
     if (unit === undefined)
-      throw new RoostError(
-        'UNIT_NOT_FOUND',
-        `job ${job.id} has ${job.units.length} units, and none with index ${index}`,
-      )
+      throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${index}; it has ${job.units.length} units`)
     if (attempt !== undefined && attempt !== unit.attempt) {
       const node = await this.#nodeIn(job, { index, attempt }, call.signal)
       return this.#atNode(node, unitIdOf(job.id, attempt, index), call, there, here)
     }
     if (unit.node === undefined || unit.unitId === undefined)
       throw new RoostError('CONFLICT', `unit ${index} has not started: ${unit.reason}`, {
-        hint: '`roost show JOB` says what it waits for',
+        hint: 'see what it is waiting for with `roost show JOB`',
       })
     return this.#atNode(unit.node, unit.unitId, call, there, here)
   }
@@ -140,7 +137,8 @@ export class UnitApi {
     const { self, controllers } = this.#dependencies
     if (node === self) return here(unitId)
     // It would come there as if its owner had asked here.
-    if (call.caller.via === 'peer') throw new RoostError('DENIED', `a node asks about unit ${unitId} where it is`)
+    if (call.caller.via === 'peer')
+      throw new RoostError('DENIED', `unit ${unitId} is on another node, and requests from peers are not forwarded`)
     const { path, init } = there
     return bodyOf(await controllers.ask(node, `/units/${unitId}${path}`, { ...forwardedInit(call), ...init }))
   }

@@ -68,7 +68,7 @@ export class UsageAccounts {
     )
     const unreached: Unreached = nodes
       .slice(CONTROLLERS_ASKED_MAX)
-      .map((node) => ({ node, reason: 'not asked: too many nodes' }))
+      .map((node) => ({ node, reason: 'skipped: too many nodes' }))
     const responses = new Map<PeerId, Response>()
     for (const [index, answer] of answers.entries())
       if (answer.status === 'fulfilled') responses.set(asked[index]!, answer.value)
@@ -122,7 +122,11 @@ async function* requireComplete(
   const reportedCount = unreached.length
   yield* records
   const [gone] = unreached.slice(reportedCount)
-  if (gone) throw new RoostError('CONNECTION_LOST', `the records of ${gone.node} broke off: ${gone.reason}`)
+  if (gone)
+    throw new RoostError(
+      'CONNECTION_LOST',
+      `the transfer of usage records from ${gone.node} was interrupted: ${gone.reason}`,
+    )
 }
 
 /** The records of another node's answer, as it gives them; whether they are true is not looked at. */

@@ -85,9 +85,9 @@ export class JobExplainer {
     if (description === undefined)
       throw new RoostError(
         'DENIED',
-        `only its owner may ask why job ${id} does not run: the answer tells what it asks for`,
+        `only its owner may ask why job ${id} is not running, because the answer reveals its requirements`,
         {
-          hint: '`roost show JOB` says whose it is and how it stands',
+          hint: 'see its owner and state with `roost show JOB`',
         },
       )
     if (!(await agent.answersFor(submittedIdOf(id)))) {
@@ -101,7 +101,7 @@ export class JobExplainer {
     if (status !== undefined && isGrowing(view)) {
       const shortfall = shortfallOf(view)
       const explained = await this.#explain(view.description, call, { jobId: id, shortfall })
-      const wanted = `${shortfall.count} more ${shortfall.count === 1 ? 'unit' : 'units'} wanted`
+      const wanted = `${shortfall.count} more ${shortfall.count === 1 ? 'unit' : 'units'} requested`
       return { job, ...whyOf({ ...explained, headline: `${status}; ${wanted}: ${explained.headline}` }) }
     }
     if (status !== undefined) {
@@ -113,7 +113,7 @@ export class JobExplainer {
 
   /** Of a description that was not submitted. Only for who is at this node: another one asks its own. */
   async ofDescription(raw: unknown, call: ApiRequest): Promise<Why> {
-    if (call.caller.via === 'peer') throw new RoostError('DENIED', 'ask the node that you are at')
+    if (call.caller.via === 'peer') throw new RoostError('DENIED', 'send this request to your local node')
     return whyOf(await this.#explain(readDescription(raw), call))
   }
 
@@ -136,7 +136,7 @@ export class JobExplainer {
     const { agent } = this.#dependencies
     const { caller } = call
     if (caller.via === 'peer' && !agent.leaderships.some(({ origin }) => origin === caller.peer))
-      throw new RoostError('DENIED', 'a node decides by itself whom it avoids')
+      throw new RoostError('DENIED', "a peer may not change this node's blocklist")
     const wasAvoided = agent.forgive(node)
     const answer = await this.#askLeader('DELETE', `/avoided/${encodeURIComponent(node)}`, call)
     return wasAvoided || (answer !== undefined && forgivenSchema.parse(answer).wasAvoided)
@@ -164,7 +164,7 @@ export class JobExplainer {
     { jobId, shortfall }: { readonly jobId?: JobId; readonly shortfall?: Shortfall } = {},
   ): Promise<Explained> {
     if (this.#underWayCount >= AT_ONCE_MAX)
-      throw new RoostError('BUSY', 'others ask why, too, at this moment', { hint: 'try again in a few seconds' })
+      throw new RoostError('BUSY', 'too many `why` requests are in progress', { hint: 'try again in a few seconds' })
     this.#underWayCount++
     try {
       const { runtime } = this.#dependencies

@@ -7,7 +7,7 @@ export async function boundedText(response: Response, bytesMax: number): Promise
   let bytes = 0
   for await (const chunk of response.body ?? []) {
     bytes += chunk.length
-    if (bytes > bytesMax) throw new RoostError('MESSAGE_TOO_LARGE', `an answer of more than ${bytesMax} bytes`)
+    if (bytes > bytesMax) throw new RoostError('MESSAGE_TOO_LARGE', `the response exceeds ${bytesMax} bytes`)
     text += decoder.decode(chunk, { stream: true })
   }
   return text + decoder.decode()
@@ -20,8 +20,7 @@ export async function* boundedLines({ body }: Response): AsyncGenerator<string, 
   for await (const chunk of body ?? []) {
     const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
     rest = lines.pop()!
-    if (rest.length > LINE_CHARS_MAX)
-      throw new RoostError('MESSAGE_TOO_LARGE', 'an answer with a line that does not end')
+    if (rest.length > LINE_CHARS_MAX) throw new RoostError('MESSAGE_TOO_LARGE', 'a line of the response is too long')
     yield* lines
   }
 }
@@ -34,7 +33,7 @@ export async function boundedJson(response: Response, bytesMax: number): Promise
   try {
     return JSON.parse(text)
   } catch (cause) {
-    throw new RoostError('MESSAGE_MALFORMED', 'an answer that is no JSON', { cause })
+    throw new RoostError('MESSAGE_MALFORMED', 'the response is not valid JSON', { cause })
   }
 }
 

@@ -55,7 +55,7 @@ export class ReadAccess {
     const { owner, body } = this.#check(value, READ_ACTION, { fresh: false })
     const ageMs = this.#runtime.wallMs - (value as unknown as SignedStatement).statement.atMs
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
-      throw new RoostError('STATEMENT_STALE', 'this signed request is not taken: it is not of now')
+      throw new RoostError('STATEMENT_STALE', 'the signed request has expired or is dated in the future')
     const { jobId, via } = readReading(body)
     if (!isPassedOn && !arrivedVia(via, caller, this.#runtime.self)) return false
     return jobId === submittedIdOf(job.id) && owner === job.owner
@@ -63,8 +63,8 @@ export class ReadAccess {
 
   require(job: { readonly id: JobId; readonly owner: PeerId }, reading: Reading): void {
     if (this.mayRead(job, reading)) return
-    throw new RoostError('DENIED', `only its owner may read this of job ${job.id}`, {
-      hint: '`roost show JOB` says whose it is and how it stands',
+    throw new RoostError('DENIED', `only its owner may read the description and output of job ${job.id}`, {
+      hint: 'see its owner and state with `roost show JOB`',
     })
   }
 }

@@ -28,19 +28,19 @@ const unitUsageSchema = z
     wallMs: amount,
     userMs: amount,
     systemMs: amount,
-    memoryBytes: amount.openapi({ description: 'The most that it had at once.' }),
-    readBytes: amount.openapi({ description: 'From disks.' }),
+    memoryBytes: amount.openapi({ description: 'Peak memory use.' }),
+    readBytes: amount.openapi({ description: 'Bytes read from disk.' }),
     writtenBytes: amount,
     processesCount: amount,
   })
-  .openapi('UnitUsage', { description: 'What is not known is absent.' })
+  .openapi('UnitUsage', { description: 'Values that could not be measured are omitted.' })
 
 const exitSchema = z
   .discriminatedUnion('kind', [
     z.object({
       kind: z.literal('exited'),
       code: z.int(),
-      publishedTo: z.string().optional().openapi({ description: 'The directory of a volume with its outputs.' }),
+      publishedTo: z.string().optional().openapi({ description: 'The volume directory that received the outputs.' }),
     }),
     z.object({ kind: z.literal('signalled'), signal: z.string() }),
     z.object({ kind: z.literal('timeout') }),
@@ -66,13 +66,16 @@ const unitSchema = z
     usage: unitUsageSchema.optional(),
     startedAtMs: z.number().optional(),
     endedAtMs: z.number().optional(),
-    isGivenBack: z.literal(true).optional().openapi({ description: 'The job has it no more, or never had it.' }),
+    isGivenBack: z
+      .literal(true)
+      .optional()
+      .openapi({ description: 'The unit was removed from the job, or never joined it.' }),
   })
   .openapi('Unit')
 
 const reservedSchema = z
   .object({ fromMs: z.number(), untilMs: z.number() })
-  .openapi('Reserved', { description: 'When a reservation is on.' })
+  .openapi('Reserved', { description: 'The period of a reservation.' })
 
 const arrangementSchema = z.object({
   spread: z.string().optional(),
@@ -147,14 +150,14 @@ export const checkpointParameter = {
   checkpoint: checkpointNumber.openapi({
     param: { name: 'checkpoint', in: 'path', required: true },
     type: 'integer',
-    description: 'Its number.',
+    description: 'The checkpoint number.',
   }),
 }
 
 /** The part of a file that is wanted (RFC 9110, section 14). */
 export const partHeadersSchema = z.object({
-  range: z.string().max(100).optional().openapi({ description: 'The rest of it, as `bytes=500-`.' }),
-  'if-range': z.string().max(200).optional().openapi({ description: 'The `etag` of the part that is there already.' }),
+  range: z.string().max(100).optional().openapi({ description: 'The remaining range, such as `bytes=500-`.' }),
+  'if-range': z.string().max(200).optional().openapi({ description: 'The `etag` of the partial download.' }),
 })
 
 const checkpointsSchema = z
@@ -164,7 +167,7 @@ const checkpointsSchema = z
     making: z
       .object({ reason: z.string(), sequel: z.enum(['anew', 'elsewhere']).optional(), to: peer.optional() })
       .optional()
-      .openapi({ description: 'Absent where none is being made.' }),
+      .openapi({ description: 'The checkpoint in progress, if any.' }),
     kept: z
       .array(
         z.object({
@@ -176,13 +179,13 @@ const checkpointsSchema = z
           keepers: z.array(peer),
         }),
       )
-      .openapi({ description: 'The last ones, the newest at the end.' }),
-    chosen: z.int().optional().openapi({ description: 'The one that it begins with, where its owner chose one.' }),
+      .openapi({ description: 'The most recent checkpoints, oldest first.' }),
+    chosen: z.int().optional().openapi({ description: 'The checkpoint that the owner chose to restart from.' }),
     move: z
       .object({ from: z.array(peer), to: peer.optional() })
       .optional()
       .openapi({
-        description: 'While it looks for other nodes: those that it has left, and the one that it would like.',
+        description: 'During a migration: the previous nodes and the preferred target.',
       }),
   })
   .openapi('Checkpoints')
@@ -193,21 +196,24 @@ const terminalSide = z.int().min(1).max(10_000)
 
 export const execInputSchema = z.object({
   input: z.base64().max(INPUT_CHARS_MAX).optional(),
-  isOver: z.boolean().optional().openapi({ description: 'There is no more.' }),
+  isOver: z.boolean().optional().openapi({ description: 'Marks the end of the input.' }),
   terminal: z.object({ rows: terminalSide, columns: terminalSide }).optional(),
 })
 
 /** A job of a thousand units, each with a reason. */
 export const JOB_BYTES_MAX = 4_194_304
 
-const copies = z.int().openapi({ description: 'Nodes that keep the log of the job.' })
+const copies = z.int().openapi({ description: 'The number of replicas of the job log.' })
 
 export const submittedSchema = z
   .object({
     id: jobId,
     copies,
     copiesWanted: z.int(),
-    lacks: z.string().optional().openapi({ description: 'What the job asks for and this node does not do.' }),
+    lacks: z
+      .string()
+      .optional()
+      .openapi({ description: 'A warning about a requested feature that this node does not provide.' }),
   })
   .openapi('Submitted')
 
@@ -219,33 +225,36 @@ export const jobSchema = z
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string().max(64),
     controller: peer,
-    description: descriptionSchema.optional().openapi({ description: 'Only for its owner, as the inputs are.' }),
+    description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
     inputs: z.array(z.object({ name: z.string(), bytes: z.number(), sha256: z.string() })).optional(),
     state: z.enum(JOB_STATES),
     reason: z.string(),
-    units: z.array(unitSchema).max(NODES_MAX).openapi({ description: 'None of an array: its elements have them.' }),
+    units: z
+      .array(unitSchema)
+      .max(NODES_MAX)
+      .openapi({ description: 'Empty for an array, whose units belong to its elements.' }),
     array: z
       .object({
         count: z.int(),
         groups: z.array(z.object({ state: z.enum(JOB_STATES), count: z.int(), indexes: z.string() })),
       })
       .optional()
-      .openapi({ description: 'Of an array: its elements by state, their indexes as `1-80,95`.' }),
-    reserved: reservedSchema.optional().openapi({ description: 'Absent of a job that runs something.' }),
+      .openapi({ description: 'For an array: its elements grouped by state, with indexes such as `1-80,95`.' }),
+    reserved: reservedSchema.optional().openapi({ description: 'Present only for reservations.' }),
     attempt: z.int(),
     placement: z.enum(['none', 'matched', 'placed']),
     awaited: z
       .record(jobId, z.enum(FINAL_STATES))
       .optional()
-      .openapi({ description: 'How jobs ended that this one comes after, as far as is known.' }),
+      .openapi({ description: 'The final states of the dependencies that are known to have ended.' }),
     held: z.object({ by: z.string(), reason: z.string() }).optional(),
     sampledCount: z.int().optional(),
     suspension: z.object({ isOn: z.boolean(), by: z.string() }).optional(),
     growth: z
       .object({ count: z.int(), sinceMs: z.number(), reason: z.string() })
       .optional()
-      .openapi({ description: 'Units that it is to have beside those that it has, and why it has not.' }),
-    checkpoints: checkpointsSchema.optional().openapi({ description: 'Absent where none was ever begun.' }),
+      .openapi({ description: 'The units that a resize has yet to add, and why they are pending.' }),
+    checkpoints: checkpointsSchema.optional().openapi({ description: 'Omitted if no checkpoint was ever started.' }),
     retrying: z.object({ cause: z.enum(RETRY_CAUSES), reason: z.string() }).optional(),
     retried: z.object({ nodeLoss: z.int(), exit: z.int() }).optional(),
     waitingSinceMs: z.number().optional(),
@@ -267,7 +276,7 @@ export const jobSummarySchema = z
     state: z.enum(JOB_STATES),
     reason: z.string(),
     controller: peer,
-    unitsCount: z.int().openapi({ description: 'Of an array: of all elements together.' }),
+    unitsCount: z.int().openapi({ description: 'For an array: the total over all elements.' }),
     reserved: reservedSchema.optional(),
     submittedAtMs: z.number(),
     startedAtMs: z.number().optional(),
@@ -295,38 +304,40 @@ export const jobListSchema = z
     jobs: z.array(jobSummarySchema),
     isDegraded,
     unreached: z.array(unreachedNode).openapi({
-      description: 'Nodes that may control more of these jobs and could not be asked.',
+      description: 'Unreachable nodes that may control more matching jobs.',
     }),
-    isWhole: z
-      .boolean()
-      .openapi({ description: 'False where there are more jobs than are listed; these are the newest.' }),
+    isWhole: z.boolean().openapi({ description: 'False if the list has only the newest of the matching jobs.' }),
     logs: z
       .array(z.object({ home: peer, replicas: z.array(peer), hasLeader: z.boolean(), isControlled: z.boolean() }))
       .optional()
       .openapi({ description: 'Between nodes only: the job logs that the answering node replicates.' }),
     kept: z.array(jobId).optional().openapi({
-      description: 'Between nodes, with a prefix: some ids that begin so, of jobs whose logs lie at who answers.',
+      description: 'Between nodes only: some ids that match `prefix` and whose logs the answering node stores.',
     }),
   })
   .openapi('JobList')
 
 /** Lists are texts with commas, as they travel from node to node. */
 export const jobListQuerySchema = z.object({
-  prefix: z.string().max(64).optional().openapi({ description: 'Only jobs whose ids begin so.' }),
-  user: z.string().max(64).optional().openapi({ description: "A user's key id; then other nodes are asked too." }),
+  prefix: z.string().max(64).optional().openapi({ description: 'Filter by id prefix.' }),
+  user: z
+    .string()
+    .max(64)
+    .optional()
+    .openapi({ description: 'Filter by the key id of a user. Other nodes are queried too.' }),
   state: z
     .string()
     .max(200)
-    .refine((text) => text.split(',').every(isState), `one or more of ${JOB_STATES.join(', ')}, with commas between`)
+    .refine((text) => text.split(',').every(isState), `expected a comma-separated list of ${JOB_STATES.join(', ')}`)
     .optional()
-    .openapi({ description: 'States, with commas between.', examples: ['queued,running'] }),
+    .openapi({ description: 'Filter by a comma-separated list of states.', examples: ['queued,running'] }),
   label: z
     .string()
     .max(4_096)
-    .refine((text) => readLabelFilter(text) !== undefined, 'labels as name=value, with commas between')
+    .refine((text) => readLabelFilter(text) !== undefined, 'expected comma-separated name=value pairs')
     .optional()
     .openapi({
-      description: 'Labels that a job must have, with commas between; the values percent-encoded.',
+      description: 'Filter by comma-separated labels, all of which must match. Percent-encode the values.',
       examples: ['team=render'],
     }),
   sinceMs: z.coerce
@@ -334,15 +345,15 @@ export const jobListQuerySchema = z.object({
     .int()
     .min(0)
     .optional()
-    .openapi({ description: 'Only jobs that were submitted then or later.' }),
+    .openapi({ description: 'List only jobs submitted at or after this Unix time in milliseconds.' }),
   reserved: z
     .stringbool()
     .optional()
-    .openapi({ description: 'Only reservations, or only what runs something; both where it is not given.' }),
+    .openapi({ description: 'List only reservations (true) or only ordinary jobs (false). Default: both.' }),
   all: z
     .stringbool()
     .default(false)
-    .openapi({ description: `Also jobs that are ${FINAL_STATES.join(', ')}.` }),
+    .openapi({ description: `Include jobs that are ${FINAL_STATES.join(', ')}.` }),
 })
 
 /** As many files as are listed, with the longest names. */
@@ -351,7 +362,7 @@ export const FILES_BYTES_MAX = 8 * 1024 ** 2
 export const filesSchema = z
   .object({
     files: z.array(z.object({ name: z.string(), bytes: z.number() })),
-    isWhole: z.boolean().openapi({ description: 'False where there are more files than are listed.' }),
+    isWhole: z.boolean().openapi({ description: 'False if the list is truncated.' }),
     skipped: z
       .array(z.object({ name: z.string(), reason: z.string(), isError: z.boolean() }))
       .optional()
@@ -369,20 +380,24 @@ export const whySchema = z
     job: z
       .object({ id: jobId, state: z.enum(JOB_STATES), reason: z.string() })
       .optional()
-      .openapi({ description: 'Absent of a description that was not submitted.' }),
-    headline: z.string().openapi({ description: 'In one sentence, and what would change it.' }),
+      .openapi({ description: 'Omitted for a description that was not submitted.' }),
+    headline: z
+      .string()
+      .openapi({ description: 'A one-sentence explanation, with a suggested change if there is one.' }),
     wantedCount: count,
-    matchingCount: count.openapi({ description: 'Nodes that are what the job asks for, with room or without.' }),
+    matchingCount: count.openapi({
+      description: 'The number of nodes that meet the requirements, whether busy or free.',
+    }),
     groups: z
       .array(z.object({ kind: z.enum(VERDICT_KINDS), text: z.string(), count, nodes: z.array(peer) }))
-      .openapi({ description: 'Nodes by reason, the most frequent first; each node once.' }),
+      .openapi({ description: 'Nodes grouped by reason, largest group first. Each node appears once.' }),
     conditions: z.array(z.object({ condition: z.string(), failedCount: count, failedAloneCount: count })).openapi({
-      description: 'What the job asks of a node, how many do not fulfil it, and how many of these all else.',
+      description: 'For each condition: how many nodes fail it, and how many fail no other condition.',
     }),
     relaxation: z
       .object({ condition: z.string(), matchCount: count })
       .optional()
-      .openapi({ description: 'The one condition without which there would be nodes enough.' }),
+      .openapi({ description: 'A condition whose removal would let enough nodes match.' }),
     nodes: z.array(
       z.object({
         id: peer,
@@ -393,12 +408,12 @@ export const whySchema = z
         roomAtMs: z.number().optional(),
       }),
     ),
-    isWhole: z.boolean().openapi({ description: 'False where the grid has more nodes than were asked.' }),
+    isWhole: z.boolean().openapi({ description: 'False if only a sample of the grid was checked.' }),
   })
   .openapi('Why')
 
 export const whyBodySchema = z.object({
-  description: z.record(z.string(), z.unknown()).openapi({ description: 'As a job file says it.' }),
+  description: z.record(z.string(), z.unknown()).openapi({ description: 'A job description in the job file format.' }),
 })
 
 export const forgivenSchema = z.object({ wasAvoided: z.boolean() })
@@ -409,8 +424,8 @@ export const avoidedSchema = z
       z.object({
         id: peer,
         name: z.string(),
-        jobs: z.array(jobId).openapi({ description: 'Those that failed there last, one after another.' }),
-        leftMs: z.number().openapi({ description: 'How long it still gets no jobs from here.' }),
+        jobs: z.array(jobId).openapi({ description: 'The latest jobs that failed in a row on the node.' }),
+        leftMs: z.number().openapi({ description: 'The time until the node leaves the blocklist.' }),
       }),
     ),
   })
@@ -421,14 +436,16 @@ export const processParamsSchema = z.object({
     .number()
     .int()
     .min(1)
-    .openapi({ param: { name: 'pid', in: 'path', required: true }, type: 'integer', description: 'Its id.' }),
+    .openapi({ param: { name: 'pid', in: 'path', required: true }, type: 'integer', description: 'The process id.' }),
 })
 
 export const attachableSchema = z
   .object({
     pid: z.int(),
-    begun: z.string().openapi({ description: 'When it began, as its machine says: ids come round again.' }),
-    name: z.string().openapi({ description: 'Of its program.' }),
+    begun: z
+      .string()
+      .openapi({ description: 'The start time reported by the operating system, which guards against pid reuse.' }),
+    name: z.string().openapi({ description: 'The program name.' }),
   })
   .openapi('AttachableProcess')
 
@@ -442,11 +459,11 @@ export const capacityReportSchema = z
     reserved: z
       .array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number(), owner: peer }))
       .optional()
-      .openapi({ description: 'What is kept for jobs of these members, now or later.' }),
+      .openapi({ description: 'Current and future reservations, with their owners.' }),
     next: z
       .object({ startInMs: z.number(), spare: capacitySchema })
       .optional()
-      .openapi({ description: 'When the unit starts for which its queue keeps room, and what is left beside it.' }),
+      .openapi({ description: 'When the first queued unit will start, and the resources that it leaves free.' }),
   })
   .openapi('Room')
 
@@ -466,19 +483,18 @@ const wallMs = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER)
 /** Whose use is meant: of units that ended in this period. */
 export const usageQuerySchema = z.object({
   user: peer.optional().openapi({ description: "A user's key id." }),
-  job: jobId.optional().openapi({ description: 'The id of a job, or what it begins with.' }),
-  node: peer.optional().openapi({ description: 'The id of the node that ran them.' }),
-  home: peer.optional().openapi({ description: 'That of the node that their jobs were submitted at.' }),
-  fromMs: wallMs.default(0).openapi({ description: 'From then on, in Unix time.' }),
-  untilMs: wallMs.default(Number.MAX_SAFE_INTEGER).openapi({ description: 'Before that.' }),
+  job: jobId.optional().openapi({ description: 'A job id or id prefix.' }),
+  node: peer.optional().openapi({ description: 'The id of the node that ran the units.' }),
+  home: peer.optional().openapi({ description: 'The id of the node at which the jobs were submitted.' }),
+  fromMs: wallMs.default(0).openapi({ description: 'The start of the period (inclusive), in Unix milliseconds.' }),
+  untilMs: wallMs
+    .default(Number.MAX_SAFE_INTEGER)
+    .openapi({ description: 'The end of the period (exclusive), in Unix milliseconds.' }),
 })
 
 export const usageTotalsQuerySchema = usageQuerySchema.extend({ by: z.enum(GROUPINGS).default('user') })
 export const usageRecordsQuerySchema = usageQuerySchema.extend({
-  format: z
-    .enum(FORMAT_NAMES)
-    .default('json')
-    .openapi({ description: 'One record a line, CSV, or OGF Usage Record 2.0.' }),
+  format: z.enum(FORMAT_NAMES).default('json').openapi({ description: 'JSON lines, CSV, or OGF Usage Record 2.0.' }),
 })
 
 export const usageSumsSchema = z
@@ -490,16 +506,16 @@ export const usageSumsSchema = z
         jobsCount: count,
         unitsCount: count,
         failedCount: count.openapi({ description: 'Units that did not exit with 0.' }),
-        cpuMs: z.number().openapi({ description: 'Processor time.' }),
-        coreMs: z.number().openapi({ description: 'Promised cores, each for as long as it was taken.' }),
-        memoryBytes: z.number().openapi({ description: 'The most that one unit had.' }),
+        cpuMs: z.number().openapi({ description: 'CPU time.' }),
+        coreMs: z.number().openapi({ description: 'Allocated cores multiplied by the time they were allocated.' }),
+        memoryBytes: z.number().openapi({ description: 'The highest peak memory use of any unit.' }),
         readBytes: z.number(),
         writtenBytes: z.number(),
       }),
     ),
     isDegraded,
     unreached: z.array(unreachedNode).openapi({
-      description: 'Nodes that may have more records and could not be asked.',
+      description: 'Unreachable nodes that may have more records.',
     }),
   })
   .openapi('UsageSums')
@@ -514,7 +530,7 @@ export const topSchema = z
         id: peer,
         name: z.string(),
         cores: z.number(),
-        busyCores: z.number().openapi({ description: 'Processors that are busy, whoever keeps them so.' }),
+        busyCores: z.number().openapi({ description: 'Busy CPUs, including load from outside roost.' }),
         load: z.number(),
         memoryBytes: z.number(),
         freeMemoryBytes: z.number(),
@@ -530,9 +546,9 @@ export const topSchema = z
             reading: z
               .object({ cores: z.number(), memoryBytes: z.number(), processesCount: z.int() })
               .optional()
-              .openapi({ description: 'What it has at this moment; absent where it cannot be seen.' }),
-            usage: unitUsageSchema.optional().openapi({ description: 'What it has used so far.' }),
-            metrics: metricsSchema.optional().openapi({ description: 'What its programs say of themselves.' }),
+              .openapi({ description: 'Current use. Omitted if it cannot be measured.' }),
+            usage: unitUsageSchema.optional().openapi({ description: 'Total use so far.' }),
+            metrics: metricsSchema.optional().openapi({ description: "Metrics reported by the unit's programs." }),
           }),
         ),
       }),
@@ -554,25 +570,25 @@ export const attemptQuerySchema = z.object({
     .int()
     .min(1)
     .optional()
-    .openapi({ description: 'Of this attempt to run the job; the last one where it is not given.' }),
+    .openapi({ description: 'The attempt number. Default: the latest.' }),
 })
 
 export const outputQuerySchema = attemptQuerySchema.extend({
   stream: z.enum(OUTPUT_STREAMS).default('stdout'),
-  from: offset.default(0).openapi({ description: 'The first byte wanted.' }),
-  follow: z.stringbool().default(false).openapi({ description: 'Goes on until the unit has ended.' }),
+  from: offset.default(0).openapi({ description: 'The byte offset to start at.' }),
+  follow: z.stringbool().default(false).openapi({ description: 'Keep streaming until the unit ends.' }),
 })
 
 export const eventsQuerySchema = z.object({
-  from: z.coerce.number().int().min(1).default(1).openapi({ description: 'The number of the first event wanted.' }),
-  follow: z.stringbool().default(false).openapi({ description: 'Goes on until the job has ended.' }),
+  from: z.coerce.number().int().min(1).default(1).openapi({ description: 'The event number to start at.' }),
+  follow: z.stringbool().default(false).openapi({ description: 'Keep streaming until the job ends.' }),
 })
 
 /** An event as a program sends it. */
 export const sentEventSchema = z.object({
   name: z
     .string()
-    .refine(isEventName, 'letters, digits, `.`, `_`, `/` and `-`, at most 63, beginning with a letter or digit'),
+    .refine(isEventName, 'expected up to 63 letters, digits, `.`, `_`, `/` and `-`, starting with a letter or digit'),
   data: z.string().max(EVENT_DATA_CHARS_MAX).default('').openapi({ description: 'Any text.' }),
 })
 
@@ -588,39 +604,32 @@ export const sizeSchema = z
     z.strictObject({ change: z.int().min(-NODES_MAX).max(NODES_MAX) }),
     z.strictObject({ units: z.array(unitIndex).max(NODES_MAX) }),
   ])
-  .openapi({ description: 'How many units, how many more (or, below 0, fewer), or which are given back.' })
+  .openapi({
+    description: 'The new number of units, a positive or negative change, or the indexes of the units to remove.',
+  })
 
 export const sentQuerySchema = z.object({
-  from: z.coerce
-    .number()
-    .int()
-    .min(1)
-    .default(1)
-    .openapi({ description: 'The number of the first event that counts.' }),
-  name: z
-    .string()
-    .max(4_096)
-    .optional()
-    .openapi({ description: 'Only events of this name, or of these with commas between.' }),
+  from: z.coerce.number().int().min(1).default(1).openapi({ description: 'The event number to start at.' }),
+  name: z.string().max(4_096).optional().openapi({ description: 'Filter by a comma-separated list of event names.' }),
   count: z.coerce
     .number()
     .int()
     .min(1)
     .default(Number.MAX_SAFE_INTEGER)
-    .openapi({ description: 'Ends after so many.' }),
+    .openapi({ description: 'Stop after this many events.' }),
 })
 
 /** Who wants to read what is the owner's alone says so under signature. */
 export const readingHeadersSchema = z.object({
   [STATEMENT_HEADER]: z.string().max(STATEMENT_HEADER_CHARS_MAX).optional().openapi({
     description:
-      'A SignedStatement `job.read` with the body `{ jobId, via }`, as CBOR in base64; `via` is the node that is asked.',
+      'A SignedStatement `job.read` with the body `{ jobId, via }`, as base64-encoded CBOR. `via` is the node that receives the request.',
   }),
 })
 
 export const jobParamsSchema = z.object({
   id: z.string().min(1).max(34).openapi({
-    description: 'The id of a job, or a prefix that no other has; `_7` behind it is the element 7 of an array.',
+    description: 'A job id or unique prefix. Append `_7` for element 7 of an array.',
   }),
 })
 

@@ -18,8 +18,8 @@ const signedStatement = shape.record({
 /** A signed statement as the command line sends it, CBOR; `MESSAGE_MALFORMED` or `MESSAGE_TOO_LARGE` where it is none. */
 export function decodeStatement(bytes: Uint8Array): Plain & {} {
   if (bytes.length > STATEMENT_BYTES_MAX)
-    throw new RoostError('MESSAGE_TOO_LARGE', `a signed statement has at most ${STATEMENT_BYTES_MAX} bytes`, {
-      hint: 'put what is long into a file and name it under `stage: { in: [...] }`',
+    throw new RoostError('MESSAGE_TOO_LARGE', `the signed request exceeds the limit of ${STATEMENT_BYTES_MAX} bytes`, {
+      hint: 'move long content into a file and list it under `stage: { in: [...] }`',
     })
   try {
     const options = { strict: true, allowIndefinite: false, allowBigInt: false, rejectDuplicateMapKeys: true }
@@ -28,7 +28,7 @@ export function decodeStatement(bytes: Uint8Array): Plain & {} {
     return value as Plain & {}
   } catch (thrown) {
     if (thrown instanceof RoostError) throw thrown
-    throw new RoostError('MESSAGE_MALFORMED', 'the body is no signed statement', { cause: thrown })
+    throw new RoostError('MESSAGE_MALFORMED', 'the body is not a signed request', { cause: thrown })
   }
 }
 

@@ -23,7 +23,7 @@ export async function readForm(request: Request): Promise<SubmittedForm> {
   try {
     form = await request.formData()
   } catch (cause) {
-    throw new RoostError('MESSAGE_MALFORMED', 'a submission is a form with the field `statement`', { cause })
+    throw new RoostError('MESSAGE_MALFORMED', 'a submission must be a form with the field `statement`', { cause })
   }
   const files = new Map<string, Uint8Array>()
   let statement: (Plain & {}) | undefined

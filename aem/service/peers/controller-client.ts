@@ -72,7 +72,7 @@ export class ControllerClient {
     const [id] = ids
     if (id === undefined) throw notFound(prefix, unreached.length + answers.filter(({ list }) => !list.isWhole).length)
     if (ids.length > 1)
-      throw new RoostError('ID_AMBIGUOUS', `several jobs have an id that begins with ${prefix}`, {
+      throw new RoostError('ID_AMBIGUOUS', `several jobs match the id prefix ${prefix}`, {
         data: { ids: ids.slice(0, 10) },
       })
     return { id, controller: controlled.get(id) ?? (await this.#controllerOf(id)) }
@@ -134,7 +134,7 @@ export class ControllerClient {
       answers: results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])),
       unreached: [
         ...unreached,
-        ...nodes.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'not asked: too many nodes' })),
+        ...nodes.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'skipped: too many nodes' })),
       ],
     }
   }
@@ -167,10 +167,14 @@ export class ControllerClient {
       return lines.map((line) => parseJobEvent(JSON.parse(line)))
     } catch (thrown) {
       if (!late.aborted || signal.aborted) throw thrown
-      throw new RoostError('CALL_TIMEOUT', `node ${controller} did not give the log of job ${id} in time`, {
-        cause: thrown,
-        certain: false,
-      })
+      throw new RoostError(
+        'CALL_TIMEOUT',
+        `timed out reading the log of job ${id} from node ${this.#nameOf(controller)}`,
+        {
+          cause: thrown,
+          certain: false,
+        },
+      )
     }
   }
 
@@ -182,8 +186,11 @@ export class ControllerClient {
     } catch (thrown) {
       if (thrown instanceof RoostError) throw thrown
       if (init.signal?.aborted)
-        throw new RoostError('CALL_TIMEOUT', `node ${node} did not answer in time`, { cause: thrown, certain: false })
-      throw new RoostError('PEER_UNREACHABLE', `node ${node} cannot be reached`, { cause: thrown })
+        throw new RoostError('CALL_TIMEOUT', `node ${this.#nameOf(node)} did not answer in time`, {
+          cause: thrown,
+          certain: false,
+        })
+      throw new RoostError('PEER_UNREACHABLE', `node ${this.#nameOf(node)} cannot be reached`, { cause: thrown })
     }
     if (response.ok) return response
     const body = (await boundedJson(response, ERROR_BYTES_MAX).catch(() => ({}))) as { error?: unknown }
@@ -200,6 +207,10 @@ export class ControllerClient {
     return record?.controllers ?? []
   }
 
+  #nameOf(node: PeerId): string {
+    return this.#host.nodes.get(node)?.name || node
+  }
+
   #living(): readonly PeerId[] {
     return this.#host.nodes
       .list()
@@ -210,14 +221,14 @@ export class ControllerClient {
 
 /** That there is no such job is said only where every node has looked through all of its own. */
 function notFound(prefix: string, unsearchedCount: number): RoostError {
-  if (unsearchedCount === 0) return new RoostError('JOB_NOT_FOUND', `no job has an id that begins with ${prefix}`)
+  if (unsearchedCount === 0) return new RoostError('JOB_NOT_FOUND', `no job matches the id prefix ${prefix}`)
   const nodes = unsearchedCount === 1 ? 'one node' : `${unsearchedCount} nodes`
   return new RoostError(
     'PEER_UNREACHABLE',
-    `no job was found whose id begins with ${prefix}, but ${nodes} could not be searched`,
+    `no job found with the id prefix ${prefix}, but ${nodes} could not be searched`,
     {
       data: { prefix, unsearchedCount },
-      hint: 'give the whole id, or ask at the node that the job was submitted at',
+      hint: 'use the full id, or run the command on the node where the job was submitted',
     },
   )
 }

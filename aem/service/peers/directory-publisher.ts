@@ -82,7 +82,9 @@ export class DirectoryPublisher {
   /** The directory says it once, and tries again by itself. */
   #announce(user: string): void {
     const { directory, log } = this.#host
-    directory.announceUser(user).catch((error: unknown) => log.debug({ user, error }, 'user not announced'))
+    directory
+      .announceUser(user)
+      .catch((error: unknown) => log.debug({ user, error }, 'failed to announce user in the directory'))
   }
 
   async #put(view: JobView): Promise<void> {
@@ -96,7 +98,7 @@ export class DirectoryPublisher {
     } catch (error) {
       // Alone in the grid, or cut off.
       this.#dueMs.set(view.id, runtime.nowMs + TICK_MS)
-      log.debug({ job: view.id, error }, 'job record not put')
+      log.debug({ job: view.id, error }, 'failed to publish job in the directory')
     }
   }
 }

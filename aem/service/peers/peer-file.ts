@@ -93,7 +93,7 @@ class Silence {
 
   /** Why it ended, if it was for this. */
   orElse(thrown: unknown): unknown {
-    return this.signal.aborted ? new Error(`the node said nothing for ${this.#ms / 1_000} s`) : thrown
+    return this.signal.aborted ? new Error(`the node sent no data for ${this.#ms / 1_000} s`) : thrown
   }
 }
 

@@ -29,7 +29,9 @@ export async function* remoteEvents(
   const deliver = (event: JobEvent): void => {
     if (waiting.length < WAITING_COUNT_MAX) waiting.push(event)
     else {
-      failure = new RoostError('BUSY', 'the job has more to tell than is read', { hint: 'read on from the next event' })
+      failure = new RoostError('BUSY', 'the client is reading events too slowly', {
+        hint: 'reconnect and continue from the next event number',
+      })
       feed.stop()
     }
     hasEvents.resolve()

@@ -65,7 +65,7 @@ export class RemoteJobs {
     const { lastNumber } = await this.look(id)
     for await (const event of this.follow(id, controller, lastNumber, signal))
       if (event.type === 'ended') return event.state
-    throw new RoostError('CONNECTION_LOST', `the log of job ${id} broke off before its end`)
+    throw new RoostError('CONNECTION_LOST', `the event stream of job ${id} closed before the job ended`)
   }
 
   /** A job as everybody sees it, whoever controls it. */

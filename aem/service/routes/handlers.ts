@@ -57,11 +57,11 @@ export function jobPrefix(text: string): string {
   const prefix = text.toLowerCase()
   const { submitted, element } = splitElement(prefix)
   if (!isJobId(submitted.padEnd(26, '0')) || !/^(?:_(?:0|[1-9]\d{0,6}))?$/.test(element))
-    throw new RoostError('JOB_NOT_FOUND', `${JSON.stringify(text)} is no job's id`)
+    throw new RoostError('JOB_NOT_FOUND', `${JSON.stringify(text)} is not a valid job id`)
   return prefix
 }
 
 export function requireUnitId(text: string): string {
-  if (!parseUnitId(text)) throw new RoostError('UNIT_NOT_FOUND', `${JSON.stringify(text)} is no unit's id`)
+  if (!parseUnitId(text)) throw new RoostError('UNIT_NOT_FOUND', `${JSON.stringify(text)} is not a valid unit id`)
   return text
 }

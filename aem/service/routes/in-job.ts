@@ -7,30 +7,30 @@ const routes = {
   send: createRoute({
     method: 'post',
     path: '/events',
-    summary: 'Sends an event to all who listen to the own job, for a program in it',
+    summary: 'Send an event to the calling job (inside a job only)',
     request: { body: { required: true, content: { 'application/json': { schema: sentEventSchema } } } },
-    responses: json(z.object({}), "In the job's log"),
+    responses: json(z.object({}), 'Recorded in the job log'),
   }),
   sent: createRoute({
     method: 'get',
     path: '/events',
-    summary: 'Events that were sent to the own job, for a program in it, one JSON value a line',
+    summary: 'Stream the events sent to the calling job as JSON lines (inside a job only)',
     request: { query: sentQuerySchema },
-    responses: bytes('application/x-ndjson', 'Events in order, each once, as they come'),
+    responses: bytes('application/x-ndjson', 'Each event once, in order'),
   }),
   measure: createRoute({
     method: 'post',
     path: '/metrics',
-    summary: 'Says how a program in a job does, for who watches it and for its alerts',
+    summary: 'Report metrics for monitoring and alerts (inside a job only)',
     request: { body: { required: true, content: { 'application/json': { schema: metricsSchema } } } },
-    responses: json(z.object({}), 'Known'),
+    responses: json(z.object({}), 'Recorded'),
   }),
   resizeOwn: createRoute({
     method: 'post',
     path: '/size',
-    summary: 'Gives the own job another size, for a program in it',
+    summary: 'Resize the calling job (inside a job only)',
     request: { body: { required: true, content: { 'application/json': { schema: sizeSchema } } } },
-    responses: json(z.object({}), "In the job's log"),
+    responses: json(z.object({}), 'Recorded in the job log'),
   }),
 }
 

@@ -9,7 +9,7 @@ export function createRouter(): OpenAPIHono<RouteBindings> {
 }
 
 const failure = {
-  default: { description: 'What went wrong', content: { 'application/json': { schema: errorSchema } } },
+  default: { description: 'An error', content: { 'application/json': { schema: errorSchema } } },
 }
 
 /** The typed client is told of the answer alone: its `fetch` throws what went wrong. */
@@ -27,7 +27,7 @@ export const nameParameter = {
 }
 
 export const unitIdParameter = {
-  unitId: z.string().min(1).max(64).openapi({ description: 'Of a unit that ran on this node.' }),
+  unitId: z.string().min(1).max(64).openapi({ description: 'The id of a unit that ran on this node.' }),
 }
 
 /** A path or query that does not fit its schema becomes `USAGE`, naming the field. */
@@ -36,6 +36,6 @@ function refuseInvalid(result: { success: true } | { success: false; error: z.Zo
   const [issue] = result.error.issues
   const where = [result.target, ...(issue?.path ?? []).map(String)].join('.')
   throw new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
-    hint: 'GET /openapi.json says what each route takes',
+    hint: 'see GET /openapi.json for the parameters of each route',
   })
 }

@@ -12,101 +12,104 @@ import { requestOf, jobPrefix, NDJSON, OCTETS, stream, requireUnitId, type Route
 import { bytes, createRouter, json, nameParameter, unitIdParameter } from './openapi.ts'
 
 const sessionParameter = {
-  session: z.uuid().openapi({ description: 'As the first line said.' }),
+  session: z.uuid().openapi({ description: 'The session id from the first line of the exec response.' }),
 }
 
 const routes = {
   output: createRoute({
     method: 'get',
     path: '/jobs/{id}/units/{index}/output',
-    summary: 'What a unit wrote to stdout or stderr',
+    summary: "Read a unit's stdout or stderr",
     request: { headers: readingHeadersSchema, params: unitParamsSchema, query: outputQuerySchema },
-    responses: bytes('application/octet-stream', 'Bytes from the offset on'),
+    responses: bytes('application/octet-stream', 'The output, starting at the offset'),
   }),
   files: createRoute({
     method: 'get',
     path: '/jobs/{id}/units/{index}/files',
-    summary: 'The output files of a unit',
+    summary: "List a unit's output files",
     request: { headers: readingHeadersSchema, params: unitParamsSchema, query: attemptQuerySchema },
-    responses: json(filesSchema, 'Names and lengths'),
+    responses: json(filesSchema, 'File names and sizes'),
   }),
   file: createRoute({
     method: 'get',
     path: '/jobs/{id}/units/{index}/files/{name}',
-    summary: 'An output file of a unit',
+    summary: "Download a unit's output file",
     request: {
       headers: readingHeadersSchema,
       params: unitParamsSchema.extend(nameParameter),
       query: attemptQuerySchema,
     },
-    responses: bytes('application/octet-stream', 'Its bytes'),
+    responses: bytes('application/octet-stream', 'The file contents'),
   }),
   exec: createRoute({
     method: 'post',
     path: '/jobs/{id}/units/{index}/sessions',
-    summary: 'Runs a program beside those of a running unit, for its owner',
+    summary: 'Run a command inside a running unit (owner only)',
     description:
-      'A SignedStatement `job.exec` with the body `{ jobId, unit, via, command: [...], terminal?: { rows, columns, type } }`, as CBOR. Whoever stops reading ends the program.',
+      'Send a CBOR-encoded SignedStatement `job.exec` with the body `{ jobId, unit, via, command: [...], terminal?: { rows, columns, type } }`. Closing the response stops the command.',
     request: { params: unitParamsSchema },
     responses: bytes(
       'application/x-ndjson',
-      'A line with its `session`, then one for each piece of `stdout` and `stderr` (base64), then its `exitCode`',
+      'JSON lines: the `session`, then chunks of `stdout` and `stderr` in base64, then the `exitCode`',
     ),
   }),
   writeExec: createRoute({
     method: 'post',
     path: '/jobs/{id}/units/{index}/sessions/{session}',
-    summary: 'Says something to such a program',
+    summary: 'Send input or a terminal size to an exec session',
     request: {
       params: unitParamsSchema.extend(sessionParameter),
       body: { required: true, content: { 'application/json': { schema: execInputSchema } } },
     },
-    responses: json(z.object({}), 'It has it'),
+    responses: json(z.object({}), 'Delivered'),
   }),
   unitExec: createRoute({
     method: 'post',
     path: '/units/{unitId}/sessions',
-    summary: 'The same in a unit that runs here',
+    summary: 'Run a command inside a unit on this node (owner only)',
     request: { params: z.object(unitIdParameter) },
-    responses: bytes('application/x-ndjson', 'The same lines'),
+    responses: bytes(
+      'application/x-ndjson',
+      'JSON lines: the `session`, then chunks of `stdout` and `stderr` in base64, then the `exitCode`',
+    ),
   }),
   unitWriteExec: createRoute({
     method: 'post',
     path: '/units/{unitId}/sessions/{session}',
-    summary: 'The same in a unit that runs here',
+    summary: 'Send input or a terminal size to an exec session on this node',
     request: {
       params: z.object({ ...unitIdParameter, ...sessionParameter }),
       body: { required: true, content: { 'application/json': { schema: execInputSchema } } },
     },
-    responses: json(z.object({}), 'It has it'),
+    responses: json(z.object({}), 'Delivered'),
   }),
   unitWait: createRoute({
     method: 'get',
     path: '/units/{unitId}/wait',
-    summary: 'What a unit waits for: a batch system, or an input file',
+    summary: 'Show whether a unit is waiting for a batch system or an input file',
     request: { headers: readingHeadersSchema, params: z.object(unitIdParameter) },
-    responses: json(waitSchema, 'As it is at this moment'),
+    responses: json(waitSchema, 'The current reason for waiting, if any'),
   }),
   unitOutput: createRoute({
     method: 'get',
     path: '/units/{unitId}/output',
-    summary: 'The same of a unit that ran here',
+    summary: 'Read the stdout or stderr of a unit on this node',
     request: { headers: readingHeadersSchema, params: z.object(unitIdParameter), query: outputQuerySchema },
-    responses: bytes('application/octet-stream', 'Bytes from the offset on'),
+    responses: bytes('application/octet-stream', 'The output, starting at the offset'),
   }),
   unitFiles: createRoute({
     method: 'get',
     path: '/units/{unitId}/files',
-    summary: 'The same of a unit that ran here',
+    summary: 'List the output files of a unit on this node',
     request: { headers: readingHeadersSchema, params: z.object(unitIdParameter) },
-    responses: json(filesSchema, 'Names and lengths'),
+    responses: json(filesSchema, 'File names and sizes'),
   }),
   unitFile: createRoute({
     method: 'get',
     path: '/units/{unitId}/files/{name}',
-    summary: 'The same of a unit that ran here',
+    summary: 'Download an output file of a unit on this node',
     request: { headers: readingHeadersSchema, params: z.object({ ...unitIdParameter, ...nameParameter }) },
-    responses: bytes('application/octet-stream', 'Its bytes'),
+    responses: bytes('application/octet-stream', 'The file contents'),
   }),
 }
 

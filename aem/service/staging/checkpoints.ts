@@ -54,7 +54,10 @@ export class Checkpoints {
     const { controllers } = this.#dependencies
     const { node, unitId } = savedUnits(this.#requireView(jobId))[unit.place] ?? {}
     if (peer === undefined || node !== peer || unitId !== unit.unitId)
-      throw new RoostError('DENIED', `${unit.unitId} does not run there in place ${unit.place} of job ${jobId}`)
+      throw new RoostError(
+        'DENIED',
+        `the caller does not run unit ${unit.unitId} at position ${unit.place} of job ${jobId}`,
+      )
     const path = `/units/${unit.unitId}/checkpoints/${unit.checkpoint}`
     const label = `checkpoint ${unit.checkpoint} of unit ${unit.unitId}`
     const source = peerFile({ label, name: label, sha256: unit.sha256 }, (init) => controllers.ask(peer, path, init))
@@ -66,7 +69,7 @@ export class Checkpoints {
   async kept(unit: SavedUnit, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
     const view = this.#requireView(unit.jobId)
     if (peer === undefined || !view.units.some(({ node }) => node === peer))
-      throw new RoostError('DENIED', 'checkpoints are for the nodes that run the job')
+      throw new RoostError('DENIED', 'only the nodes that run a job may fetch its checkpoints')
     return this.#answer(unit, part)
   }
 
@@ -76,7 +79,10 @@ export class Checkpoints {
     const { job, checkpoint } = submission.description.checkpoint?.from ?? {}
     const isAsked = job === unit.jobId && checkpoint === unit.checkpoint
     if (!isAsked || this.#requireView(unit.jobId).owner !== owner)
-      throw new RoostError('DENIED', `what was saved of job ${unit.jobId} is for its owner's jobs that name it`)
+      throw new RoostError(
+        'DENIED',
+        `a checkpoint of job ${unit.jobId} is available only to its owner's jobs that name it`,
+      )
     return this.#answer(unit, part)
   }
 
@@ -95,7 +101,8 @@ export class Checkpoints {
       })
       if (reason === undefined) return
       signal.throwIfAborted()
-      if (performance.now() > giveUpMs) throw new RoostError('UNIT_FAILED', `nobody gives its checkpoint: ${reason}`)
+      if (performance.now() > giveUpMs)
+        throw new RoostError('UNIT_FAILED', `cannot fetch the checkpoint from any replica: ${reason}`)
       await new Promise((resolve) => setTimeout(resolve, FETCH_AGAIN_MS))
     }
   }
@@ -124,7 +131,7 @@ export class Checkpoints {
     const { job, checkpoint: number } = checkpoint!.from!
     const { checkpoints } = await this.#dependencies.remoteJobs.look(job)
     const kept = checkpoints?.kept.find((one) => one.number === number)
-    if (!kept) throw new RoostError('RECORD_NOT_FOUND', `job ${job} has no checkpoint ${number} any more`)
+    if (!kept) throw new RoostError('RECORD_NOT_FOUND', `job ${job} no longer has checkpoint ${number}`)
     return { jobId: job, checkpoint: number, keepers: kept.keepers }
   }
 
@@ -158,7 +165,7 @@ export class Checkpoints {
           if (state === 'done' || wallMs() - endedAtMs > PAST_MS) await files.remove(jobId)
         }
       } catch (error) {
-        log.warn({ error }, 'checkpoints of jobs that have ended stay')
+        log.warn({ error }, 'failed to remove checkpoints of finished jobs')
       }
     }
   }
@@ -173,7 +180,7 @@ export class Checkpoints {
 
   #requireView(jobId: JobId): JobView {
     const view = this.#dependencies.view(jobId)
-    if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not keep job ${jobId}`)
+    if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not store job ${jobId}`)
     return view
   }
 }

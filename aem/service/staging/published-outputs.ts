@@ -47,7 +47,10 @@ async function* filesIn(
 ): AsyncGenerator<PublishedFile, void, void> {
   const { files, isWhole: isComplete, skipped = [] } = await listOutputs(sandbox, patterns)
   if (!isComplete)
-    throw new RoostError('UNIT_FAILED', `\`stage.out\` names more than ${OUTPUT_FILES_MAX} files; pack them into one`)
+    throw new RoostError(
+      'UNIT_FAILED',
+      `\`stage.out\` matches more than ${OUTPUT_FILES_MAX} files; pack them into an archive`,
+    )
   for (const { name, reason, isError } of skipped) {
     const message = `output ${JSON.stringify(name)} cannot be copied to the volume: ${reason}`
     if (isError) throw new RoostError('UNIT_FAILED', message)

@@ -89,7 +89,10 @@ export class SandboxCopies implements Saver {
   async answer(unitId: UnitId, checkpoint: number, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
     const offer = this.#offers.get(keyOf(unitId, checkpoint))
     if (!offer?.keepers.includes(peer!))
-      throw new RoostError('RECORD_NOT_FOUND', `checkpoint ${checkpoint} of unit ${unitId} is not given away here`)
+      throw new RoostError(
+        'RECORD_NOT_FOUND',
+        `checkpoint ${checkpoint} of unit ${unitId} is not available from this node`,
+      )
     return fileAnswer(await open(offer.path), part, offer.sha256)
   }
 }

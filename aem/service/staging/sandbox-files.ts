@@ -54,7 +54,7 @@ export class SandboxFiles {
     if (!isAsked || owner !== order.owner)
       throw new RoostError(
         'DENIED',
-        `what is in the sandbox of job ${order.jobId} is for its owner's jobs that name it`,
+        `a file in the sandbox of job ${order.jobId} is available only to its owner's jobs that name it`,
       )
     const handle = await openFile(work, path)
     if (!handle) throw new RoostError('RECORD_NOT_FOUND', `there is no file ${JSON.stringify(path)} in that sandbox`)
@@ -66,7 +66,7 @@ export class SandboxFiles {
     const { units } = await this.#dependencies.remoteJobs.look(id)
     const { node, unitId } = units[index] ?? {}
     if (node === undefined || unitId === undefined)
-      throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no unit ${index} that has begun`)
+      throw new RoostError('UNIT_NOT_FOUND', `unit ${index} of job ${id} does not exist or has not started`)
     return { node, unitId }
   }
 }

@@ -61,9 +61,16 @@ describe('a script', () => {
     ['a missing value', ['#!/bin/sh', '#SBATCH --time'], 'JOB_MALFORMED', 2, 9, '--time'],
     ['an open quote', ['#!/bin/sh', '#SBATCH -J "a b'], 'JOB_MALFORMED', 2, 12, 'quote'],
     ['what cannot be had', ['#!/bin/sh', '#SBATCH --exclusive'], 'JOB_FIELD_UNSUPPORTED', 2, 9, '--exclusive'],
-    ['a file outside', ['#!/bin/sh', '#SBATCH -o /home/me/out'], 'JOB_MALFORMED', 2, 9, '--output: a relative path'],
+    [
+      'a file outside',
+      ['#!/bin/sh', '#SBATCH -o /home/me/out'],
+      'JOB_MALFORMED',
+      2,
+      9,
+      '--output: expected a relative path',
+    ],
     ['an index twice', ['#!/bin/sh', '#SBATCH -a 1-9,5'], 'JOB_MALFORMED', 2, 9, '--array'],
-    ['too many nodes', ['#!/bin/sh', '#SBATCH -N 100000'], 'JOB_MALFORMED', 2, 9, '--nodes: a whole number'],
+    ['too many nodes', ['#!/bin/sh', '#SBATCH -N 100000'], 'JOB_MALFORMED', 2, 9, '--nodes: expected a whole number'],
     ['an unknown line of VISHNU', ['#!/bin/sh', '#% vishnu_memroy=3'], 'JOB_MALFORMED', 2, 4, 'vishnu_memroy'],
     ['a bad time of VISHNU', ['#!/bin/sh', '#% vishnu_wallclocklimit=soon'], 'JOB_MALFORMED', 2, 4, 'HH:MM:SS'],
   ])('with %s is refused at its place', (_what, lines, code, line, column, words) => {
@@ -126,7 +133,9 @@ describe('#SBATCH', () => {
     expect(job.description.notify).toEqual({ mail: 'ada@example.org', on: ['begin', 'fail'] })
     expect(job.notes).toEqual([expect.stringContaining('no mail is sent of REQUEUE')])
     expect(read('#!/bin/sh', '#SBATCH --mail-user=ada --mail-type=NONE').description.notify).toBeUndefined()
-    expect(() => read('#!/bin/sh', '#SBATCH --mail-user=-ada --mail-type=ALL')).toThrow('--mail-user: an address')
+    expect(() => read('#!/bin/sh', '#SBATCH --mail-user=-ada --mail-type=ALL')).toThrow(
+      '--mail-user: expected an email address',
+    )
   })
 
   test('gives the environment that scripts read', () => {

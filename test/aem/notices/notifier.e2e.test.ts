@@ -55,7 +55,7 @@ test("blocks another member's webhook to this machine, and warns if mail is not 
   const node = await grid.add(0)
   const terminal = terminalAt(node, STRANGER)
   const id = await submitted(terminal, { run: 'true', notify: { web: hook.url, mail: 'ada' } })
-  expect(terminal.progress).toContainEqual(expect.stringContaining('this node sends no mail'))
+  expect(terminal.progress).toContainEqual(expect.stringContaining('this node is not set up to send mail'))
   expect(await statusOf(wait(terminal.context, [id]))).toBe(0)
   const own = await submitted(terminalAt(node), { run: 'true', notify: { web: hook.url } })
   expect(own).not.toBe(id)

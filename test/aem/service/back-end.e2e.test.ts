@@ -9,7 +9,7 @@ test.each([
   [{ system: 'slurm', queue: 'main' }, 'plugins.aem.batch: Unrecognized key: "queue"'],
   [{ system: 'slurm', directory: 'units' }, 'plugins.aem.batch.directory: '],
   ['slurm', 'plugins.aem.batch: '],
-  [{}, 'plugins.aem.batch.system: no batch system is on the PATH of the daemon'],
+  [{}, "plugins.aem.batch.system: no batch system found on the daemon's PATH"],
 ])('a batch system that is not described well is refused: %o', async (batch, message) => {
   const { PATH } = process.env
   process.env['PATH'] = ''

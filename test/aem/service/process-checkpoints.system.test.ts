@@ -66,7 +66,7 @@ test.runIf(found.includes('criu'))(
   async () => {
     // CRIU takes along no more than a mebibyte of a file that was removed.
     const { id, at, goesOn, end } = await counting('criu', 'seq 1000000 >large; exec 5<large; rm large;')
-    await expect(checkpoint(at.context, [id], {})).rejects.toThrow('criu could not save its processes')
+    await expect(checkpoint(at.context, [id], {})).rejects.toThrow('criu could not save the processes')
     await goesOn()
     expect(await end()).toBe(3)
   },

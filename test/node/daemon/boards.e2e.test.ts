@@ -132,7 +132,7 @@ test('a job after which a thousand have ended is read and waited for as before, 
   expect(await asOwner(fourth, 'why', id)).toMatchObject({ status: 0, stdout: expect.stringContaining('ended') })
   expect((await fourth.machine.run('logs', id)).status).toBe(4)
   expect((await fourth.machine.run('wait', id)).status).toBe(3)
-  expect((await fourth.machine.run('show', `${array}_5`)).stderr).toContain('no job')
+  expect((await fourth.machine.run('show', `${array}_5`)).stderr).toContain('does not control job')
   const next = await connect({ dataDir: second.machine.dataDir, userDir: second.machine.userDir })
   const after = await next.submit({ run: 'true', after: [{ job: id, on: 'failed' }] })
   expect((await second.machine.run('wait', after.id)).status).toBe(0)

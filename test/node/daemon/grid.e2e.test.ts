@@ -94,9 +94,7 @@ describe('a grid', () => {
     expect(await foundNames(first!.machine, 'true')).toEqual(['n1', 'n2'])
     const job = async (): Promise<any> => first!.machine.ask(`/aem/jobs/${id}`)
     await until('the job waits for another', async () => (await job()).state === 'queued', 60_000)
-    expect(JSON.stringify((await first!.machine.json('show', id)).attempts)).toContain(
-      `${third!.id} has been away since`,
-    )
+    expect(JSON.stringify((await first!.machine.json('show', id)).attempts)).toContain('n3 has been unreachable since')
     await paintRed(second!, first!)
     await until('it runs there', async () => (await job()).state === 'running')
     expect((await job()).units[0]).toMatchObject({ node: second!.id, attempt: 2 })

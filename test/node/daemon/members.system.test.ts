@@ -48,7 +48,7 @@ describe.runIf(isPossible)("on another member's machine", () => {
     const file = join(here.home, 'job.yaml')
     writeFileSync(file, 'run: "true"\ncontainer: large\n')
     const { stdout } = await here.run('why', file, '--all')
-    expect(stdout).toContain('no node fulfils `container: large`')
+    expect(stdout).toContain('no node satisfies `container: large`')
     expect(stdout).toContain('container: large: { "little" } here')
   })
 

@@ -28,7 +28,7 @@ test('two nodes are reserved: others wait, a conflict is told when it would work
   const untilText = `${new Date(reserved.untilMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
   expect(conflict).toMatchObject({
     status: 7,
-    stderr: expect.stringContaining(`the earliest time that works is ${untilText}`),
+    stderr: expect.stringContaining(`the earliest available time is ${untilText}`),
   })
 
   const file = join(first.home, 'job.yaml')

@@ -88,7 +88,10 @@ withCluster(cluster, lackForSlurm(), () => {
     const { id: waits } = await machine.json('submit', 'waits')
     await until('it waits', () => ask('squeue', '--noheader', '--states=PENDING').includes('roost'))
     const shown = await machine.json('show', waits)
-    expect(shown).toMatchObject({ state: 'matched', why: expect.stringContaining('it waits in slurm: PartitionDown') })
+    expect(shown).toMatchObject({
+      state: 'matched',
+      why: expect.stringContaining('it is queued in slurm: PartitionDown'),
+    })
     await machine.kill(daemon)
     writeFileSync(go, '')
     await machine.up()

@@ -21,5 +21,5 @@ test('a usage record counts where its node has signed it, and whoever else tells
   await tell(node, told)
   await tell(liar, { ...told, node: liar, owner: liar })
   expect(ledger.size).toBe(3)
-  expect(grid.errors.filter((onError) => onError.includes('not true'))).toHaveLength(3)
+  expect(grid.errors.filter((error) => error.includes('invalid usage record'))).toHaveLength(3)
 })

@@ -95,7 +95,7 @@ test('what is not to be had is waited for, and says why; a smaller size takes it
   expect(states(grid, id)).toBe('running running')
   expect(grid.view(id)!.growth).toMatchObject({
     count: 1,
-    reason: expect.stringMatching(/^(no room for a unit|1 node wanted, 0 free that match)/),
+    reason: expect.stringMatching(/^(no capacity for a unit|1 node requested, 0 available)/),
   })
   await resize({ count: 2 })
   expect(grid.view(id)!.growth).toBeUndefined()
@@ -140,10 +140,10 @@ test('the same wish is heard once, and a size that makes no sense is refused', a
   const waiting = grid.submit(origin, { run: 'exit 0 in 1000', nodes: 4 })
   const array = grid.submit(origin, { run: 'exit 0 in 1000', array: '1-2' })
   await grid.sim.run(5_000)
-  await expect(ask(waiting, { count: 3 })).rejects.toThrow('does not run: it is queued')
-  await expect(ask(array, { count: 3 })).rejects.toThrow('elements of an array')
+  await expect(ask(waiting, { count: 3 })).rejects.toThrow('is not running: it is queued')
+  await expect(ask(array, { count: 3 })).rejects.toThrow('array elements cannot be resized')
   await reached(grid, () => grid.view(id)?.state === 'done', 120_000)
-  await expect(resize({ count: 3 })).rejects.toThrow('does not run: it is done')
+  await expect(resize({ count: 3 })).rejects.toThrow('is not running: it is done')
 })
 
 test('a program gives back its own unit, and asks for another', async () => {

@@ -111,7 +111,7 @@ test('where one unit of a gang cannot be saved none is, and all run on', async (
   grid.machines.get(away)!.work.kept.clear()
   grid.sign('checkpoint', id, origin)
   await grid.sim.run(5_000)
-  expect(grid.view(id)!.checkpoints).toMatchObject({ kept: [], making: { reason: 'its owner wants one' } })
+  expect(grid.view(id)!.checkpoints).toMatchObject({ kept: [], making: { reason: 'requested by the owner' } })
   expect(grid.view(id)!.state).toBe('running')
 })
 

@@ -53,7 +53,7 @@ test('a job learns the end of one at another node within seconds, and asks littl
   const dependents = sent.filter((id) => grid.acknowledged.has(id))
   expect(dependents.length).toBeGreaterThan(40)
   expect(dependents.map((id) => grid.view(id)!.state)).toEqual(dependents.map(() => 'queued'))
-  expect(grid.view(dependents[0]!)!.reason).toBe(`to run after job ${first.slice(0, 10)} is done`)
+  expect(grid.view(dependents[0]!)!.reason).toBe(`starts after job ${first.slice(0, 10)} is done`)
   await grid.sim.run(60_000)
   expect(dependents.map((id) => grid.view(id)!.state)).toEqual(dependents.map(() => 'done'))
 })
@@ -75,7 +75,7 @@ test('a job whose condition cannot be met any more ends with its reason, and so 
   await grid.sim.run(100_000)
   const endOf = (id: JobId): unknown => [grid.view(id)!.state, grid.view(id)!.exitCode, grid.view(id)!.reason]
   const reason = (id: JobId, state: string): string =>
-    `it was to run after job ${id.slice(0, 10)} is done, which ended as ${state}`
+    `dependency not met: it was to start after job ${id.slice(0, 10)} is done, but that job ended as ${state}`
   expect(endOf(second)).toEqual(['cancelled', 6, reason(first, 'failed')])
   expect(endOf(third)).toEqual(['cancelled', 6, reason(second, 'cancelled')])
   expect(endOf(cleaning)).toEqual(['done', 0, 'every unit exited with 0'])

@@ -147,7 +147,7 @@ describe('who makes room', () => {
   test('is cancelled where it must not run a second time', async () => {
     const grid = await gridOf(1)
     const [low] = await submit(grid, [{ run: LONG, cores: 4, retry: { 'node-loss': 0 } }, URGENT])
-    const reason = expect.stringMatching(/^preempted for job .*; it may not begin anew$/)
+    const reason = expect.stringMatching(/^preempted for job .*; the job may not be restarted$/)
     expect(await ends(grid, [low!])).toMatchObject([{ state: 'cancelled', attempt: 1, reason }])
   })
 

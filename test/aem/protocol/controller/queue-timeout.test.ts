@@ -21,7 +21,7 @@ test('a job that finds no nodes in time ends, and says what it lacked', async ()
   await grid.sim.run(10_000)
   expect(grid.view(id)).toMatchObject({ state: 'timeout', exitCode: 6 })
   expect(grid.view(id)?.reason).toMatch(
-    /^it could not start within 60 s: (1 node wanted|no room for a unit .*: 9 cores wanted, 4 free)/,
+    /^it could not start within 60 s: (1 node requested|no capacity for a unit .*: 9 cores requested, 4 free)/,
   )
 })
 
@@ -34,7 +34,7 @@ test('neither the jobs that it comes after nor its owner who holds it take of it
   await grid.sim.until(() => grid.view(first)?.state === 'done', 200_000)
   expect(grid.sim.nowMs).toBeGreaterThan(60_000)
   await grid.sim.run(30_000)
-  expect(grid.view(id)?.reason).toMatch(/^1 node wanted/)
+  expect(grid.view(id)?.reason).toMatch(/^1 node requested/)
   // A disk may refuse it once.
   const sign = (action: 'hold' | 'release'): void => {
     for (const afterMs of [0, 100, 200]) grid.sim.act(afterMs, () => grid.sign(action, id, origin))

@@ -30,11 +30,13 @@ function append(epoch: number, serial: number, ...events: JobEvent[]): LogComman
 
 test('only a home founds its board, and only whom it named holds it', () => {
   const { jobLog, apply } = founded()
-  expect(() => apply(STRANGER, { type: 'found', mandate: { ...delegation, home: STRANGER } })).toThrow('only its home')
+  expect(() => apply(STRANGER, { type: 'found', mandate: { ...delegation, home: STRANGER } })).toThrow(
+    'may change the replicas',
+  )
   expect(() =>
     new ReplicatedJobLog().apply({ type: 'found', mandate: delegation }, { peer: OTHER, index: 1, atMs: 0 }),
-  ).toThrow('by its home')
-  expect(() => apply(STRANGER, { type: 'lead' })).toThrow('may not hold')
+  ).toThrow('may create its job log')
+  expect(() => apply(STRANGER, { type: 'lead' })).toThrow('may not lead')
   apply(OTHER, { type: 'lead' })
   expect(jobLog.head).toMatchObject({ holder: OTHER, mandate: { home: ORIGIN } })
 })
@@ -48,7 +50,7 @@ test('who was taken over can write nothing more, whatever he believes', () => {
   const late = [append(first, 2, event(2)), { type: 'remove', epoch: first, jobId: JOB } as const]
   for (const command of late)
     expect(() => apply(ORIGIN, command)).toThrow(expect.objectContaining({ code: 'CONTROLLER_SUPERSEDED' }))
-  expect(() => apply(ORIGIN, append(second, 2, event(2)))).toThrow('holds this board')
+  expect(() => apply(ORIGIN, append(second, 2, event(2)))).toThrow('leads this job log')
   apply(OTHER, append(second, 1, event(2)))
   expect(jobLog.log(JOB, 1)).toEqual([event(1), event(2)])
 })
@@ -59,7 +61,7 @@ test('a holder that was not told that its word landed says another in its place,
   apply(ORIGIN, append(epoch, 1, event(1)))
   apply(ORIGIN, append(epoch, 2, event(2, 'landed, but nobody knows')))
   apply(ORIGIN, append(epoch, 3, event(2, 'said instead')))
-  expect(() => apply(ORIGIN, append(epoch, 2, event(2, 'landed, but nobody knows')))).toThrow('later word')
+  expect(() => apply(ORIGIN, append(epoch, 2, event(2, 'landed, but nobody knows')))).toThrow('stale append')
   expect(jobLog.log(JOB, 2)).toEqual([event(2, 'said instead')])
   // What an earlier holder wrote is decided.
   const next = apply(OTHER, { type: 'lead' })

@@ -3,6 +3,6 @@ import { describeExit } from '../../../../aem/protocol/index.ts'
 
 test.each([
   [11, 'exited with 11'],
-  [139, 'exited with 139, as a shell also does whose program got signal SEGV'],
+  [139, 'exited with 139 (from a shell, this means signal SEGV)'],
   [255, 'exited with 255'],
 ])('an exit with %i is told in words', (code, words) => expect(describeExit({ kind: 'exited', code })).toBe(words))

@@ -38,7 +38,7 @@ describe('the view of a job', () => {
   test('goes through the states, each with a reason', () => {
     const log = logOf(
       submitted(),
-      { type: 'queued', reason: '2 nodes wanted, 1 free that match' },
+      { type: 'queued', reason: '2 nodes requested, 1 available' },
       MATCHED,
       PLACED,
       { type: 'unit-started', ...of(0) },

@@ -22,7 +22,7 @@ const [A, B, C, SELF] = ['a', 'b', 'c', 'd'].map(nodeOf) as [PeerId, PeerId, Pee
 type Answer = (request: JobRequest) => JobReply
 
 const willing: Answer = ({ type }) => ({ type: type === 'hold' ? 'held' : type === 'confirm' ? 'confirmed' : 'noted' })
-const full: Answer = () => ({ type: 'refused', reason: '1 cores wanted, 0 free' })
+const full: Answer = () => ({ type: 'refused', reason: '1 cores requested, 0 free' })
 const distrustful: Answer = (request) => {
   if (request.type === 'confirm') throw new RoostError('CREDENTIAL_EXPIRED', 'the certificate is past its time')
   return willing(request)
@@ -58,6 +58,7 @@ function scene(
     {
       runtime,
       sleep,
+      nameOf: (node) => node,
       onError: () => undefined,
       ask: async (to, request) => {
         asked.push(`${request.type} ${to.at(-1)}`)
@@ -144,7 +145,7 @@ describe('an attempt to place a job', () => {
 
   test('says how many nodes are missing, and why', async () => {
     const { job, placer, log } = scene(3, { [A]: willing, [B]: willing })
-    expect(await placer.attempt(job)).toBe('3 nodes wanted, 2 free that match; 1 did not answer')
+    expect(await placer.attempt(job)).toBe('3 nodes requested, 2 available; 1 did not answer')
     expect(log).toEqual([])
   })
 
@@ -157,7 +158,7 @@ describe('an attempt to place a job', () => {
 
   test('lets everything go and writes nothing down when there is no room for the whole gang', async () => {
     const { job, placer, asked, log } = scene(2, { [A]: willing, [B]: full })
-    expect(await placer.attempt(job)).toContain('1 cores wanted, 0 free')
+    expect(await placer.attempt(job)).toContain('1 cores requested, 0 free')
     expect(log).toEqual([])
     expect(asked).toContain('stop a')
   })
@@ -186,11 +187,11 @@ describe('an attempt to place a job', () => {
     const { job, placer, log } = scene(1, {
       [A]: (request) =>
         request.type === 'confirm' && isOver.has(String(request.attempt))
-          ? { type: 'given-up', reason: 'the unit is over' }
+          ? { type: 'given-up', reason: 'the unit has ended' }
           : willing(request),
     })
-    expect(await placer.attempt(job)).toContain('the unit is over')
-    expect(await placer.attempt(job)).toContain('the unit is over')
+    expect(await placer.attempt(job)).toContain('the unit has ended')
+    expect(await placer.attempt(job)).toContain('the unit has ended')
     expect(log).toEqual([])
     expect(await placer.attempt(job)).toBeUndefined()
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 3 })

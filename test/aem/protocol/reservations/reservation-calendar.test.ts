@@ -80,12 +80,12 @@ describe('a calendar of times to come', () => {
 
   test('has bounds: how far ahead, how many, and how much for one member', () => {
     const { room } = fourCores()
-    expect(keep(room, reserved(RESERVE_AHEAD_MS_MAX + MINUTE_MS, 1, 1))).toContain('30 days ahead at most')
+    expect(keep(room, reserved(RESERVE_AHEAD_MS_MAX + MINUTE_MS, 1, 1))).toContain('at most 30 days ahead')
     expect(keep(room, reserved(0, RESERVED_MS_MAX, 3))).toBeUndefined()
-    expect(keep(room, reserved(RESERVED_MS_MAX, RESERVED_MS_MAX, 2))).toContain('a member may reserve')
+    expect(keep(room, reserved(RESERVED_MS_MAX, RESERVED_MS_MAX, 2))).toContain('limit per member')
     for (let other = 1; other < RESERVED_COUNT_MAX; other++)
       expect(keep(room, reserved(RESERVED_MS_MAX + other, 1, 1, `member ${other}`))).toBeUndefined()
-    expect(keep(room, reserved(0, 1, 1, 'eve'))).toContain(`${RESERVED_COUNT_MAX} reservations already`)
+    expect(keep(room, reserved(0, 1, 1, 'eve'))).toContain(`${RESERVED_COUNT_MAX} reservations`)
   })
 
   test('never promises more than there is, whatever comes in whatever order', () => {

@@ -18,7 +18,7 @@ async function quietGrid(options: Partial<GridOptions> = {}): Promise<JobGrid> {
 
 /** The time that a refusal names. */
 function earliestIn({ reason }: JobView): number {
-  return Date.parse(/the earliest time that works is (\S+ \S+ UTC)/.exec(reason)![1]!)
+  return Date.parse(/the earliest available time is (\S+ \S+ UTC)/.exec(reason)![1]!)
 }
 
 function beganMs(grid: JobGrid, jobId: JobId): number | undefined {
@@ -71,7 +71,7 @@ describe('a reservation', () => {
     expect(beganMs(grid, own)).toBeGreaterThanOrEqual(beginMs)
     expect(beganMs(grid, own)).toBeLessThan(beginMs + 5_000)
     expect(beganMs(grid, endless)).toBeGreaterThanOrEqual(endMs)
-    expect(grid.view(reservation)).toMatchObject({ state: 'done', reason: 'its time is over' })
+    expect(grid.view(reservation)).toMatchObject({ state: 'done', reason: 'the reserved period has ended' })
   })
 
   test('is not made of room that units without a time limit have, and the refusal says so', async () => {
@@ -82,8 +82,8 @@ describe('a reservation', () => {
     const asked = { inMs: 10 * MINUTE_MS, cores: 3 }
     const hollow = grid.reserve(at, asked)
     await grid.sim.run(1_000)
-    expect(grid.view(hollow)!.reason).toContain('there is no time in sight that works')
-    expect(grid.view(hollow)!.reason).toContain('2 of 4 cores there run units without a time limit')
+    expect(grid.view(hollow)!.reason).toContain('no available time was found')
+    expect(grid.view(hollow)!.reason).toContain('2 of 4 cores are used by units without a time limit')
     grid.cancel(endless, at)
     await grid.sim.run(10_000)
     const sound = grid.reserve(at, asked)

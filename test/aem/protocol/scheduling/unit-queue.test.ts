@@ -103,7 +103,7 @@ describe('a full queue', () => {
     for (const [index, id] of ['a', 'b', 'c', 'd'].entries()) queue.add(unit(id, 'greedy', { queuedAtMs: index }))
     expect(queue.add(unit('e', 'greedy', { priority: 9 }))).toMatchObject({
       isAccepted: false,
-      reason: 'the queue is full: 4 units wait, 4 of them yours',
+      reason: 'the queue is full: 4 units are waiting, 4 of them yours',
     })
     expect(queue.add(unit('x', 'late'))).toMatchObject({ isAccepted: true, displaced: { unitId: 'd' } })
     expect(queue.add(unit('y', 'late'))).toMatchObject({ isAccepted: true, displaced: { unitId: 'c' } })

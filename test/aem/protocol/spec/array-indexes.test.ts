@@ -24,15 +24,15 @@ describe('the indexes of an array', () => {
 
   test.each([
     [100, 'write `1-100`'],
-    ['', 'are expected here'],
-    ['a-b', 'are expected here'],
-    ['5-1', 'names no index'],
-    ['1-9:0', 'names no index'],
+    ['', 'expected indexes'],
+    ['a-b', 'expected indexes'],
+    ['5-1', 'is an empty range'],
+    ['1-9:0', 'is an empty range'],
     ['1-9,5', 'ascending'],
-    ['1-9%0', 'at least one'],
+    ['1-9%0', 'at least 1'],
     ['0-10000', 'at most 10000'],
-    ['10000000', 'are expected here'],
-    [{ from: 1 }, 'are expected here'],
+    ['10000000', 'expected indexes'],
+    [{ from: 1 }, 'expected indexes'],
   ])('%j is refused, with what is wrong', (value, words) => {
     expect(readArray(value)).toContain(words)
   })

@@ -54,82 +54,82 @@ describe('one node', () => {
   })
 
   test.each<[string, Record<string, unknown>, NodeFacts, string, string]>([
-    ['what it has instead', { where: 'Cores >= 64' }, node({ Cores: 8 }), 'condition', 'Cores >= 64: 8 here'],
+    ['what it has instead', { where: 'Cores >= 64' }, node({ Cores: 8 }), 'condition', 'Cores >= 64: found 8'],
     [
       'sizes as people write them',
       { where: 'Memory >= 512GiB' },
       node({ Memory: 64 * GIB }),
       'condition',
-      'Memory >= 512GiB: 64GiB here',
+      'Memory >= 512GiB: found 64GiB',
     ],
     [
       'what it does not have at all',
       { where: 'gpu.driver >= 550' },
       node({}),
       'condition',
-      'gpu.driver >= 550: no gpu.driver here',
+      'gpu.driver >= 550: gpu.driver is not set',
     ],
     [
       'a label with a dot by its value',
       { where: 'gpu.driver >= 550' },
       node({ 'gpu.driver': 470 }),
       'condition',
-      'gpu.driver >= 550: 470 here',
+      'gpu.driver >= 550: found 470',
     ],
     [
       'a comparison that begins with its constant',
       { where: '64 <= Cores' },
       node({ Cores: 8 }),
       'condition',
-      'Cores >= 64: 8 here',
+      'Cores >= 64: found 8',
     ],
     [
       'every value of a condition that reads several',
       { where: 'Cores >= 64 || Gpus > 0' },
       node({ Cores: 8, Gpus: 0 }),
       'condition',
-      'Cores >= 64 || Gpus > 0: Cores 8 here, Gpus 0 here',
+      'Cores >= 64 || Gpus > 0: found Cores 8, found Gpus 0',
     ],
     [
       'the members of a set',
       { where: 'member("python", Software)' },
       node({ Software: ['bash', 'gcc/13'] }),
       'condition',
-      'member("python", Software): { "bash", "gcc/13" } here',
+      'member("python", Software): found { "bash", "gcc/13" }',
     ],
-    ['that it cannot isolate units', { isolate: true }, node({}), 'condition', 'isolate: no Isolation here'],
+    ['that it cannot isolate units', { isolate: true }, node({}), 'condition', 'isolate: Isolation is not set'],
     [
       'which images it has instead',
       { container: 'debian-12' },
       node({ Containers: true, Images: ['alpine'] }),
       'condition',
-      'container: debian-12: { "alpine" } here',
+      'container: debian-12: found { "alpine" }',
     ],
     [
       'that it runs no containers',
       { container: 'a.tar', stage: { in: ['a.tar'] } },
       node({}),
       'condition',
-      'container: a.tar: no Containers here',
+      'container: a.tar: Containers is not set',
     ],
-    ['that the machine is smaller than a unit', { cores: 64 }, node({ Cores: 8 }), 'condition', 'cores: 64: 8 here'],
-    ['what is not free', { cores: 3 }, node({ FreeCores: 1 }), 'busy', '3 cores wanted, 1 free'],
+    ['that the machine is smaller than a unit', { cores: 64 }, node({ Cores: 8 }), 'condition', 'cores: 64: found 8'],
+    ['what is not free', { cores: 3 }, node({ FreeCores: 1 }), 'busy', '3 cores requested, 1 free'],
     [
       'what is not free of its memory',
       { memory: '2GiB' },
       node({ FreeMemory: GIB }),
       'busy',
-      '2GiB of memory wanted, 1GiB free',
+      '2GiB of memory requested, 1GiB free',
     ],
     [
       'its place in the queue there, and when it starts',
       { cores: 3 },
       node({ FreeCores: 3 }, { queued: { aheadCount: 2, startInMs: 720_000 } }),
       'busy',
-      '2 units before it in its queue; starts in about 12 min',
+      '2 units ahead in its queue; starts in about 12 min',
     ],
     [
-      'that it is the next where nobody knows when',
+      'that it is next in the queue where nobody knows when',
       { cores: 3 },
       node({ FreeCores: 1 }, { queued: { aheadCount: 0 } }),
       'busy',
@@ -140,41 +140,41 @@ describe('one node', () => {
       { cores: 3 },
       node({ FreeCores: 0, WaitTime: 600 }),
       'busy',
-      '3 cores wanted, 0 free; a core is expected to be free there in 10 min',
+      '3 cores requested, 0 free; a core is expected to be free in 10 min',
     ],
-    ['that it is drained', {}, node({ Production: false }), 'draining', 'draining: it takes nothing new'],
+    ['that it is drained', {}, node({ Production: false }), 'draining', 'draining: not accepting new jobs'],
     ['why it is drained', {}, node({ Production: false, Maintenance: 'new disks' }), 'draining', 'draining: new disks'],
     [
       'that maintenance begins there before it would end',
       { limits: { time: '4h' } },
       node({ FreeTime: 10_800 }),
       'draining',
-      'maintenance begins there in 3 h, and the unit may take 4 h',
+      'maintenance starts in 3 h, and the unit may take 4 h',
     ],
     [
       'nothing of maintenance that begins later',
       { limits: { time: '2h' } },
       node({ FreeTime: 10_800 }),
       'free',
-      'matches, and has room',
+      'matches and has free capacity',
     ],
     ['that it is dead', {}, node({}, { state: 'dead', hasAnswered: false }), 'unreachable', 'dead'],
-    ['that it is silent', {}, node({}, { hasAnswered: false }), 'unreachable', 'does not answer'],
+    ['that it is silent', {}, node({}, { hasAnswered: false }), 'unreachable', 'not responding'],
     [
       'that jobs fail there',
       {},
       node({}, { avoided: { jobsCount: 3, leftMs: 420_000 } }),
       'avoided',
-      'avoided for 7 min: the last 3 jobs there failed within seconds',
+      'blocklisted for 7 min: the last 3 jobs failed within seconds',
     ],
     [
       'that it refused',
       {},
-      node({}, { refusal: { reason: 'the node is going down', agoMs: 12_000 } }),
+      node({}, { refusal: { reason: 'the node is shutting down', agoMs: 12_000 } }),
       'refused',
-      'refused 12 s ago: the node is going down',
+      'refused 12 s ago: the node is shutting down',
     ],
-    ['that nothing speaks against it', {}, node({}), 'free', 'matches, and has room'],
+    ['that nothing speaks against it', {}, node({}), 'free', 'matches and has free capacity'],
   ])('is told %s', (_what, job, facts, kind, reason) => {
     expect(why(job, [facts]).nodes[0]).toMatchObject({ kind, reason })
   })
@@ -187,7 +187,7 @@ describe('one node', () => {
     ]
     const facts = node({ FreeCores: 1, Cores: 8 }, { report: roomOf(1, allocations) })
     expect(why({ cores: 5 }, [facts]).nodes[0]).toMatchObject({
-      reason: '5 cores wanted, 1 free; room in 60 s at the latest',
+      reason: '5 cores requested, 1 free; available within 60 s',
       roomAtMs: WALL_MS + 60_000,
     })
     expect(why({ cores: 6 }, [facts]).nodes[0]).toMatchObject({ roomAtMs: WALL_MS + 600_000 })
@@ -203,7 +203,7 @@ describe('one node', () => {
     const dead = node({ Cores: 2 }, { state: 'dead', hasAnswered: false })
     expect(why({ where: 'Cores >= 4' }, [dead]).nodes[0]).toMatchObject({
       kind: 'condition',
-      reason: 'Cores >= 4: 2 here',
+      reason: 'Cores >= 4: found 2',
     })
   })
 
@@ -231,8 +231,8 @@ describe('many nodes', () => {
     ]
     const { groups } = why({ where: 'Cores >= 64' }, nodes)
     expect(groups.map(({ text, count }) => [count, text])).toEqual([
-      [3, 'Cores >= 64: 4 to 16 there'],
-      [1, '1 core wanted, 0 free'],
+      [3, 'Cores >= 64: found 4 to 16'],
+      [1, '1 core requested, 0 free'],
       [1, 'dead'],
     ])
     expect(groups[0]!.nodes).toEqual(nodes.slice(0, 3).map(({ id }) => id))
@@ -241,7 +241,7 @@ describe('many nodes', () => {
   test('of one group show what they have: values, and how many have none', () => {
     const nodes = [node({ Os: 'LINUX' }), node({ Os: 'MACOS' }), node({})]
     expect(why({ where: 'Os == "WINNT"' }, nodes).groups[0]!.text).toBe(
-      'Os == "WINNT": "LINUX" or "MACOS" there, and 1 node without',
+      'Os == "WINNT": found "LINUX" or "MACOS", not set on 1 node',
     )
   })
 
@@ -265,8 +265,8 @@ test('hundreds of conditions are told one by one as far as anybody reads them', 
   const { nodes, conditions } = why({ where: halves(0, 600) }, [node({ Cores: 10 }), node({ Cores: 100 })])
   expect(conditions).toHaveLength(65)
   expect(conditions.at(-1)!.condition).toBe('536 further conditions')
-  expect(nodes[0]).toMatchObject({ reason: 'Cores > 10: 10 here' })
-  expect(nodes[1]).toMatchObject({ reason: '536 further conditions: 100 here' })
+  expect(nodes[0]).toMatchObject({ reason: 'Cores > 10: found 10' })
+  expect(nodes[1]).toMatchObject({ reason: '536 further conditions: found 100' })
 })
 
 describe('the headline', () => {
@@ -283,31 +283,31 @@ describe('the headline', () => {
       'says what there is instead',
       { where: 'Os == "WINNT"', nodes: 2 },
       [node({ Os: 'LINUX' })],
-      'no node has Os == "WINNT"; there is "LINUX"',
+      'no node has Os == "WINNT"; found "LINUX"',
     ],
     [
       'guesses at a slip of the pen',
       { where: 'Memroy >= 1GiB' },
       [memory(16)],
-      'no node fulfils `Memroy >= 1073741824`, or has an attribute Memroy at all (did you mean Memory?); without it 1 node would match',
+      'no node satisfies `Memroy >= 1073741824` or has the attribute Memroy (did you mean Memory?); without it 1 node would match',
     ],
     [
       'names the one condition that is too much',
       { where: 'Cores >= 4 && Gpus >= 1' },
       [node({ Cores: 8, Gpus: 0 }), node({ Cores: 8, Gpus: 0 }), node({ Cores: 2, Gpus: 1 })],
-      '1 node wanted, 0 nodes match; each condition is fulfilled somewhere, but no node fulfils them all; without `Gpus >= 1` 2 nodes would match',
+      '1 node requested, 0 nodes match; each condition is met by some node, but no node meets them all; without `Gpus >= 1` 2 nodes would match',
     ],
     [
       'counts those that match where there are not enough',
       { where: 'Cores >= 4', nodes: 3 },
       [node({}), node({}), node({ Cores: 2 })],
-      '3 nodes wanted, 2 nodes match; without `Cores >= 4` 3 nodes would match',
+      '3 nodes requested, 2 nodes match; without `Cores >= 4` 3 nodes would match',
     ],
     [
       'counts those that cannot be reached',
       { nodes: 2 },
       [node({}), node({}, { state: 'dead', hasAnswered: false })],
-      '2 nodes wanted, 1 node matches; 1 that may match cannot be reached',
+      '2 nodes requested, 1 node matches; 1 that may match cannot be reached',
     ],
     [
       'says when there is room',
@@ -318,7 +318,7 @@ describe('the headline', () => {
           { report: roomOf(0, [{ cores: 4, memoryBytes: 0, untilMs: WALL_MS + 720_000 }], 4) },
         ),
       ],
-      '1 node wanted, 1 node matches, 0 of them free: 1 is busy and there is room in 12 min at the latest',
+      '1 node requested, 1 node matches, 0 of them free: 1 is busy and resources will be free within 12 min',
     ],
     [
       'says how many come before it where they are fewest, and when enough nodes are ready',
@@ -328,27 +328,22 @@ describe('the headline', () => {
         node({ FreeCores: 0 }, { queued: { aheadCount: 1, startInMs: 720_000 } }),
         node({ FreeCores: 0 }, { queued: { aheadCount: 7 } }),
       ],
-      '2 nodes wanted, 3 nodes match, 0 of them free: 3 are busy, 1 unit comes before it and it starts in about 12 min',
+      '2 nodes requested, 3 nodes match, 0 of them free: 3 are busy, 1 unit is ahead of it and it starts in about 12 min',
     ],
     [
       'says that no nodes lie to each other as is asked, and how they do',
       { nodes: 2, pack: { by: 'Site', max: 1 } },
       [node({ Site: 'oslo' }), node({ Site: 'rome' }), node({})],
-      '2 nodes wanted, 3 nodes match; no 2 of them have the same Site (1 in oslo, 1 in rome, 1 without one)',
+      '2 nodes requested, 3 nodes match; no 2 of them have the same Site (1 in oslo, 1 in rome, 1 without one)',
     ],
     [
       'says so of those that have room',
       { nodes: 2, spread: { by: 'Site', min: 2 } },
       [node({ Site: 'oslo' }), node({ Site: 'oslo' }), node({ Site: 'rome', FreeCores: 0 })],
-      '2 nodes wanted, 2 match and have room; no 2 of them have at least 2 different values of Site (2 in oslo)',
+      '2 nodes requested, 2 available; no 2 of them have at least 2 different values of Site (2 in oslo)',
     ],
-    [
-      'says that nothing is in the way',
-      {},
-      [node({})],
-      'nothing stands in its way: 1 node matches and has room, 1 node wanted',
-    ],
-    ['says that nobody is there', {}, [], 'no node is known that could run it'],
+    ['says that nothing is in the way', {}, [node({})], 'nothing is blocking it: 1 node available, 1 node requested'],
+    ['says that nobody is there', {}, [], 'no known node could run it'],
   ])('%s', (_what, job, nodes, headline) => {
     expect(why(job, nodes).headline).toBe(headline)
   })
@@ -362,18 +357,18 @@ describe('the headline', () => {
       const coverage = { nodesCount: nodes.length, isWhole: true }
       return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime, shortfall }).headline
     }
-    expect(more({ nodes: 4 }, 2, [here!, busy!])).toBe('2 nodes wanted, 1 node matches')
-    expect(more({}, 1, [here!, busy!])).toBe('1 node wanted, 1 node matches, 0 of them free: 1 is busy')
+    expect(more({ nodes: 4 }, 2, [here!, busy!])).toBe('2 nodes requested, 1 node matches')
+    expect(more({}, 1, [here!, busy!])).toBe('1 node requested, 1 node matches, 0 of them free: 1 is busy')
     const pack = { by: 'Site', max: 1 }
     expect(more({ pack }, 1, [here!, far!])).toBe(
-      '1 node wanted, 1 node matches; none of them have the same Site (1 in rome)',
+      '1 node requested, 1 node matches; none of them have the same Site (1 in rome)',
     )
-    expect(more({}, 1, [here!])).toBe('every node that is known runs one of its units already')
+    expect(more({}, 1, [here!])).toBe('every known node already runs one of its units')
   })
 
   test('of a part of the grid says that it is one', () => {
     expect(why({ where: 'Cores >= 64' }, [node({}), node({})], false).headline).toContain(
-      'none of the 2 nodes that were asked has Cores >= 64',
+      'none of the 2 sampled nodes has Cores >= 64',
     )
   })
 })

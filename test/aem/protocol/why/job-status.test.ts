@@ -28,7 +28,7 @@ function begun(...elements: number[]): JobEventPayload {
 
 test.each<readonly [string, Readonly<Record<string, unknown>>, JobEventPayload[], string | undefined]>([
   ['is held', {}, [HELD], 'it is held by its owner: not now'],
-  ['waits for others', { after: OTHER }, [WAITS], 'it looks for nodes later: to run after job zzzzzzzzzz is done'],
+  ['waits for others', { after: OTHER }, [WAITS], 'it is waiting for other jobs: to run after job zzzzzzzzzz is done'],
   ['waited for others', { after: OTHER }, [WAITS, AWAITED], undefined],
   ['waits for nodes', {}, [], undefined],
   ['has elements that wait for nodes', { array: '1-9%3' }, [begun(1, 2)], undefined],
@@ -36,7 +36,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, JobEventPayload[]
     'runs as many elements as it may',
     { array: '1-9%3' },
     [begun(1, 2, 3)],
-    'it runs as much at once as it may: 3 matched, 6 queued',
+    'the array is at its concurrency limit: 3 matched, 6 queued',
   ],
 ])('of a job that %s it is told what it waits for, unless that is nodes', (_how, description, payloads, words) => {
   expect(standing(description, ...payloads)).toBe(words)

@@ -5,9 +5,9 @@ const startsAtMs = Date.UTC(2026, 11, 20, 14, 17, 53)
 
 test('of a unit in a batch system it is told what for and until when it waits, as far as that says so', () => {
   expect(waitText({ system: 'slurm', reason: 'Resources', startsAtMs })).toBe(
-    'it waits in slurm: Resources, expected to begin at 2026-12-20 14:17:53 UTC',
+    'it is queued in slurm: Resources, expected to start at 2026-12-20 14:17:53 UTC',
   )
-  expect(waitText({ system: 'gridengine' })).toBe('it waits in gridengine')
+  expect(waitText({ system: 'gridengine' })).toBe('it is queued in gridengine')
 })
 
 test('a job waits for that of its units which begins last, or nobody knows when', () => {

@@ -9,7 +9,7 @@ describe('a calendar', () => {
   test('promises what it has and no more', () => {
     const calendar = new Allocations(CAPACITY)
     expect(calendar.hold('a', need(5), { nowMs: 0, untilMs: 10 })).toBeUndefined()
-    expect(calendar.hold('b', need(4), { nowMs: 0, untilMs: 10 })).toBe('4 cores wanted, 3 free')
+    expect(calendar.hold('b', need(4), { nowMs: 0, untilMs: 10 })).toBe('4 cores requested, 3 free')
     expect(calendar.hold('c', need(1, 1_001), { nowMs: 0, untilMs: 10 })).toContain('memory')
     expect(calendar.free(0)).toEqual(need(3, 1_000))
   })
@@ -19,7 +19,7 @@ describe('a calendar', () => {
     calendar.hold('a', need(8), { nowMs: 0, untilMs: 10 })
     expect(calendar.free(9).cores).toBe(0)
     expect(calendar.free(10).cores).toBe(8)
-    expect(calendar.confirm('a', need(8), 10)).toContain('nothing is held')
+    expect(calendar.confirm('a', need(8), 10)).toContain('has no hold')
   })
 
   test('keeps what is confirmed until it is released', () => {
@@ -36,13 +36,13 @@ describe('a calendar', () => {
   test('does not confirm more than was held', () => {
     const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(2), { nowMs: 0, untilMs: 10 })
-    expect(calendar.confirm('a', need(3), 0)).toContain('less is held')
+    expect(calendar.confirm('a', need(3), 0)).toContain('hold is smaller')
   })
 
   test('does not confirm in a reservation what was not signed for that', () => {
     const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(2), { nowMs: 0, untilMs: 10, within: 'course' })
-    expect(calendar.confirm('a', need(2), 0)).toContain('not what was signed')
+    expect(calendar.confirm('a', need(2), 0)).toContain('different reservation')
     expect(calendar.confirm('a', need(2), 0, 'course')).toBeUndefined()
   })
 

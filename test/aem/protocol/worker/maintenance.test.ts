@@ -28,7 +28,7 @@ test('a unit is told why it may not start, by clocks that go on while they are r
   const maintenance = new Maintenance(runtime, () => [window])
   expect(maintenance.startBlocker({ limitMs: 300_000 })).toBeUndefined()
   expect(maintenance.startBlocker({ limitMs: 700_000 })).toBe(
-    'maintenance begins there in 10 min, and the unit may take 12 min',
+    'maintenance starts in 10 min, and the unit may take 12 min',
   )
   expect(maintenance.startBlocker({})).toContain('has no time limit')
   expect(maintenance.queueBlocker({})).toBeUndefined()

@@ -23,7 +23,7 @@ async function oneNode(isRestarted: boolean) {
 }
 
 test.each([false, true])(
-  'a quiet node clears each unit away when its time is over (restart: %s)',
+  'a quiet node clears each unit away when the reserved period has ended (restart: %s)',
   async (isRestarted) => {
     const { grid, node, unitLogs, perhapsRestart } = await oneNode(isRestarted)
     const long = grid.submit(node, { run: `exit 0 in ${HOUR_MS / 2}` })
@@ -52,7 +52,7 @@ test.each([false, true])(
     expect(unitIds.filter((unitId) => service.unit(unitId))).toHaveLength(UNITS_RECENT_COUNT)
     expect(service.unit(unitIds[0]!)).toBeUndefined()
     const hold = { type: 'hold', unitId: unitIds[0]!, cores: 1, memoryBytes: 0, holdMs: 1_000 } as const
-    expect(await service.answer(node, hold)).toEqual({ type: 'refused', reason: 'the unit is over' })
+    expect(await service.answer(node, hold)).toEqual({ type: 'refused', reason: 'the unit has ended' })
     await grid.sim.run(HOUR_MS + EXPIRY_GAP_MS)
     expect(unitLogs.size).toBe(0)
   },

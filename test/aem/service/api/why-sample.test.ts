@@ -48,13 +48,13 @@ describe('in a grid with more nodes than are asked', () => {
     expect(asked.map(({ where }) => where)).toEqual(['true', 'Cores >= 64'])
     expect(answer.nodes).toHaveLength(WHY_NODES_MAX)
     expect(answer).toMatchObject({ isWhole: false, matchingCount: 1 })
-    expect(answer.headline).toContain(`${WHY_NODES_MAX} nodes were asked, and there are more`)
+    expect(answer.headline).toContain(`only a sample of ${WHY_NODES_MAX} nodes was checked`)
   })
 
   test('that there are no such nodes is said of those that were asked', async () => {
     const why = whyAt(async ({ where }) => ({ candidates: where === 'true' ? many : [], complete: false }))
     const { headline } = await why.ofDescription({ run: 'true', where: 'Cores >= 64' }, HERE)
-    expect(headline).toMatch(/^none of the 500 nodes that were asked has Cores >= 64; the largest has 2/)
+    expect(headline).toMatch(/^none of the 500 sampled nodes has Cores >= 64; the largest has 2/)
   })
 })
 
@@ -66,8 +66,8 @@ test('who did not answer is told by what membership knows of it; who has left is
   )
   const { nodes } = await why.ofDescription({ run: 'true' }, HERE)
   expect(nodes.map(({ id, kind, reason }) => [id, kind, reason])).toEqual([
-    ['alive', 'unreachable', 'does not answer'],
-    ['suspect', 'unreachable', 'does not answer, and is suspected to be dead'],
+    ['alive', 'unreachable', 'not responding'],
+    ['suspect', 'unreachable', 'not responding, suspected dead'],
     ['dead', 'unreachable', 'dead'],
   ])
 })

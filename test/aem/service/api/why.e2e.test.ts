@@ -48,7 +48,7 @@ test('of a job whose input is on its way it is told how far that is', async () =
   const { id } = owner.documents[0] as { id: string }
   await expect
     .poll(async () => (await asked(owner, id)).headline, { timeout: 30_000 })
-    .toMatch(/it fetches input file 2, b: 2 ?MiB so far/)
+    .toMatch(/it is fetching input file 2, b: 2 ?MiB so far/)
   await cancel(owner.context, [id], {})
 })
 
@@ -63,14 +63,14 @@ describe('of a job that waits', () => {
     expect(answer).toMatchObject({
       job: { id },
       headline: 'no node has Cores >= 64; the largest has 6; without it 3 nodes would match',
-      groups: [{ kind: 'condition', text: 'Cores >= 64: 4 to 6 there', count: 3 }],
+      groups: [{ kind: 'condition', text: 'Cores >= 64: found 4 to 6', count: 3 }],
       isWhole: true,
     })
     expect(answer.nodes.map(({ reason }) => reason).toSorted()).toEqual(
-      [4, 5, 6].map((cores) => `Cores >= 64: ${cores} here`),
+      [4, 5, 6].map((cores) => `Cores >= 64: found ${cores}`),
     )
     expect(terminal.rows).toEqual([
-      { nodes: 3, reason: 'Cores >= 64: 4 to 6 there', names: expect.stringMatching(/^node-. node-. node-.$/) },
+      { nodes: 3, reason: 'Cores >= 64: found 4 to 6', names: expect.stringMatching(/^node-. node-. node-.$/) },
     ])
   })
 
@@ -79,7 +79,7 @@ describe('of a job that waits', () => {
     await submit(owner.context, jobFile('run: date\nnodes: 3\nwhere: "!false"'))
     await grid.remove(nodes[2]!)
     const { headline, groups } = await asked(owner, '@last')
-    expect(headline).toBe('3 nodes wanted, 2 nodes match; 1 that may match cannot be reached')
+    expect(headline).toBe('3 nodes requested, 2 nodes match; 1 that may match cannot be reached')
     expect(groups).toContainEqual({ kind: 'unreachable', text: 'dead', count: 1, nodes: [nodes[2]!.id] })
   })
 
@@ -91,7 +91,7 @@ describe('of a job that waits', () => {
     await expect
       .poll(async () => (await asked(owner, '@last')).groups.map(({ kind }) => kind), { timeout: 20_000 })
       .toEqual(['refused'])
-    expect((await asked(owner, '@last')).nodes[0]!.reason).toMatch(/^refused \d+ s ago: \d+ bytes of memory wanted/)
+    expect((await asked(owner, '@last')).nodes[0]!.reason).toMatch(/^refused \d+ s ago: \d+ bytes of memory requested/)
   })
 })
 
@@ -99,14 +99,14 @@ test('of a job that runs and is to have more units says why they are not there y
   const terminal = terminalAt(nodes[0]!)
   await submit(terminal.context, jobFile('run: sleep 600\nnodes: 3'))
   const headline = async (): Promise<string> => (await asked(terminal, '@last')).headline
-  await expect.poll(headline, { timeout: 20_000 }).toMatch(/^it runs on .*3 running$/)
+  await expect.poll(headline, { timeout: 20_000 }).toMatch(/^it has been running on .*3 running$/)
   await resize(terminal.context, '@last', '+2')
   expect(await headline()).toMatch(
-    /^it runs on .*; 2 more units wanted: every node that is known runs one of its units already$/,
+    /^it has been running on .*; 2 more units requested: every known node already runs one of its units$/,
   )
   nodes.push(await grid.add(3))
   nodes[3]!.attributes = { Cores: 2, FreeCores: 0 }
-  expect(await headline()).toMatch(/2 more units wanted: 2 nodes wanted, 1 node matches$/)
+  expect(await headline()).toMatch(/2 more units requested: 2 nodes requested, 1 node matches$/)
   await cancel(terminal.context, ['@last'], {})
 })
 
@@ -128,7 +128,7 @@ test('of a job one of whose nodes has given its unit to a batch system says what
   await submit(owner.context, jobFile('run: sleep 60\nnodes: 2'))
   await expect
     .poll(async () => (await asked(owner, '@last')).headline, { timeout: 20_000 })
-    .toMatch(/^it runs on .*: 1 starting, 1 running; it waits in slurm: Priority$/)
+    .toMatch(/^it has been running on .*: 1 starting, 1 running; it is queued in slurm: Priority$/)
 })
 
 describe('of a file', () => {
@@ -143,7 +143,7 @@ describe('of a file', () => {
 
   test('says that it would run', async () => {
     const { headline } = await asked(terminalAt(nodes[0]!), jobFile('run: date'))
-    expect(headline).toBe('nothing stands in its way: 3 nodes match and have room, 1 node wanted')
+    expect(headline).toBe('nothing is blocking it: 3 nodes available, 1 node requested')
   })
 
   test('says until when a node is busy, as that node says', async () => {
@@ -162,9 +162,9 @@ describe('of a file', () => {
       .toContain('3 running')
     for (const node of nodes) node.attributes = { ...node.attributes, FreeCores: 0 }
     const { headline, nodes: told } = await asked(owner, jobFile('run: date\ncores: 2'))
-    expect(headline).toMatch(/3 are busy and there is room in \d+ min at the latest$/)
+    expect(headline).toMatch(/3 are busy and resources will be free within \d+ min$/)
     for (const { reason, roomAtMs: availableAtMs } of told) {
-      expect(reason).toMatch(/^2 cores wanted, 0 free; room in \d+ min at the latest$/)
+      expect(reason).toMatch(/^2 cores requested, 0 free; available within \d+ min$/)
       expect(availableAtMs).toBeGreaterThan(Date.now())
     }
   })
@@ -179,8 +179,10 @@ describe('of a file', () => {
     const long = jobFile('run: date\nlimits: { time: 1h }')
     await expect.poll(() => headline(long), { timeout: 20_000 }).toContain('0 of them free')
     for (const { reason } of (await asked(owner, long)).nodes)
-      expect(reason).toMatch(/^what is free is kept for the next in its queue, which starts in about \d+ min/)
-    expect(await headline(jobFile('run: date\nlimits: { time: 1m }'))).toContain('nothing stands in its way')
+      expect(reason).toMatch(
+        /^free resources are reserved for the next job in its queue, which starts in about \d+ min/,
+      )
+    expect(await headline(jobFile('run: date\nlimits: { time: 1m }'))).toContain('nothing is blocking it')
     await cancel(owner.context, ['@last', running], {})
   })
 

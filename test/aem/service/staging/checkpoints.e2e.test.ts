@@ -132,5 +132,5 @@ test('a job that has failed goes on as another one, with what was saved of it, f
   expect(await fetched(terminal, next!, 'story')).toBe('\n\n')
   const stolen = await submitted(terminalAt(origin, STRANGER), { run: 'true', checkpoint: { from: `${id}/1` } })
   expect(await statusOf(wait(terminal.context, [stolen]))).toBe(126)
-  expect((await shown(terminal, stolen)).reason).toContain("for its owner's jobs")
+  expect((await shown(terminal, stolen)).reason).toContain("only to its owner's jobs")
 })

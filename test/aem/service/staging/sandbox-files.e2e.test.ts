@@ -45,7 +45,7 @@ stage: { from: { first: "job:prepare.1/parts/part one", ./second: { url: "job:pr
   const url = `job:${prepare}/parts/part one`
   expect(await failed(other, `{ url: "${url}", sha256: ${'a'.repeat(64)} }`)).toContain('its SHA-256 is')
   expect(await failed(other, `"job:${prepare}/nothing"`)).toContain('no file "nothing"')
-  expect(await failed(terminalAt(origin, STRANGER), `"${url}"`)).toContain("for its owner's jobs")
+  expect(await failed(terminalAt(origin, STRANGER), `"${url}"`)).toContain("only to its owner's jobs")
 })
 
 test('a job that uses a volume is refused by a node that has none', async () => {
