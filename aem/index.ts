@@ -1,7 +1,7 @@
 import type { Plugin } from '../overlay/contract/index.ts'
 import type { submitJob } from './commands/index.ts'
 
-/** Jobs. What it runs on and what its commands do are loaded when they are asked for. */
+/** The job plugin. Its service and its commands are loaded on demand. */
 export const plugin: Plugin = {
   name: 'aem',
   version: '1',

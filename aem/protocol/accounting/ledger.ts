@@ -3,17 +3,18 @@ import { parseUnitId, submittedIdOf, USAGE_GAP_MS, type JobId } from '../base/in
 import { allows, isAuthenticRecord, KEPT_COUNT_MAX, type Delegation, type UsageRecord } from '../model/index.ts'
 import { inBackground, type JobContext, type LedgerStore, type Leadership } from '../ports/index.ts'
 
-/** Records that wait to be written; beyond it their nodes are told to come again. */
+/** The most records that may wait to be written. Further reports fail with `BUSY`, and their workers retry. */
 const WAITING_COUNT_MAX = 10_000
 
 /**
- * Keeps usage records for those who control the jobs of a home. A record is on the disks of most of those who may control them before its node is told so, and
- * the node tells it until then; so it outlives whoever was told. Nothing has to be agreed on for that: a record never changes, and is the same wherever it lies.
+ * Replicates usage records to the members of an origin's job log group. A worker resends a record until it is
+ * acknowledged, which happens once a majority has it on disk, so the record survives the loss of the controller. No
+ * consensus is needed, because records are immutable.
  */
 export class Ledger {
   readonly #context: JobContext
   readonly #store: LedgerStore
-  /** By home, while something is being written of it. */
+  /** Pending records by origin. An entry exists while that origin's write loop runs. */
   readonly #waiting = new Map<PeerId, Waiting[]>()
 
   constructor(context: JobContext, store: LedgerStore) {
@@ -21,7 +22,7 @@ export class Ledger {
     this.#store = store
   }
 
-  /** From the node that ran a unit, to who controls its job: kept when it resolves. What cannot be true is left out, and told to the host. */
+  /** Stores a worker's record on a majority of replicas. An invalid record is dropped and reported to `onError`. */
   async take(
     from: PeerId,
     record: UsageRecord,
@@ -48,7 +49,7 @@ export class Ledger {
     return kept.promise
   }
 
-  /** From who controls the jobs of a home, to who may do so after it. */
+  /** Stores the records that a controller has sent to this replica. */
   async keep(
     from: PeerId,
     { mandate: delegation, records }: { mandate: Delegation; records: readonly UsageRecord[] },
@@ -64,7 +65,7 @@ export class Ledger {
     await this.#store.put(records)
   }
 
-  /** What comes while others are written, or just after, is written next, together. */
+  /** Writes pending records in batches until none are left. */
   async #writeAll(waiting: Waiting[], leadership: Leadership): Promise<void> {
     while (waiting.length > 0) {
       const batch = waiting.splice(0, KEPT_COUNT_MAX)
@@ -75,7 +76,7 @@ export class Ledger {
       } catch (thrown) {
         for (const { kept } of batch) kept.reject(thrown)
       }
-      // When the daemon stops, those who wait still get their answer.
+      // Ignore cancellation, so that pending callers still get a result during shutdown.
       if (waiting.length < KEPT_COUNT_MAX) await this.#context.sleep(USAGE_GAP_MS).catch(() => {})
     }
     this.#waiting.delete(leadership.origin)
@@ -97,7 +98,7 @@ interface Waiting {
   readonly kept: PromiseWithResolvers<void>
 }
 
-/** Resolves when more than half have, and rejects once that cannot be any more, as the last that failed. */
+/** Resolves when a majority has succeeded. Rejects with the latest error once a majority is impossible. */
 function most(copies: readonly Promise<unknown>[]): Promise<void> {
   const wantedCount = Math.floor(copies.length / 2) + 1
   let [keptCount, failedCount] = [0, 0]

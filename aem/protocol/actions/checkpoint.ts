@@ -14,7 +14,7 @@ import {
 const migrateBody = shape.record({ to: shape.optional(shape.peerId) })
 const restartBody = shape.record({ checkpoint: shape.optional(checkpointNumber) })
 
-/** What is signed beside the job where it is to move, or to begin anew; else `MESSAGE_MALFORMED`. */
+/** Parses the signed body of a migrate request, or throws `MESSAGE_MALFORMED`. */
 export const readMigration = (value: unknown): { readonly to?: PeerId } => migrateBody(value, 'wish')
 export const readRestart = (value: unknown): { readonly checkpoint?: number } => restartBody(value, 'wish')
 
@@ -25,7 +25,10 @@ export interface CheckpointRequest {
   readonly to?: PeerId
 }
 
-/** The next checkpoint of a job that runs; nothing where one is being made that will do. `CONFLICT` where none can be made now. */
+/**
+ * Returns the event that starts a checkpoint, or undefined if the one in progress satisfies the request. Throws
+ * `CONFLICT` if the job cannot be checkpointed now.
+ */
 export function nextCheckpoint(view: JobView, { reason, ...request }: CheckpointRequest): JobEventPayload | undefined {
   if (!view.description.checkpoint)
     throw new RoostError('CONFLICT', `job ${view.id} was submitted without checkpoint support`, {
@@ -40,7 +43,7 @@ export function nextCheckpoint(view: JobView, { reason, ...request }: Checkpoint
   })
 }
 
-/** That of a job whose units have ended to be started again. */
+/** Returns the event that starts a checkpoint after all units have exited with `CHECKPOINTED_CODE`. */
 export function lastCheckpoint(view: JobView): JobEventPayload | undefined {
   const reason = 'the program saved its state and asked to be restarted'
   return view.checkpoints?.making ? undefined : checkpointing(view, { reason, sequel: 'anew' })
@@ -51,8 +54,8 @@ function checkpointing({ checkpoints }: JobView, { reason, ...request }: Checkpo
 }
 
 /**
- * How long there is at least between two checkpoints that nobody asked for: a job's log is kept whole, and must not grow with its patience. So one that has run for a month is saved every
- * ten minutes, and not every one.
+ * Returns the minimum interval between automatic checkpoints. It grows with the job's age, because the job log is never
+ * truncated. After a month it is about 10 minutes.
  */
 export function checkpointGapMs({ submittedAtMs }: JobView, wallMs: number): number {
   return Math.max(0, wallMs - submittedAtMs) / CHECKPOINTS_PER_AGE
@@ -60,7 +63,7 @@ export function checkpointGapMs({ submittedAtMs }: JobView, wallMs: number): num
 
 const CHECKPOINTS_PER_AGE = 4_000
 
-/** Has a job begin anew with a checkpoint that it has: the newest where none is named. */
+/** Returns the event that restarts a job from a checkpoint, by default the newest. */
 export function restarted(view: JobView, checkpoint: number | undefined): JobEventPayload {
   if (!isActive(view)) throw new RoostError('CONFLICT', `job ${view.id} is not running: it is ${view.state}`)
   const numbers = (view.checkpoints?.kept ?? []).map(({ number }) => number)
@@ -78,8 +81,8 @@ export function restarted(view: JobView, checkpoint: number | undefined): JobEve
 }
 
 /**
- * Whether all units have ended to be started again. Where some of them have ended otherwise, nobody is there for the others to go on with, and
- * they have failed.
+ * Returns whether all units have exited with `CHECKPOINTED_CODE`. If only some have, the gang cannot resume, and they
+ * count as failed.
  */
 export function awaitsFinalCheckpoint(view: JobView): boolean {
   return isActive(view) && ownUnits(view).every((unit) => hasSavedItself(view, unit))

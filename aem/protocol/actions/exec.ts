@@ -2,35 +2,35 @@ import { shape, type PeerId } from '../../../overlay/index.ts'
 import { placedJobId, unitIndex, type JobId } from '../base/index.ts'
 import { ARGUMENTS_COUNT_MAX, RUN_CHARS_MAX } from '../spec/index.ts'
 
-/** The action under which a program is begun beside those of a running unit; its body is an `Exec`. */
+/** The signed action that runs a command inside a running unit. Its body is an `Exec`. */
 export const EXEC_ACTION = 'job.exec'
 
-/** How many characters a terminal shows. */
+/** The size of a terminal in characters. */
 export interface TerminalSize {
   readonly rows: number
   readonly columns: number
 }
 
-/** A program that its owner wants to run where a unit of a job runs. */
+/** An owner's request to run a command inside a unit. */
 export interface Exec {
   readonly jobId: JobId
   readonly unit: number
-  /** The node that its owner asks. */
+  /** The node that the owner sends the request to. */
   readonly via: PeerId
   /** A program with its arguments. */
   readonly command: readonly string[]
-  /** Where it is to have a terminal; it has pipes without one. */
+  /** The terminal to allocate. Without one, the command uses pipes. */
   readonly terminal?: TerminalSize & { readonly type: string }
 }
 
 const side = shape.integer(1, 10_000)
-/** As terminfo(5) names terminals. */
+/** A terminfo(5) terminal name. */
 const terminalType = shape.text(64)
 
-/** A size that a terminal can have, or `MESSAGE_MALFORMED`. */
+/** Parses a terminal size, or throws `MESSAGE_MALFORMED`. */
 export const readTerminalSize: shape.Shape<TerminalSize> = shape.record({ rows: side, columns: side })
 
-/** What an owner signs, or `MESSAGE_MALFORMED`. */
+/** Parses the signed body of an exec request, or throws `MESSAGE_MALFORMED`. */
 export const readExec: shape.Shape<Exec> = shape.record({
   jobId: placedJobId,
   unit: unitIndex,

@@ -82,14 +82,14 @@ export function signedNameOf(action: JobAction): string {
 
 const actionBody = shape.record({ jobId: placedJobId, reason: shape.optional(shape.text(REASON_CHARS_MAX)) })
 
-/** What an owner signs about a job that is there, or `MESSAGE_MALFORMED`. */
+/** Parses the fields that all job actions share, or throws `MESSAGE_MALFORMED`. */
 export function readActionBody(value: unknown): { readonly jobId: JobId; readonly reason?: string } {
   return actionBody(value, 'wish')
 }
 
 const eventBody = shape.record({ name: eventName, data: shape.optional(eventData) })
 
-/** What is signed beside the job where an event is sent. */
+/** Parses the signed body of an event request. */
 export function readEvent(value: unknown): { readonly name: string; readonly data: string } {
   const { name, data = '' } = eventBody(value, 'wish')
   return { name, data }
@@ -97,7 +97,7 @@ export function readEvent(value: unknown): { readonly name: string; readonly dat
 
 const signalBody = shape.record({ signal: signalName, units: shape.optional(shape.list(unitIndex, NODES_MAX)) })
 
-/** What is signed beside the job where a signal is sent; `MESSAGE_MALFORMED` where there is no such signal. */
+/** Parses the signed body of a signal request. Throws `MESSAGE_MALFORMED` for an unknown signal. */
 export function readSignal(value: unknown): { readonly signal: string; readonly units?: readonly number[] } {
   const { signal, units } = signalBody(value, 'wish')
   if (!(signal in SIGNAL_NUMBERS)) throw shape.malformed('wish.signal', 'a known signal')

@@ -2,7 +2,7 @@ import { RoostError, shape, type PeerId, type Plain } from '../../../overlay/ind
 import { jobId, type JobId } from '../base/index.ts'
 import { spanShape, type Span } from '../spec/index.ts'
 
-/** Another time of a reservation, and what its owner has signed for it: its nodes ask to see that. */
+/** A reservation's new period, with the signed request that its nodes verify. */
 export interface Modification {
   readonly reserved: Span
   readonly statement: NonNullable<Plain>
@@ -10,12 +10,12 @@ export interface Modification {
 
 const modificationBody = shape.record({ jobId, reserved: spanShape })
 
-/** What an owner signs who modifies a reservation, or `MESSAGE_MALFORMED`. */
+/** Parses the signed body of a modify request, or throws `MESSAGE_MALFORMED`. */
 export function readModification(value: unknown): { readonly jobId: JobId; readonly reserved: Span } {
   return modificationBody(value, 'wish')
 }
 
-/** The time that was signed for a reservation, by who owns it: `DENIED` where it is about another one. */
+/** Returns the period in a modify request. Throws `DENIED` unless the owner signed it for this reservation. */
 export function modifiedSpan(
   { owner: by, body }: { readonly owner: PeerId; readonly body: Plain },
   reservation: { readonly jobId: JobId; readonly owner: PeerId },

@@ -2,14 +2,14 @@ import { shape, type PeerId } from '../../../overlay/index.ts'
 import { jobId, type JobId } from '../base/index.ts'
 
 /**
- * The action under which a member asks to read what is the owner's alone; its body is `{ jobId, via }`. Reading changes nothing, so that one
- * signature is good for as many requests about this job as are made while it is fresh.
+ * The signed action that reads a job's private data. Its body is `{ jobId, via }`. Reads change nothing, so one
+ * signature can be reused until it expires.
  */
 export const READ_ACTION = 'job.read'
 
 const readingBody = shape.record({ jobId, via: shape.peerId })
 
-/** The body of a signed wish to read, with the node that its signer asks, or `MESSAGE_MALFORMED`. */
+/** Parses the signed body of a read request, or throws `MESSAGE_MALFORMED`. `via` is the node it was sent to. */
 export function readReading(value: unknown): { readonly jobId: JobId; readonly via: PeerId } {
   return readingBody(value, 'reading')
 }

@@ -10,12 +10,12 @@ import {
   type UnitView,
 } from '../model/index.ts'
 
-/** Who asks, and the name of what was asked. */
+/** The user or unit that requested a resize. `wish` is the request id. */
 export type Asker = { readonly wish: JobId } & ({ readonly by: string } | { readonly fromUnit: number })
 
 /**
- * What a job's new size means for it; nothing where it has that size. Units that are still looked for are given up first, then those with the highest
- * indexes. `CONFLICT` where it cannot have that size, or none can be given to it now.
+ * Returns the event that resizes a job, or undefined if nothing changes. Shrinking removes pending units first, then
+ * those with the highest indexes. Throws `CONFLICT` if the size is invalid or the job cannot be resized now.
  */
 export function resized(view: JobView, size: Size, asker: Asker): JobEventPayload | undefined {
   if (view.resizes?.includes(asker.wish)) return undefined
@@ -40,12 +40,12 @@ export function resized(view: JobView, size: Size, asker: Asker): JobEventPayloa
   return { type: 'resized', missing, units: surplus.map(({ index }) => index), ...asker }
 }
 
-/** Units to look for, and those to give back. */
+/** Returns how many units to add, and which to remove, to reach `count`. */
 function changeOf(running: readonly UnitView[], count: number): { missing: number; surplus: readonly UnitView[] } {
   return { missing: Math.max(0, count - running.length), surplus: running.slice(Math.max(0, count)) }
 }
 
-/** Those of the units that the job has not given back yet. */
+/** Returns the units with these indexes, skipping those that were already removed. */
 function namedUnits({ id, units }: JobView, indexes: readonly number[]): readonly UnitView[] {
   return [...new Set(indexes)].flatMap((index) => {
     const unit = units[index]

@@ -2,18 +2,18 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { JobController } from '../controller/index.ts'
 import type { Leadership, LeaderContext } from '../ports/index.ts'
 
-/** The jobs of one home, controlled here. */
+/** A controller on this node, with the leadership under which it runs. */
 export interface HostedController {
   readonly leadership: Leadership
   readonly context: LeaderContext
   readonly controller: JobController
-  /** Whether it knows all of them yet. */
+  /** Whether the controller has loaded all jobs from the log. */
   isReady: boolean
 }
 
 /** The controllers that run on this node, one for each origin whose jobs it leads. */
 export class ControllerSet {
-  /** By home. */
+  /** Controllers by origin. */
   readonly #held = new Map<PeerId, HostedController>()
 
   add(held: HostedController): void {
@@ -28,13 +28,13 @@ export class ControllerSet {
     return this.#held.has(origin)
   }
 
-  /** Leaves the jobs of a home to whoever controls them now. */
+  /** Stops this node's controller for an origin. */
   yield(origin: PeerId): void {
     this.#held.get(origin)?.context.end()
     this.#held.delete(origin)
   }
 
-  /** By what right which homes' jobs are controlled here. */
+  /** The leaderships of this node's controllers that have finished loading. */
   get leaderships(): readonly Leadership[] {
     return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ leadership }) => leadership)
   }

@@ -64,7 +64,7 @@ export class RequestDispatcher {
       case 'govern':
         return host.register(from, request)
       case 'unit-report':
-        // Without a tenure nobody here knows what became of the job: no reason to end a unit of it.
+        // A node that is not the leader throws an error rather than telling the worker to stop the unit.
         return this.#applyReport(from, request)
       case 'unit-sample':
         return this.#controllers.requireLeadership(request.home).controller.requests.unitSample(from, request)
@@ -95,7 +95,7 @@ export class RequestDispatcher {
     }
   }
 
-  /** Its node tells it again until both its log and its usage record are kept. */
+  /** Stores a unit's events and its usage record. The worker resends the report until both are stored. */
   async #applyReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
     const { controller, leadership } = this.#controllers.requireLeadership(report.home ?? this.#context.runtime.self)
     const ownerOf = (jobId: JobId): string | undefined => controller.jobs.view(jobId)?.owner

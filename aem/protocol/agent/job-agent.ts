@@ -33,7 +33,7 @@ import { ControllerSet, type HostedController } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
 import { SubmissionIntake } from './submission-intake.ts'
 
-/** Everything about jobs on one node: the units that it runs and the jobs that it controls, its own and those of homes that it stands in for. */
+/** The scheduler on one node: a worker that runs units, and a controller for each origin whose jobs the node leads. */
 export class JobAgent implements Service<JobRequest, JobReply> {
   readonly #ports: JobPorts
   readonly #options: JobOptions
@@ -55,7 +55,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     this.#archived = new ArchivedJobs(ports.archive)
   }
 
-  /** Takes up what an earlier life left, then opens; before that everything but reading is `BUSY`. */
+  /** Recovers jobs and units from disk, then starts serving. Until then, requests fail with `BUSY`. */
   async start(env: CallEnv<JobRequest, JobReply>): Promise<void> {
     const refusals = (this.#refusals = new Refusals(() => env.nowMs))
     this.#blocklist = new NodeBlocklist(() => env.nowMs)
@@ -92,7 +92,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     own?.controller.lifecycle.resumeAll()
   }
 
-  /** Takes up the jobs of a home, with the log that its board has of them. Whoever did so before on this node ends. */
+  /** Starts a controller for an origin from its job log, replacing any earlier one on this node. */
   async lead(leadership: Leadership, jobs: JobStore): Promise<void> {
     this.yield(leadership.origin)
     const held = this.#hold(leadership, jobs)
@@ -101,32 +101,32 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     held.controller.lifecycle.resumeAll()
   }
 
-  /** Leaves the jobs of a home to whoever controls them now. */
+  /** Stops this node's controller for an origin. */
   yield(origin: PeerId): void {
     this.#controllers.yield(origin)
   }
 
-  /** By what right which homes' jobs are controlled here. */
+  /** The leaderships of this node's controllers that have finished loading. */
   get leaderships(): readonly Leadership[] {
     return this.#controllers.leaderships
   }
 
-  /** Who controls the jobs of a home, as far as this node was told. */
+  /** Returns the last known controller of an origin's jobs. */
   controllerOf(origin: PeerId): PeerId {
     return this.#controllers.has(origin) ? this.#context!.runtime.self : (this.#host?.controllerOf(origin) ?? origin)
   }
 
-  /** Who controls a job, wherever that is. Fails as `findController` does. */
+  /** Searches the grid for a job's controller. See the function `findController` for errors. */
   findController(jobId: JobId, ports: SearchPorts): Promise<PeerId> {
     return findController(jobId, this.#context!, ports)
   }
 
-  /** Units of others are held here no more. */
+  /** Stops accepting new units on this node. */
   drain(): void {
     this.#host?.resources.drain()
   }
 
-  /** Takes nothing more. Units run on, and what is unfinished goes on in the next life. */
+  /** Stops serving. Units keep running, and unfinished jobs resume after a restart. */
   stop(): void {
     this.#isOpen = false
     this.#unwatch?.()
@@ -136,7 +136,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#isOpen ? this.#dispatcher!.dispatch(this.#host!, from, request) : Promise.reject(notReady())
   }
 
-  /** For the launcher's callback. An exit before the start is not missed: `recover` gives it. */
+  /** Handles an exit reported by the launcher. Exits from before `start` are picked up during recovery. */
   unitExited(unitId: UnitId, exit: UnitExit): void {
     this.#host?.exited(unitId, exit)
   }
@@ -165,24 +165,27 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#controllerOf(jobId).actions.perform(action, jobId, statement)
   }
 
-  /** The same by a program of a unit that runs here. `UNIT_NOT_FOUND`; where no answer came nobody knows whether it was sent. */
+  /**
+   * Sends an event from a local unit to its job. Throws `UNIT_NOT_FOUND` for an unknown unit. If the controller does
+   * not reply, the event may or may not have been recorded.
+   */
   async sendFrom(unitId: UnitId, event: { readonly name: string; readonly data: string }): Promise<void> {
     await this.#askFor(unitId, (asker) => ({ type: 'unit-event', ...asker, ...event }))
   }
 
-  /** A program of a unit that runs here says something of itself: names that it does not say again stay as they were. */
+  /** Merges the metrics that a local unit reports into its earlier ones. */
   measured(unitId: UnitId, metrics: Attributes): void {
     const unit = this.#openHost().get(unitId)
     if (!unit) throw new RoostError('UNIT_NOT_FOUND', `unit ${unitId} is not running on this node`)
     unit.metrics = checkAttributes({ ...unit.metrics, ...metrics })
   }
 
-  /** The same for a program of a unit that runs here. Fails as `sendFrom` does. */
+  /** Resizes a job at the request of one of its local units. Fails like `sendFrom`. */
   async resizeFrom(unitId: UnitId, size: Size): Promise<void> {
     await this.#askFor(unitId, (asker) => ({ type: 'unit-resize', ...asker, size }))
   }
 
-  /** Asks the controller of a unit's job for what a program in it wants. */
+  /** Sends a request to the controller on behalf of a local unit. */
   async #askFor(
     unitId: UnitId,
     requestOf: (asker: { readonly unitId: UnitId; readonly home: PeerId; readonly wish: JobId }) => JobRequest,
@@ -197,7 +200,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       throw new RoostError('CONFLICT', 'reason' in reply ? reply.reason : 'the controller rejected the request')
   }
 
-  /** Lets go of a job that has ended, and removes its log; one that has not stays. */
+  /** Removes a finished job and its log. Does nothing if the job is unfinished. */
   async forget(jobId: JobId): Promise<void> {
     await this.#controllerOf(jobId).jobs.forget(jobId)
   }
@@ -210,12 +213,12 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return undefined
   }
 
-  /** Whether a job is controlled here, or in the archive. */
+  /** Returns whether this node controls the job or has it in its archive. */
   async answersFor(jobId: JobId): Promise<boolean> {
     return this.view(jobId) !== undefined || this.#archived.has(jobId)
   }
 
-  /** A job that this node answers for, or any element of one; `JOB_NOT_FOUND`. */
+  /** Returns a controlled or archived job or array element, or throws `JOB_NOT_FOUND`. */
   async find(jobId: JobId): Promise<JobView> {
     return (this.#findController(jobId)?.jobs ?? this.#archived).find(jobId)
   }
@@ -224,7 +227,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#controllers.ready().flatMap((controller) => controller.jobs.views())
   }
 
-  /** The one job here whose id begins so; `JOB_NOT_FOUND`, `ID_AMBIGUOUS`. */
+  /** Resolves an id prefix among the jobs controlled here. Throws `JOB_NOT_FOUND` or `ID_AMBIGUOUS`. */
   resolve(prefix: string): JobId {
     this.#openHost()
     const text = prefix.toLowerCase()
@@ -239,18 +242,18 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return view.id
   }
 
-  /** Durable events from this number on, at most `EVENTS_COUNT_MAX`; none where there are none yet; `JOB_NOT_FOUND`. */
+  /** Returns up to `EVENTS_COUNT_MAX` durable events from `fromNumber` on, or throws `JOB_NOT_FOUND`. */
   async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
     return (this.#findController(jobId)?.jobs ?? this.#archived).events(jobId, fromNumber)
   }
 
-  /** A unit that this node has confirmed, runs or ran. */
+  /** Returns a local unit that is confirmed, running or recently finished. */
   unit(unitId: UnitId): { readonly order: UnitOrder; readonly status: UnitStatus } | undefined {
     const unit = this.#host?.get(unitId)
     return unit && { order: unit.order, status: unit.status }
   }
 
-  /** Units that run on this node, and since when, in Unix time. */
+  /** Returns the units running on this node, with their Unix start times. */
   running(): readonly {
     readonly order: UnitOrder
     readonly startedAtMs: number | undefined
@@ -263,32 +266,32 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     }))
   }
 
-  /** Nodes that lately would not take a unit of this job, and why. */
+  /** Returns the nodes that recently refused a unit of this job, with their reasons. */
   refusals(jobId: JobId): ReadonlyMap<PeerId, Refusal> {
     return this.#refusals?.of(jobId) ?? new Map()
   }
 
-  /** In whose queues a job of this node waits, with its place there at this moment. */
+  /** Returns the job's current position in each node queue that it waits in. */
   async places(jobId: JobId): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     return this.#controllerOf(jobId).queue.places(jobId)
   }
 
-  /** Nodes that get no jobs from here for a while, since jobs fail there one after another. */
+  /** The nodes that are blocklisted after repeated job failures. */
   get avoided(): ReadonlyMap<PeerId, Avoided> {
     return this.#blocklist?.avoided ?? new Map()
   }
 
-  /** Takes a node again that was avoided; false where it was not. */
+  /** Removes a node from the blocklist. Returns false if it was not listed. */
   forgive(node: PeerId): boolean {
     return this.#blocklist?.clear(node) === true
   }
 
-  /** What this node has promised to units, and until when. */
+  /** Returns this node's capacity and allocations. */
   capacityReport(): CapacityReport {
     return this.#openHost().resources.capacityReport
   }
 
-  /** The live part of this node's attributes (DESIGN, section 4). */
+  /** Returns the dynamic attributes that the scheduler contributes to this node. */
   attributes(): Readonly<Record<string, number>> {
     const free = this.#host?.resources.free ?? { cores: 0, memoryBytes: 0 }
     const freeMs = this.#host?.resources.freeMs ?? 0

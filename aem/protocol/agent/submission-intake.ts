@@ -69,5 +69,5 @@ function requireSizeLimit(statement: NonNullable<Plain>, bytesMax: number): void
     })
 }
 
-/** Submissions that failed for want of a disk or a group; the oldest is forgotten first, and then has to be signed anew. */
+/** How many failed submissions stay retryable. Beyond this the oldest is dropped, and must be signed again. */
 const RETRYABLE_COUNT_MAX = 1_000

@@ -1,8 +1,8 @@
 import type { Rng } from '../../../overlay/index.ts'
 
 /**
- * Waits that double from `firstMs` up to `lastMs`, each drawn between half of that and the whole, so that those who failed together do
- * not come back together.
+ * Exponential backoff from `firstMs` to `lastMs`. Each delay is 50% to 100% of its nominal value, so that callers that
+ * failed together do not retry together.
  */
 export class Backoff {
   readonly #rng: Pick<Rng, 'real'>

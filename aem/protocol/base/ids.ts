@@ -1,12 +1,15 @@
 import type { Crypto, Plain } from '../../../overlay/index.ts'
 
 /**
- * 26 characters of Crockford's base32 in lower case (no i, l, o, u): 130 bits. Any unique prefix names the job. An element of an array is
- * placed and followed as a job of its own, whose id is that of the array with the element's index: `<array>_<index>`.
+ * A job id: 130 bits as 26 characters of lower-case Crockford base32 (no i, l, o or u). Any unique prefix identifies
+ * the job. An array element is scheduled as a job of its own, with the id `<array>_<index>`.
  */
 export type JobId = string
 
-/** `<job>.<attempt>.<index>`: one unit of one attempt to place the job. It runs once at most; a node that only confirmed it may have had to let it go. */
+/**
+ * A unit id: `<job>.<attempt>.<index>`. A unit runs at most once. It may be confirmed and then released without
+ * running.
+ */
 export type UnitId = string
 
 export const JOB_ID_CHARS = 26
@@ -14,8 +17,8 @@ export const JOB_ID_CHARS = 26
 const ALPHABET = '0123456789abcdefghjkmnpqrstvwxyz'
 
 /**
- * The id of the job that a signed statement asks for. It follows from the statement, whose nonce makes it unique: sending
- * the same statement twice is one job, and no controller can make two jobs of one signature.
+ * Derives a job id from a signed submission, whose nonce makes it unique. Resending a submission therefore gives the
+ * same job, and a controller cannot create two jobs from one signature.
  */
 export function jobIdOf(statement: Plain, crypto: Pick<Crypto, 'hash'>): JobId {
   const digest = crypto.hash(['job', statement])
@@ -38,7 +41,7 @@ export function unitIdOf(jobId: JobId, attempt: number, index: number): UnitId {
   return `${jobId}.${attempt}.${index}`
 }
 
-/** Whether it is the id of something that was submitted: a job, or an array as a whole. */
+/** Returns whether the text is the id of a job or a whole array, as opposed to an element. */
 export function isJobId(text: string): boolean {
   return /^[0-9a-hjkmnp-tv-z]{26}$/.test(text)
 }
@@ -47,24 +50,24 @@ export function elementIdOf(arrayId: JobId, element: number): JobId {
   return `${arrayId}_${element}`
 }
 
-/** The array and the index of an element; undefined where the text is no element's id. */
+/** Parses an array element's id. Returns undefined for any other text. */
 export function parseElementId(text: string): { arrayId: JobId; element: number } | undefined {
   const match = /^([0-9a-hjkmnp-tv-z]{26})_(0|[1-9][0-9]{0,6})$/.exec(text)
   return match ? { arrayId: match[1]!, element: Number(match[2]) } : undefined
 }
 
-/** What a user writes for an element, `7m2k_7`, as the beginning of the array's id and what is behind it, `_7`; that is empty for a job. */
+/** Splits `7m2k_7` into the id prefix `7m2k` and the suffix `_7`. The suffix is empty for an ordinary job. */
 export function splitElement(text: string): { submitted: string; element: string } {
   const at = text.indexOf('_')
   return at === -1 ? { submitted: text, element: '' } : { submitted: text.slice(0, at), element: text.slice(at) }
 }
 
-/** What was submitted: the array of an element, else the job itself. */
+/** Returns the array's id for an element, and the id itself for any other job. */
 export function submittedIdOf(jobId: JobId): JobId {
   return jobId.slice(0, JOB_ID_CHARS)
 }
 
-/** The parts of a unit id; undefined where it is none. */
+/** Parses a unit id. Returns undefined if it is invalid. */
 export function parseUnitId(text: string): { jobId: JobId; attempt: number; index: number } | undefined {
   const match = /^([0-9a-hjkmnp-tv-z]{26}(?:_(?:0|[1-9][0-9]{0,6}))?)\.([1-9][0-9]{0,6})\.(0|[1-9][0-9]{0,6})$/.exec(
     text,

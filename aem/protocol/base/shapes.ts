@@ -1,32 +1,35 @@
 import { shape, type Plain, type Shape } from '../../../overlay/index.ts'
 import { isJobId, parseElementId, parseUnitId } from './ids.ts'
 
-/** Bounds and shapes that the job's log, the unit's log and the messages share. */
+/** Limits and schemas shared by job logs, unit logs and messages. */
 
-/** The most units of one job. Its placement, one peer id each, then still fits a message. */
+/** The most units in one job. One peer id per unit must fit in a message. */
 export const NODES_MAX = 1_000
 
-/** The highest index of an array's element: seven digits fit its id. */
+/** The highest array index. An element id has at most 7 digits for it. */
 export const ELEMENT_INDEX_MAX = 9_999_999
 
-/** A reason is a sentence, not a report. */
+/** The maximum length of a reason, which should be one sentence. */
 export const REASON_CHARS_MAX = 500
 
-/** Most events of a log given at once; who wants more asks again from there. */
+/** The page size for reading a log. */
 export const EVENTS_COUNT_MAX = 500
 
-/** The encoded length that a signed statement may have. With the peers of a gang it must fit one message. */
+/** The maximum encoded size of a signed request. It must fit in one message together with a gang's peer ids. */
 export const STATEMENT_BYTES_MAX = 128 * 1024
-/** Where a board keeps the job: its first event, with the body once more, is one command of a replica group (`COMMAND_WEIGHT_MAX`). */
+/**
+ * The maximum size of a submission in a replicated job log. The first event contains the body twice, and must fit in
+ * one Raft command (`COMMAND_WEIGHT_MAX`).
+ */
 export const REPLICATED_STATEMENT_BYTES_MAX = 28 * 1024
-/** Events that go onto a board together weigh at most this, or are one alone: half of such a command. */
+/** The maximum size of a batch of events: half a Raft command. A larger event is appended alone. */
 export const APPEND_BYTES_MAX = 32 * 1024
 const STATEMENT_DEPTH_MAX = 32
 
-/** Attempts to place one job. With every attempt well over a second apart this outlasts a season. */
+/** The most placement attempts for one job. At over 1 s per attempt, this lasts for more than 3 months. */
 export const ATTEMPTS_MAX = 9_999_999
 
-/** A lease is renewed several times before it ends: a shorter one would be all renewals. */
+/** The shortest lease. A lease is renewed several times per period, so a shorter one would cause constant renewals. */
 export const LEASE_MS_MIN = 1_000
 export const leaseMs = shape.integer(LEASE_MS_MIN, 366 * 86_400_000)
 
@@ -40,7 +43,7 @@ export const jobId: Shape<string> = (value, path) => {
   return value
 }
 
-/** Of what is placed as one: a job, or an element of an array. */
+/** The id of a job or an array element. */
 export const placedJobId: Shape<string> = (value, path) => {
   if (typeof value !== 'string' || !(isJobId(value) || parseElementId(value))) throw shape.malformed(path, 'a job id')
   return value
@@ -51,7 +54,7 @@ export const unitId: Shape<string> = (value, path) => {
   return value
 }
 
-/** Any plain value that is not too deep. What it means is the business of who checks the signature. */
+/** Any plain value of limited depth. Its contents are validated when its signature is verified. */
 export const statement: Shape<NonNullable<Plain>> = (value, path) => {
   if (value === undefined || value === null || !isPlain(value, STATEMENT_DEPTH_MAX))
     throw shape.malformed(path, 'a plain value')
@@ -66,7 +69,7 @@ function isPlain(value: unknown, depthLeft: number): boolean {
   return Object.values(value).every((inner) => isPlain(inner, depthLeft - 1))
 }
 
-/** Roughly how long a plain value is when it is encoded, never less than its texts and bytes; stops counting beyond `bytesMax`. */
+/** Estimates a value's encoded size, without undercounting strings or bytes. Stops once it exceeds `bytesMax`. */
 export function plainBytes(value: Plain, bytesMax: number): number {
   if (typeof value === 'string') return HEADER_BYTES + utf8Bytes(value)
   if (value instanceof Uint8Array) return HEADER_BYTES + value.length
@@ -79,20 +82,20 @@ export function plainBytes(value: Plain, bytesMax: number): number {
   return bytes
 }
 
-/** What CBOR puts before a text, bytes or a list of up to 2^32: at most this. */
+/** The largest CBOR header for a string, byte string or list shorter than 2^32. */
 const HEADER_BYTES = 5
 
 function utf8Bytes(text: string): number {
   let bytes = text.length
   for (let index = 0; index < text.length; index++) {
     const unit = text.charCodeAt(index)
-    // A surrogate is half of a character of four bytes.
+    // Each half of a surrogate pair accounts for 2 of the character's 4 bytes.
     if (unit >= 0x80) bytes += unit >= 0x800 && (unit < 0xd800 || unit > 0xdfff) ? 2 : 1
   }
   return bytes
 }
 
-/** The directory of a volume: as long as a description may have it, with ids in it. */
+/** A volume directory: the longest `stage.to`, with its placeholders expanded. */
 export const publishedTo = shape.text(2_048)
 
 /** `TERM`, `KILL`, `RTMIN+3`: a signal's name without `SIG`. */
@@ -101,7 +104,7 @@ export const signalName: Shape<string> = (value, path) => {
   return value
 }
 
-/** What programs call their events: as labels are named. */
+/** The name of a user event. It follows the rules for label names. */
 export const eventName: Shape<string> = (value, path) => {
   if (typeof value !== 'string' || !isEventName(value)) throw shape.malformed(path, 'the name of an event')
   return value
@@ -111,11 +114,11 @@ export function isEventName(text: string): boolean {
   return /^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$/.test(text)
 }
 
-/** An event tells something; what is larger is a file. */
+/** The maximum length of an event's data. Larger data belongs in a file. */
 export const EVENT_DATA_CHARS_MAX = 4_096
 export const eventData = shape.text(EVENT_DATA_CHARS_MAX)
 
-/** A reason cut to its bound. */
+/** Truncates a reason to `REASON_CHARS_MAX`. */
 export function shorten(text: string): string {
   return text.length <= REASON_CHARS_MAX ? text : `${text.slice(0, REASON_CHARS_MAX - 1)}…`
 }

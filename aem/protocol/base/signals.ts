@@ -1,4 +1,4 @@
-/** Linux on x86 and Arm (signal(7)); a name that is not here counts 128 alone. */
+/** Signal numbers on Linux for x86 and Arm, from signal(7). An unlisted signal gives the exit code 128. */
 export const SIGNAL_NUMBERS: Readonly<Record<string, number>> = {
   HUP: 1,
   INT: 2,

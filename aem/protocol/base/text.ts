@@ -1,4 +1,4 @@
-/** The largest unit that leaves no more than two digits behind the point; `about` in front of what is not exact. */
+/** Formats a size in the largest unit that fits, with up to 2 decimals. Rounded values start with "about". */
 export function bytesText(bytes: number): string {
   for (const [unit, size] of BYTE_UNITS) {
     if (Math.abs(bytes) < size) continue
@@ -19,7 +19,7 @@ export function countText(count: number, one: string, many = `${one}s`): string 
   return `${count} ${count === 1 ? one : many}`
 }
 
-/** `a few seconds`, `12m`: how long something still takes, for people. */
+/** Formats a duration, rounded up: `45 s`, `12 min`, `3 days`. */
 export function spanText(lengthMs: number): string {
   const seconds = Math.max(0, Math.ceil(lengthMs / 1_000))
   if (seconds < 120) return `${seconds} s`
@@ -29,7 +29,7 @@ export function spanText(lengthMs: number): string {
   return hours < 48 ? `${hours} h` : `${Math.ceil(hours / 24)} days`
 }
 
-/** `a, b and c`. */
+/** Joins items as `a, b and c`. */
 export function listText(items: readonly string[]): string {
   return items.length < 2 ? (items[0] ?? '') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)!}`
 }

@@ -3,12 +3,17 @@ import { publishedTo, REASON_CHARS_MAX, signalName } from './shapes.ts'
 import { unitUsage, type UnitUsage } from './unit-usage.ts'
 
 /**
- * How a unit ended. `timeout`: stopped at its time limit. `oom`: the kernel killed what it ran for want of memory. `unstartable`: no process of it ever ran. `vanished`: its process is gone and
- * left no exit record (power loss).
- * `over-quota`: killed, since its sandbox took more of the disk than that. `unleased`: stopped because its lease was over. `unpublished`: it has exited with 0, and its outputs could not be put where they were to be.
+ * How a unit ended. Besides `exited` and `signalled`:
+ * - `timeout`: it reached its time limit.
+ * - `oom`: the kernel killed it for lack of memory.
+ * - `over-quota`: its sandbox exceeded the disk quota.
+ * - `unstartable`: no process ever ran.
+ * - `vanished`: the process left no exit record, for example after a power loss.
+ * - `unleased`: its lease expired.
+ * - `unpublished`: it exited with 0, but its outputs could not be copied to their volume.
  */
 export type UnitExit =
-  /** `publishedTo` is where its outputs are, too. */
+  /** `publishedTo` is the volume directory that received the outputs. */
   | { readonly kind: 'exited'; readonly code: number; readonly publishedTo?: string }
   | { readonly kind: 'signalled'; readonly signal: string }
   | { readonly kind: 'timeout' }
@@ -52,11 +57,11 @@ export const unitExit: Shape<UnitExit> = (value, path) => {
   return { kind, ...exitShape(kind)(value, path) } as UnitExit
 }
 
-/** What the node of a unit says of its end. */
+/** A worker's report of a unit's end. */
 export type UnitEnd = {
   readonly exit: UnitExit
   readonly usage?: UnitUsage
-  /** Streams to which it wrote nothing: nobody need ask for them. */
+  /** The streams with no output, which clients need not fetch. */
   readonly empty?: readonly OutputStream[]
 }
 

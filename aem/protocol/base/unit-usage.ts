@@ -1,29 +1,29 @@
 import { shape } from '../../../overlay/index.ts'
 
 /**
- * What a unit has used, of all its processes together. A field that nobody could measure is absent: a unit may be over before anybody looked at
- * its memory.
+ * The resources used by all processes of a unit. Unmeasured fields are absent: a short unit may exit before its memory
+ * is sampled.
  */
 export type UnitUsage = ReturnType<typeof unitUsage>
 
 const amount = shape.optional(shape.integer())
 
 export const unitUsage = shape.record({
-  /** From the start of its process to its end, also while it was suspended. */
+  /** Elapsed time, including time spent suspended. */
   wallMs: amount,
-  /** Processor time in its own code, and in the kernel for it. */
+  /** CPU time in user mode. `systemMs` is the time in the kernel. */
   userMs: amount,
   systemMs: amount,
-  /** The most memory that its processes had at once, as far as was looked. */
+  /** The highest sampled memory use. */
   memoryBytes: amount,
-  /** From and to disks; what comes from the kernel's cache does not count. */
+  /** Disk I/O, excluding reads from the page cache. */
   readBytes: amount,
   writtenBytes: amount,
-  /** The most processes that were seen at once. */
+  /** The highest sampled number of processes. */
   processesCount: amount,
 })
 
-/** All processor time; undefined where it is not known. */
+/** Returns user plus system CPU time, or undefined if neither is known. */
 export function cpuMsOf({
   userMs,
   systemMs,
@@ -34,7 +34,7 @@ export function cpuMsOf({
   return userMs === undefined && systemMs === undefined ? undefined : (userMs ?? 0) + (systemMs ?? 0)
 }
 
-/** What several have seen of one unit: nothing that is counted here ever becomes less. */
+/** Merges samples of one unit by taking each field's maximum, since no field can decrease. */
 export function mostOf(...seen: readonly (UnitUsage | undefined)[]): UnitUsage {
   const most: Record<string, number> = {}
   for (const usage of seen)

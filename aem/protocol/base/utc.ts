@@ -1,6 +1,6 @@
 /**
- * Unix milliseconds as `2026-11-21 13:24:46 UTC`, without a clock or a calendar of the language's. The days are counted as in Howard
- * Hinnant, "chrono-compatible low-level date algorithms", `civil_from_days`.
+ * Formats Unix milliseconds as `2026-11-21 13:24:46 UTC` without using `Date`. Follows `civil_from_days` in Howard
+ * Hinnant, "chrono-compatible low-level date algorithms".
  */
 export function utcText(wallMs: number): string {
   const seconds = Math.floor(wallMs / 1_000)
@@ -22,7 +22,10 @@ export function utcText(wallMs: number): string {
   return `${String(year).padStart(4, '0')}-${two(month)}-${two(day)} ${clock} UTC`
 }
 
-/** The way back: a time as ISO 8601 writes it in UTC, `2026-11-21T13:24Z`, as Unix milliseconds; undefined where it is none (`days_from_civil`). */
+/**
+ * Parses an ISO 8601 UTC time such as `2026-11-21T13:24Z` into Unix milliseconds, following Hinnant's
+ * `days_from_civil`. Returns undefined if it is invalid.
+ */
 export function parseUtc(text: string): number | undefined {
   const match = /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:\.\d+)?)?(?:Z| UTC)$/.exec(text)
   if (!match) return undefined
@@ -34,7 +37,7 @@ export function parseUtc(text: string): number | undefined {
   const dayOfEra = yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100) + dayOfYear
   const days = era * 146_097 + dayOfEra - 719_468
   const wallMs = (((days * 24 + hour) * 60 + minute) * 60 + second) * 1_000
-  // There is no 30th of February, and no 25th hour.
+  // The round trip rejects dates such as 30 February.
   const isThere = utcText(wallMs) === `${text.slice(0, 10)} ${text.slice(11, 16)}:${match[6] ?? '00'} UTC`
   return isThere && wallMs >= 0 ? wallMs : undefined
 }

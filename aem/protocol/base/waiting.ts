@@ -1,7 +1,7 @@
-/** Sleeps as `CallEnv` does: rejects when the protocol is stopped. */
+/** Sleeps like `CallEnv.sleep`, and rejects when the protocol stops. */
 export type Sleep = (delayMs: number, woken?: Promise<void>) => Promise<void>
 
-/** Something to wait for that may be called early. One waits at a time; a poke that finds nobody waiting is kept for the next. */
+/** An interruptible sleep for a single waiter. A wake-up that arrives while nothing waits is kept for the next wait. */
 export class Waker {
   readonly #sleep: Sleep
   #isWoken = false
@@ -16,7 +16,7 @@ export class Waker {
     this.#resolve?.()
   }
 
-  /** Until somebody poked, or the time is over where there is one. */
+  /** Waits until `wake` is called or the optional delay has passed. */
   async wait(delayMs?: number): Promise<void> {
     if (!this.#isWoken) {
       const woken = new Promise<void>((resolve) => (this.#resolve = resolve))
@@ -26,7 +26,7 @@ export class Waker {
     this.#resolve = undefined
   }
 
-  /** The same without a time, for many who wait for long: it holds no suspended function. `act` must not throw. */
+  /** Calls `act` on the next wake-up. This uses less memory than suspending in `wait`. `act` must not throw. */
   whenWoken(act: () => void): void {
     this.#resolve = (): void => {
       this.#resolve = undefined
@@ -36,12 +36,12 @@ export class Waker {
   }
 }
 
-/** What was asked for lately, by names that come once: a request may arrive twice, within moments. */
+/** Remembers recent request ids in order to drop duplicates. */
 export class RecentRequests {
-  /** Most jobs are never asked for anything. */
+  /** Allocated lazily, because most jobs never receive a request. */
   #known: Set<string> | undefined
 
-  /** Whether it comes for the first time. */
+  /** Records a request id and returns whether it is new. */
   isNew(requestId: string): boolean {
     this.#known ??= new Set()
     if (this.#known.has(requestId)) return false

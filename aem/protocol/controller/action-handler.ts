@@ -94,7 +94,7 @@ export class ActionHandler {
     return job.view
   }
 
-  /** Of an array those of its elements that run. */
+  /** Suspends a job, or the running elements of an array. */
   protected async suspend({ jobId, owned, by, reason = 'by its owner' }: AuthorisedAction): Promise<JobView> {
     for (const job of this.#requireRunning(owned, jobId)) {
       const isNew = await job.append((view) =>
@@ -116,8 +116,8 @@ export class ActionHandler {
   }
 
   /**
-   * Sends a signal to the units that run, or to some of them: all have it when this resolves. `PEER_UNREACHABLE` where a node did not answer: the
-   * others have it.
+   * Delivers a signal to all or some running units. Throws `PEER_UNREACHABLE` if a node does not reply; the other units
+   * still get the signal.
    */
   protected async signal({ jobId, requestId, owned, by, body }: AuthorisedAction): Promise<JobView> {
     const { signal, units: wanted } = readSignal(body)
@@ -155,7 +155,7 @@ export class ActionHandler {
     return this.#table.find(jobId)
   }
 
-  /** Writes an event of its owner into the log of a job, or of each element of an array that has begun: whoever listens has it from there. */
+  /** Appends the owner's event to the log of a job, or of each active element of an array. */
   protected async event({ jobId, owned, by, body }: AuthorisedAction): Promise<JobView> {
     const payload = { type: 'sent', by, ...readEvent(body) } as const
     const jobs = this.#table.targetsOf(owned, jobId).filter(({ view }) => !isFinal(view.state))
@@ -168,13 +168,13 @@ export class ActionHandler {
     return this.#table.find(jobId)
   }
 
-  /** Gives a running job another size, for its owner: in its log when this resolves. The same wish again changes nothing. */
+  /** Records a new size for a running job. Repeating the request has no effect. */
   protected async resize({ requestId, owned, by, body }: AuthorisedAction): Promise<JobView> {
     await resizeJob(owned, readSize(body), { by, wish: requestId })
     return owned.view
   }
 
-  /** Gives a reservation another time, for its owner: all of its nodes have it when this resolves. `CONFLICT` where it stays as it is. */
+  /** Moves a reservation to a new period on all of its nodes, or throws `CONFLICT` and leaves it unchanged. */
   protected async modify({ jobId, statement, owned: job, body }: AuthorisedAction): Promise<JobView> {
     const { reserved } = readModification(body)
     if (!job.view.reserved || !isActive(job.view))
@@ -185,7 +185,7 @@ export class ActionHandler {
     return job.view
   }
 
-  /** Has the units of a running job saved, for its owner. */
+  /** Starts a checkpoint of a running job. */
   protected async checkpoint({
     jobId,
     owned,
@@ -195,7 +195,7 @@ export class ActionHandler {
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, { reason, by }))
   }
 
-  /** The same, and has it go on elsewhere. */
+  /** Starts a checkpoint, after which the job resumes on other nodes. */
   protected async migrate({
     jobId,
     owned,
@@ -207,7 +207,7 @@ export class ActionHandler {
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, request))
   }
 
-  /** Has it begin anew with a checkpoint that it has. */
+  /** Restarts a running job from one of its checkpoints. */
   protected async restart({ jobId, owned, body }: AuthorisedAction): Promise<JobView> {
     const { checkpoint } = readRestart(body)
     return this.#change(owned, jobId, (view) => restarted(view, checkpoint))
@@ -229,7 +229,7 @@ export class ActionHandler {
     return { jobId, owned, by, reason: signed.reason, body, statement, requestId }
   }
 
-  /** Writes down what is wanted of a job that runs, or of each element of an array that does. */
+  /** Appends an event to a running job, or to each running element of an array. */
   async #change(owned: ControlledJob, jobId: JobId, decide: Decision): Promise<JobView> {
     for (const job of this.#requireRunning(owned, jobId)) if (await job.append(decide)) job.wakeAll()
     return this.#table.find(jobId)
@@ -246,7 +246,7 @@ export class ActionHandler {
   }
 }
 
-/** Whether it, or an element of it, waits for nodes and has none. */
+/** Returns whether the job, or one of its elements, is waiting and can be held. */
 function isHoldable(view: JobView): boolean {
   const isWaiting = view.array ? countOf(view.array, 'queued') > 0 : view.placement === 'none'
   return isWaiting && !isFinal(view.state) && !view.cancelling && !view.held

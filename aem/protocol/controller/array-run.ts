@@ -13,19 +13,19 @@ import {
 } from '../model/index.ts'
 import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
 
-/** Elements of one array that look for nodes at the same time: the others wait their turn, and cost nothing. */
+/** How many elements of one array search for nodes at once. The rest wait at no cost. */
 export const ELEMENTS_PLACING_MAX = 16
 
 export interface ArrayRunPorts {
   readonly context: JobContext
-  /** Brings an element to its end, as a single job. */
+  /** Runs an element to completion, like an ordinary job. */
   readonly drive: (element: ControlledJob) => Promise<void>
 }
 
 /**
- * Brings an array to its end. Elements begin in the order of their indexes, and each is then placed and followed as a single job is;
- * what they write stands in the log of the array (`ElementLog`), from which whoever takes over goes on. Only elements that have begun and
- * not ended are more than a byte here.
+ * Runs a job array. Elements start in index order, and each is placed and monitored like an ordinary job. Their events
+ * go into the array's log (`ElementLog`), from which a new controller can resume. An inactive element takes one byte of
+ * state.
  */
 export class ArrayRun {
   readonly #array: ControlledJob
@@ -34,10 +34,10 @@ export class ArrayRun {
   readonly #active = new Map<JobId, ControlledJob>()
   readonly #driven = new WeakSet<ControlledJob>()
   readonly #first: JobEvent
-  /** Every element at a lower position has begun. */
+  /** All elements before this position have been started. */
   #nextPosition = 0
 
-  /** `log` is that of the array so far. */
+  /** Restores the active elements from `log`, the array's events so far. */
   constructor(array: ControlledJob, log: readonly JobEvent[], ports: ArrayRunPorts) {
     this.#array = array
     this.#ports = ports
@@ -46,7 +46,7 @@ export class ArrayRun {
     for (const [element, events] of unfinished(log)) this.#keep(element, events)
   }
 
-  /** Elements that have begun and not ended. */
+  /** The elements that have been started and have not ended. */
   get active(): Iterable<ControlledJob> {
     return this.#active.values()
   }
@@ -55,7 +55,7 @@ export class ArrayRun {
     return this.#active.get(id)
   }
 
-  /** Cancels an element, which may be waiting for its turn; undefined where there is none, or it is over. */
+  /** Cancels an active or waiting element. Returns undefined if it does not exist or has ended. */
   async cancel(id: JobId, cancelling: Cancelling): Promise<JobView | undefined> {
     const active = this.#active.get(id)
     const { element } = parseElementId(id)!
@@ -73,7 +73,7 @@ export class ArrayRun {
     return record.view
   }
 
-  /** Until the array has ended. */
+  /** Starts elements until the array has ended. */
   async run(): Promise<void> {
     for (const element of this.#active.values()) this.#drive(element)
     while (!isFinal(this.#array.view.state)) {
@@ -90,7 +90,7 @@ export class ArrayRun {
     return this.#array.view.array!
   }
 
-  /** As many as may look for nodes now. */
+  /** Starts as many elements as the concurrency limits allow. */
   #beginSome(): void {
     const { atOnce = Infinity } = this.#array.view.description.array!
     let placingCount = 0
@@ -116,7 +116,7 @@ export class ArrayRun {
     await Promise.all([...this.#active.values()].map(cancel))
   }
 
-  /** It has its turn later, as if nothing had been. */
+  /** Returns an element to the waiting state after a failed cancellation. */
   #putBack(id: JobId, position: number): void {
     this.#active.delete(id)
     this.#nextPosition = Math.min(this.#nextPosition, position)
@@ -151,7 +151,7 @@ function cancelled(view: JobView, { by, reason }: Cancelling): JobEventPayload |
   return isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason }
 }
 
-/** What was written of elements that have begun and not ended. */
+/** Returns the events of each element that has been started and has not ended. */
 function unfinished(log: readonly JobEvent[]): ReadonlyMap<number, readonly JobEvent[]> {
   const found = new Map<number, JobEvent[]>()
   for (const entry of log) {
@@ -165,7 +165,7 @@ function unfinished(log: readonly JobEvent[]): ReadonlyMap<number, readonly JobE
   return found
 }
 
-/** The end of an array none of whose elements is under way; nothing while its owner holds the others. */
+/** Returns the final event of an array with no active elements, or undefined if some are still to run. */
 function ending(view: JobView): JobEventPayload | undefined {
   const isOver = view.cancelling !== undefined || countOf(view.array!, 'queued') === 0
   return isFinal(view.state) || !isOver ? undefined : { type: 'ended', ...outcomeOf(view) }

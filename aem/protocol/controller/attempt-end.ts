@@ -14,11 +14,13 @@ import {
 } from '../model/index.ts'
 
 /**
- * What follows once units of a placed job are over; nothing while it goes on. Units are a gang: what one of them lacks the others cannot make
- * good, so an attempt that is to be repeated ends whole, as it began. `retrying` is written first and has the others stopped; when nothing of the
- * attempt runs any more the job is `queued` anew. Without a retry left the others go on, and the job ends when all are over.
+ * Returns the next event for a placed job after some of its units have ended, or undefined if there is none yet.
  *
- * Units that have ended to be started again are saved first, together, and the next attempt comes with that (`checkpointer.ts`).
+ * A gang is retried as a whole. `retrying` is logged first and stops the remaining units; when all have stopped, the
+ * job is `queued` again. If no retry is left, the other units keep running, and the job ends with the last of them.
+ *
+ * Units that exit with `CHECKPOINTED_CODE` are first checkpointed together, and the next attempt resumes from there
+ * (`checkpointer.ts`).
  */
 export function afterUnits(view: JobView): JobEventPayload | undefined {
   if (view.placement !== 'placed' || isFinal(view.state)) return undefined
@@ -46,13 +48,13 @@ function retryOf(view: JobView): JobView['retrying'] {
   }
   const isAwaited = awaitsFinalCheckpoint(view) || !units.every(isUnitOver)
   const isFailed = (unit: UnitView): boolean => exitCodeOf(unit) !== 0 && !(isAwaited && hasSavedItself(view, unit))
-  // One such code is enough: the others of a gang often fail in other ways because of it, and may be heard of first.
+  // One matching code is enough. It often makes other units fail with different codes, which may be reported first.
   const isChosen = (unit: UnitView): boolean => retries.codes?.includes(exitCodeOf(unit)) ?? true
   const failed = units.find((unit) => unit.state === 'exited' && isFailed(unit) && isChosen(unit))
   return failed && view.retried.exit < retries.exit ? { cause: 'exit', reason: reasonOf(failed) } : undefined
 }
 
-/** A node that has told the end of its unit knows; one that is away has ended it if the unit ran under a lease. */
+/** Returns whether a finished unit has certainly stopped: its exit was reported, or its lease has expired. */
 function isKnownStopped({ state, leaseMs }: UnitView): boolean {
   return state === 'exited' || leaseMs !== undefined
 }

@@ -16,11 +16,13 @@ import {
 import { isStopping, reasonOf, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 
 /**
- * Makes the checkpoints of the jobs of one home. That one is to be made stands in the job's log first, whoever wants it; then the node of each unit is asked to save its
- * sandbox, again and again until it has. Only when all have is the checkpoint written down (coordinated checkpointing: Elnozahy, Alvisi, Wang and Johnson, ACM
- * Computing Surveys 34(3), 2002, section 2.2, but for messages on their way, which are the programs' own business). So who takes over asks the same once more.
+ * Coordinates the checkpoints of one origin's jobs. The intent is logged first. Each unit's worker is then asked to
+ * save its sandbox, and polled until it has. The checkpoint is recorded only when all have succeeded, so a new
+ * controller simply repeats the requests.
  *
- * Nothing runs because of a checkpoint: a job that goes on with one does so as a new attempt, when nothing of the one before runs any more.
+ * This is coordinated checkpointing (Elnozahy, Alvisi, Wang and Johnson, ACM Computing Surveys 34(3), 2002, section
+ * 2.2), except that programs must handle in-flight messages themselves. A job resumes from a checkpoint only in a new
+ * attempt, after the previous one has stopped.
  */
 export class Checkpointer {
   readonly #context: JobContext
@@ -31,7 +33,7 @@ export class Checkpointer {
     this.#leadership = leadership
   }
 
-  /** Sees to a placed job as long as there is something of it to save. `advance` writes down what follows from the ends of its units. */
+  /** Takes a placed job's checkpoints until its attempt ends. `advance` logs the consequences of unit exits. */
   async keep(job: ControlledJob, advance: () => Promise<void>): Promise<void> {
     for (;;) {
       await advance()
@@ -49,7 +51,7 @@ export class Checkpointer {
     const everyMs = Math.max(view.description.checkpoint!.everyMs ?? Infinity, checkpointGapMs(view, wallMs))
     if (!isRunning(view) || everyMs === Infinity) return Infinity
     const lastAtMs = Math.max(view.startedAtMs!, view.checkpoints?.lastAtMs ?? 0)
-    // No clock that was wrong, or is another one's, keeps it from being made.
+    // Cap the wait, so that a timestamp from a wrong clock cannot postpone the checkpoint.
     return Math.min(everyMs, lastAtMs + everyMs - wallMs)
   }
 
@@ -74,7 +76,7 @@ export class Checkpointer {
     job.wakeAll()
   }
 
-  /** Gives the bytes that one unit has; where it fails, that stands in the round, and the others need not go on. */
+  /** Saves one unit and returns its size in bytes. A failure is recorded in the round, which stops the other saves. */
   async #save(
     job: ControlledJob,
     { index, unitId, node }: UnitView,
@@ -114,7 +116,7 @@ export class Checkpointer {
 interface Round {
   readonly checkpoint: number
   readonly keepers: readonly PeerId[]
-  /** Why there will be none. */
+  /** The reason why the checkpoint failed. */
   failure: string | undefined
 }
 
@@ -126,7 +128,10 @@ function due(view: JobView): JobEventPayload | undefined {
   return isRunning(view) ? nextCheckpoint(view, { reason: 'periodic checkpoint' }) : undefined
 }
 
-/** Units that run go on. Where all have ended to be started again, what they had is lost with the sandboxes, and it begins with what was saved before. */
+/**
+ * Returns the event for a failed checkpoint. Running units continue. If all had already exited, their state is lost,
+ * and the job retries from its previous checkpoint if it may.
+ */
 function failed(view: JobView, reason: string): JobEventPayload {
   const words = shorten(`checkpoint failed: ${reason}`)
   if (!awaitsFinalCheckpoint(view))

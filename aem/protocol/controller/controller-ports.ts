@@ -3,11 +3,11 @@ import type { JobPorts, JobStore } from '../ports/index.ts'
 import type { EndWatcher } from './end-watcher.ts'
 
 export interface JobOptions {
-  /** How long a node may be away before its units count as lost; `GRACE_MS` where it is not given. */
+  /** How long a node may be down before its unleased units count as lost. Default: `GRACE_MS`. */
   readonly graceMs?: number
-  /** The lease of units; `LEASE_MS` where it is not given. */
+  /** The length of unit leases. Default: `LEASE_MS`. */
   readonly leaseMs?: number
-  /** The encoded length that a signed job may have; `STATEMENT_BYTES_MAX` where it is not given. */
+  /** The maximum encoded size of a submission. Default: `STATEMENT_BYTES_MAX`. */
   readonly statementBytesMax?: number
 }
 

@@ -13,14 +13,13 @@ import type { Dependency } from '../spec/index.ts'
 import type { EndWatcher } from './end-watcher.ts'
 
 /**
- * Keeps a job from looking for nodes until the jobs that it comes after have ended as it asks, and while its owner holds it. That one of them
- * has ended is written into the log of the job that waits, once it is known: whoever takes over need not ask again, and the other may be
- * forgotten.
+ * Blocks a job from placement while it is held or has unmet dependencies. The end of each dependency is recorded in the
+ * waiting job's log, so it survives a failover and the deletion of the other job.
  */
 export class DependencyWaiter {
   readonly #context: JobContext
   readonly #ends: Pick<EndWatcher, 'of'>
-  /** Jobs whose predecessors are being watched. */
+  /** Jobs whose dependencies are being watched. */
   readonly #watched = new WeakSet<ControlledJob>()
 
   constructor(context: JobContext, ends: Pick<EndWatcher, 'of'>) {
@@ -28,7 +27,7 @@ export class DependencyWaiter {
     this.#ends = ends
   }
 
-  /** Until nothing keeps it: it may start, is being cancelled, or has ended here because it never can. */
+  /** Waits until the job may start or is cancelled. Ends the job if a dependency can never be met. */
   async pass(job: ControlledJob): Promise<void> {
     while (isKept(job.view)) {
       const refusal = refusalOf(job.view)
@@ -61,12 +60,12 @@ export class DependencyWaiter {
 
 function isKept(view: JobView): boolean {
   if (isFinal(view.state) || view.cancelling) return false
-  // What is held of an array are the elements that have not begun: it runs on.
+  // Holding an array blocks only its waiting elements, not the array itself.
   const isHeld = view.held !== undefined && !view.array
   return isHeld || openConditions(view).length > 0 || refusalOf(view) !== undefined
 }
 
-/** The end of a job one of whose conditions can no longer be met. */
+/** Returns the final event for a job with a dependency that can no longer be met. */
 function refusalOf({ id, description, awaited }: JobView): JobEventPayload | undefined {
   if (parseElementId(id)) return undefined
   const missed = description.after?.find(({ job, on }) => awaited?.[job] && !isMet(on, awaited[job]))
@@ -77,7 +76,7 @@ function refusalOf({ id, description, awaited }: JobView): JobEventPayload | und
   return { type: 'ended', state: 'cancelled', exitCode: EXIT_CODES.neverStarted, reason }
 }
 
-/** Says once what a job waits for. */
+/** Returns an event that says what the job is waiting for, unless the log already says so. */
 function waiting(view: JobView): JobEventPayload | undefined {
   const [first, ...others] = openConditions(view)
   if (!first || view.held || view.cancelling || isFinal(view.state)) return undefined

@@ -4,15 +4,15 @@ import { isStopping, type JobContext } from '../ports/index.ts'
 
 export interface EndWatcherPorts {
   readonly context: JobContext
-  /** A job that this node controls at the moment. */
+  /** Returns the job if this node controls it. */
   readonly here: (jobId: JobId) => JobView | undefined
-  /** How a job ends that another node controls, once it has; rejects where nobody can say at the moment. */
+  /** Waits for the final state of a remote job. Rejects if its controller is unreachable. */
   readonly elsewhere: (jobId: JobId) => Promise<FinalState>
 }
 
 /**
- * Tells how jobs end, whoever controls them and however often that changes. Each is watched once, however many wait for it: a job that
- * a thousand others come after costs the grid what one watcher does.
+ * Waits for jobs to end, on any controller and across failovers. All jobs that depend on the same job share one
+ * watcher.
  */
 export class EndWatcher {
   readonly #ports: EndWatcherPorts
@@ -22,7 +22,7 @@ export class EndWatcher {
     this.#ports = ports
   }
 
-  /** Resolves when the job has ended; a job that nobody knows is asked for again and again. Rejects with `CANCELLED` when the daemon stops. */
+  /** Resolves to the job's final state, retrying while the job is unknown. Rejects with `CANCELLED` on shutdown. */
   of(jobId: JobId): Promise<FinalState> {
     const waiting = this.#waiting.get(jobId)
     if (waiting) return waiting.end
@@ -32,7 +32,7 @@ export class EndWatcher {
     return end
   }
 
-  /** A job that this node controls has ended. */
+  /** Notifies the watcher that a local job has ended. */
   ended(jobId: JobId): void {
     this.#waiting.get(jobId)?.waker.wake()
   }

@@ -1,10 +1,10 @@
 import type { JobId } from '../base/index.ts'
 
-/** The jobs of a controller that have ended, by when: one that has its fill of them forgets the oldest with every submission. */
+/** A controller's finished jobs, ordered by end time. A full controller evicts the oldest on each submission. */
 export class EndedJobs {
   #endedAtMs = new Map<JobId, number>()
   #latestMs = -Infinity
-  /** They mostly come in order; not so when they are read from a disk, or the clock was set. */
+  /** Jobs usually arrive in order, except during recovery or after a clock change. */
   #isInOrder = true
 
   add(id: JobId, endedAtMs: number): void {

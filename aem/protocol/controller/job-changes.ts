@@ -3,7 +3,7 @@ import { resized, type Asker } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, type JobEventPayload, type Size } from '../model/index.ts'
 
-/** Events that owner and programs of one job may send: its log is kept whole. */
+/** The most events that a job's owner and programs may send. The job log is never truncated. */
 export const SENT_COUNT_MAX = 10_000
 
 /** Records a new size, requested by the owner or by a program in the job. */
@@ -12,7 +12,7 @@ export async function resizeJob(job: ControlledJob, size: Size, asker: Asker): P
   if (await job.append((view) => resized(view, size, asker))) job.wakeAll()
 }
 
-/** Why it cannot be. */
+/** Appends a user event to the job log. Returns the reason if the job does not accept it. */
 export async function appendSentEvent(
   job: ControlledJob,
   payload: JobEventPayload & { type: 'sent' },

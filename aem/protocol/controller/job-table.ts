@@ -16,7 +16,10 @@ import { ArrayRun } from './array-run.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { EndedJobs } from './ended-jobs.ts'
 
-/** The most jobs that a controller keeps. Beyond it the one that ended first goes; with none ended a submission is `BUSY`. */
+/**
+ * The most jobs that a controller keeps. At the limit it evicts the oldest finished job, or fails with `BUSY` if there
+ * is none.
+ */
 export const JOBS_COUNT_MAX = 10_000
 
 /** Holds the jobs of one controller in memory: loads them from the log, accepts new ones, and evicts finished ones. */
@@ -32,9 +35,9 @@ export class JobTable {
   readonly #keys: IdempotencyKeys
   /** Submissions whose first event is being written. */
   readonly #accepting = new Map<JobId, Promise<JobView>>()
-  /** Jobs that have neither nodes nor an end: how many they are is part of every answer to a query. */
+  /** Unfinished jobs without nodes. They are tracked because every query reply includes their count. */
   readonly #unplaced = new Set<JobId>()
-  /** Those that have nodes and no end. */
+  /** Unfinished jobs that have nodes. */
   readonly #placed = new Set<JobId>()
   readonly #ended = new EndedJobs()
 
@@ -51,7 +54,7 @@ export class JobTable {
     this.#keys = new IdempotencyKeys(context.runtime.crypto)
   }
 
-  /** Takes up the jobs of an earlier life, before anything is answered. */
+  /** Loads all jobs from the log. Call it before serving requests. */
   async recover(): Promise<void> {
     const logs: (readonly JobEvent[])[] = []
     for (const jobId of await this.#ports.jobs.list()) {
@@ -93,7 +96,7 @@ export class JobTable {
     return this.#jobs.get(jobId) ?? this.#arrays.get(submittedIdOf(jobId))?.element(jobId)
   }
 
-  /** The job whose attempt has this unit on that node. */
+  /** Returns the job whose current attempt has this unit on this node. */
   withUnit(unitId: UnitId, node: PeerId): ControlledJob | undefined {
     const { jobId, index } = parseUnitId(unitId)!
     const job = this.record(jobId)
@@ -101,19 +104,19 @@ export class JobTable {
     return unit?.unitId === unitId && unit.node === node ? job : undefined
   }
 
-  /** What is meant by a job: of an array each element that has begun and not ended. */
+  /** Returns the jobs that an action on `jobId` applies to. For an array, these are its active elements. */
   targetsOf(owned: ControlledJob, jobId: JobId): readonly ControlledJob[] {
     if (!owned.view.array) return [owned]
     const active = [...(this.#arrays.get(owned.id)?.active ?? [])]
     return jobId === owned.id ? active : active.filter(({ id }) => id === jobId)
   }
 
-  /** A job, an array, or an element of one that is under way. */
+  /** Returns the state of a job, an array or an active element. */
   view(jobId: JobId): JobView | undefined {
     return this.record(jobId)?.view
   }
 
-  /** The same of every element, whatever has become of it. */
+  /** Returns the state of a job, an array or any element, or throws `JOB_NOT_FOUND`. */
   async find(jobId: JobId): Promise<JobView> {
     return this.view(jobId) ?? this.pastElement(jobId)
   }
@@ -126,7 +129,7 @@ export class JobTable {
     return this.#pastElements.view(array, jobId, () => this.#ports.jobs.read(array.id, 1))
   }
 
-  /** In the order in which they were accepted. */
+  /** Returns all jobs in the order of submission. */
   views(): JobView[] {
     return [...this.#jobs.values()].map((job) => job.view)
   }
@@ -137,22 +140,22 @@ export class JobTable {
     const { lastNumber } = job.view
     if (fromNumber > lastNumber) return []
     const events = await this.#ports.jobs.read(jobId, fromNumber)
-    // The store may hold more, of which its keeper does not know yet whether it landed.
+    // The store may hold later events whose write has not been confirmed.
     return events.filter((event) => event.number <= lastNumber).slice(0, EVENTS_COUNT_MAX)
   }
 
-  /** A job that was submitted before, or is being accepted. */
+  /** Returns the job if it has been accepted or is being accepted. */
   submitted(jobId: JobId): JobView | Promise<JobView> | undefined {
     return this.#jobs.get(jobId)?.view ?? this.#accepting.get(jobId)
   }
 
-  /** The job that was submitted under the key of this statement, or is being accepted; `CONFLICT` where that was another one. */
+  /** Returns the job with this submission's idempotency key. Throws `CONFLICT` if that job is different. */
   keyed(checked: CheckedStatement): JobView | Promise<JobView> | undefined {
     const jobId = this.#keys.find(checked)
     return jobId === undefined ? undefined : this.submitted(jobId)
   }
 
-  /** Accepts a job whose statement was checked and is new: durable when it resolves. */
+  /** Logs and starts a new job. It is durable when the promise resolves. */
   async accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
     this.#keys.keep(jobId, checked)
     const accepting = this.#accept(jobId, checked)
@@ -190,10 +193,10 @@ export class JobTable {
     try {
       await this.#ports.jobs.append(jobId, [event])
     } catch (thrown) {
-      // Its key may be used for another statement once it surely stands nowhere.
+      // The idempotency key can be reused only once the event is certainly not in the store.
       if (keyOf(checked) !== undefined) await retryForever(this.#context, jobId, () => this.#ports.jobs.remove(jobId))
       const { code, message, data } = asRoostError(thrown)
-      // Whether it landed shows after the next restart; the same statement sent again is the same job either way.
+      // The write may have succeeded, which a restart would reveal. Resending gives the same job either way.
       throw new RoostError(code, message, { cause: thrown, certain: false, ...(data && { data }) })
     }
     const job = this.#keep([this.#ports.jobs.held?.(jobId, 1) ?? event])
@@ -206,7 +209,7 @@ export class JobTable {
     if (this.#jobs.size + this.#accepting.size < JOBS_COUNT_MAX) return
     const { oldest } = this.#ended
     if (!oldest) throw new RoostError('BUSY', `this node has reached its limit of ${JOBS_COUNT_MAX} unfinished jobs`)
-    // Here it is gone at once; nobody has to wait until it is from the disk.
+    // The job leaves memory at once, so the submission need not wait for the disk.
     inBackground(this.#context, oldest, this.forget(oldest))
   }
 

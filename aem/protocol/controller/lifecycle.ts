@@ -77,13 +77,16 @@ export class JobLifecycle {
     )
   }
 
-  /** Goes on with everything that is unfinished. */
+  /** Resumes all unfinished jobs. */
   resumeAll(): void {
     for (const job of this.#table.all())
       if (!isFinal(job.view.state)) inBackground(this.#context, job.id, this.#resumeJob(job))
   }
 
-  /** Its log says that it is in other hands, before anything else. Thousands may wait: they take turns, and those that run are not behind them. */
+  /**
+   * Resumes a job, first logging the failover if there was one. Waiting jobs are throttled, so that thousands of them
+   * cannot delay the running ones.
+   */
   async #resumeJob(job: ControlledJob): Promise<void> {
     const { predecessor: from } = this.#leadership
     if (from !== undefined) {
@@ -95,7 +98,7 @@ export class JobLifecycle {
     await this.drive(job)
   }
 
-  /** Brings a job from wherever it stands to its end, or until it is parked. `saidMs`: when its log last said why it waits. */
+  /** Runs a job until it ends or is parked. `loggedMs` is when its reason for waiting was last logged. */
   async drive(job: ControlledJob, loggedMs = -Infinity): Promise<void> {
     const array = this.#table.arrayRun(job.id)
     if (array) {
@@ -115,7 +118,7 @@ export class JobLifecycle {
       ])
       await this.#reports.advance(job)
       if (isFinal(job.view.state)) return
-      // One that goes on with a checkpoint has come further, unless it does little else.
+      // An attempt that left a checkpoint has made progress, so its run time counts towards the backoff.
       const restMs = madeProgress(job.view)
         ? Math.max(backoff.next(), checkpointGapMs(job.view, runtime.wallMs)) - (runtime.nowMs - beganMs)
         : backoff.next()
@@ -123,19 +126,20 @@ export class JobLifecycle {
     }
   }
 
-  /** Between two attempts, unless the job is cancelled. */
+  /** Waits between two attempts. Returns early if the job is cancelled. */
   async #waitBeforeRetry(job: ControlledJob, restMs: number): Promise<void> {
     const { runtime } = this.#context
     const untilMs = runtime.nowMs + restMs
     while (!job.view.cancelling && runtime.nowMs < untilMs) await job.placing.wait(untilMs - runtime.nowMs)
   }
 
-  /** Until the job has nodes, or has ended without. */
+  /** Tries to place a job until it has nodes, has ended or is parked. */
   async #place(job: ControlledJob, loggedMs: number): Promise<'parked' | undefined> {
     let waitingSinceMs = this.#waitingSinceMs(job.view)
     let timeoutMs = this.#queueTimeoutMs(job.view)
     const backoff = new Backoff(this.#context.runtime.rng, PLACE_BACKOFF)
-    // An attempt of an earlier life: some node may have confirmed, none was told to start. It ends here, and its nodes hear so when they ask.
+    // Abort an attempt left by an earlier controller. Some nodes may have confirmed, but none was told to start. They
+    // learn of the abort when they next ask.
     if (job.view.placement === 'matched')
       await retryForever(this.#context, job.id, () =>
         job.append(queuedFor('the controller restarted or failed over during placement')),
@@ -149,7 +153,7 @@ export class JobLifecycle {
         continue
       }
       if (this.#waitingSinceMs(job.view) !== waitingSinceMs) {
-        // What kept it from looking for nodes does not count.
+        // Time spent held or waiting for dependencies does not count towards the queue timeout.
         waitingSinceMs = this.#waitingSinceMs(job.view)
         timeoutMs = this.#queueTimeoutMs(job.view)
       }
@@ -165,7 +169,8 @@ export class JobLifecycle {
         loggedMs = nowMs
       }
       const restMs = await this.#queue.enqueue(job, backoff, timeoutMs)
-      // Of an element its array awaits the end, and who has run before has a pause between attempts to remember.
+      // Only first attempts of ordinary jobs are parked. An array awaits its elements, and a retried job must keep its
+      // backoff.
       if (restMs === undefined && job.view.attempt === 0 && this.#table.get(job.id)) return this.#parkJob(job, loggedMs)
       await this.#queue.waitForTurn(job, restMs)
     }
@@ -173,7 +178,7 @@ export class JobLifecycle {
     return undefined
   }
 
-  /** An element looks for no nodes while its array is held. */
+  /** Blocks an element while its array is held. */
   async #whileArrayIsHeld(job: ControlledJob): Promise<void> {
     const array = this.#table.get(submittedIdOf(job.id))
     while (array?.view.array && array.view.held && !job.view.cancelling) {
@@ -182,7 +187,7 @@ export class JobLifecycle {
     }
   }
 
-  /** Follows the units of a placed job to their ends, from this one on, and those that join it. */
+  /** Monitors the units from index `first` on, and any that join later, until they end. */
   async #run(job: ControlledJob, first = 0): Promise<void> {
     if (job.view.units.some(({ state }) => state === 'waiting'))
       await retryForever(this.#context, job.id, () =>
@@ -192,7 +197,7 @@ export class JobLifecycle {
     await Promise.all([...following, this.#grow(job)])
   }
 
-  /** Finds nodes for more units where the job is to have some, as long as it runs. */
+  /** Places additional units whenever a running job is resized upwards. */
   async #grow(job: ControlledJob): Promise<void> {
     const backoff = new Backoff(this.#context.runtime.rng, PLACE_BACKOFF)
     const { length: unitsCount } = job.view.units
@@ -204,7 +209,7 @@ export class JobLifecycle {
       const isSeeking = needsNodes(job.view)
       const reason = isSeeking ? await this.#queue.tryPlacing(job) : undefined
       if (hasMore()) {
-        // The others are to hear of them.
+        // The existing units need the new peer list.
         job.wakeMonitors()
         return this.#run(job, unitsCount)
       }
@@ -229,13 +234,16 @@ export class JobLifecycle {
     await this.#reports.advance(job)
   }
 
-  /** When a job has waited for nodes long enough. What it waited in an earlier life, or elsewhere, is known by clocks that may be wrong. */
+  /**
+   * Returns the monotonic deadline of the queue timeout. The time already waited comes from wall clocks, which may be
+   * wrong.
+   */
   #queueTimeoutMs(view: JobView): number {
     const { nowMs, wallMs } = this.#context.runtime
     return nowMs + (view.description.queueTimeoutMs ?? Infinity) - Math.max(0, wallMs - this.#waitingSinceMs(view))
   }
 
-  /** An element waits anew when its array is released. */
+  /** Returns when the job started to wait. Releasing an array resets this for its elements. */
   #waitingSinceMs({ id, waitingSinceMs }: JobView): number {
     return Math.max(waitingSinceMs, this.#table.get(submittedIdOf(id))?.view.waitingSinceMs ?? 0)
   }
@@ -246,7 +254,7 @@ export class JobLifecycle {
   }
 }
 
-/** Whether the last attempt has left a checkpoint. */
+/** Returns whether the last attempt produced a checkpoint. */
 function madeProgress({ attempt, checkpoints }: JobView): boolean {
   return checkpoints?.kept.at(-1)?.attempt === attempt
 }
@@ -255,7 +263,7 @@ function endedUnplaced(view: JobView): JobEventPayload | undefined {
   return isUnplaced(view) ? { type: 'ended', ...outcomeOf(view) } : undefined
 }
 
-/** `reason` is what the last attempt lacked. */
+/** Returns the event for an expired queue timeout. `reason` is why the last placement failed. */
 function timedOut(view: JobView, reason = view.reason): JobEventPayload | undefined {
   if (!isUnplaced(view) || view.cancelling || view.held) return undefined
   const waited = `it could not start within ${view.description.queueTimeoutMs! / 1_000} s`

@@ -5,9 +5,9 @@ import { isActive, isRunning, type JobEventPayload, type JobView } from '../mode
 import { RETRIES_COUNT_MAX } from '../spec/index.ts'
 
 /**
- * What becomes of a job when a node wants the room of one of its units back (`hosting/preemptor.ts`); nothing where it is on its way already. It is
- * saved if it can be, and begins anew, whole, without using up its retries. One that must not run a second time is cancelled, as is one that has
- * begun so often that its log would grow without end.
+ * Returns the event for a job that a worker wants to preempt (`worker/preemptor.ts`), or undefined if it is already
+ * stopping or checkpointing. The job is checkpointed if possible, and restarts as a whole without using a retry. It is
+ * cancelled if it must not run twice, or has had so many attempts that its log would grow without bound.
  */
 export function preempted(view: JobView, { by, reason }: { by: PeerId; reason: string }): JobEventPayload | undefined {
   if (!isActive(view) || view.checkpoints?.making) return undefined
@@ -17,7 +17,7 @@ export function preempted(view: JobView, { by, reason }: { by: PeerId; reason: s
   return { type: 'cancelling', by, reason: shorten(`${reason}; the job may not be restarted`) }
 }
 
-/** Not where that was tried last in this attempt, and has failed. */
+/** Returns whether to try a checkpoint. False if the last one in this attempt failed. */
 function canBeSaved(view: JobView): boolean {
   if (!view.description.checkpoint || !isRunning(view)) return false
   const { lastNumber, lastAtMs = -Infinity, kept } = view.checkpoints ?? {}

@@ -10,8 +10,8 @@ import {
 } from '../model/index.ts'
 
 /**
- * What follows of a reservation that has its nodes, as `attempt-end.ts` says it of jobs. Its units are no gang any more: where one node is gone the others keep their room, and
- * another node is looked for in its place. It ends when its time is over, with the nodes that it has then.
+ * Returns the next event for a placed reservation; `attempt-end.ts` does this for jobs. Its units are independent: if a
+ * node is lost, the others keep their resources while a replacement is sought. It ends when its period is over.
  */
 export function afterReserved(view: JobView, wallMs: number): JobEventPayload | undefined {
   if (view.placement !== 'placed' || isFinal(view.state)) return undefined
@@ -27,12 +27,12 @@ export function afterReserved(view: JobView, wallMs: number): JobEventPayload | 
   return { type: 'resized', missing, units: gone.map(({ index }) => index), wish: view.id }
 }
 
-/** Its node's clock may be ahead. */
+/** Returns whether the unit's period has ended by its node's clock, which may be ahead of ours. */
 function isDone({ exit }: UnitView): boolean {
   return exit?.kind === 'exited'
 }
 
-/** Its node has given it up, or is away and did not come back soon with all that it kept. */
+/** Returns whether the node has dropped the unit or has been down for `REPLACE_MS`. */
 function isGone({ state, endedAtMs = 0 }: UnitView, wallMs: number): boolean {
   return state === 'exited' || (state === 'lost' && endedAtMs + REPLACE_MS <= wallMs)
 }

@@ -14,13 +14,15 @@ import {
 import { isStopping, retryForever, type JobContext, type NodesPort } from '../ports/index.ts'
 
 /**
- * Follows the units of placed jobs to their ends. Nodes report what happens; the follower repeats what must get through (start, stop), reads
- * a unit's log after a silence or a restart, and says when a unit is lost.
+ * Monitors the units of placed jobs. Workers push their own reports. The monitor retries commands such as start and
+ * stop, polls a unit's log after a silence or restart, and declares units lost.
  *
- * A unit under a lease is lost when its node does not answer and the lease is surely over: then it can run anew elsewhere. One without is lost
- * when its node has been away for longer than the grace, or answers that it has no such unit; where the job waits for its nodes, only by
- * such an answer. What follows is for `attempt-end.ts` to say. A node that comes back while the attempt still counts brings its unit back
- * with it, as whatever it has become; one that comes back later is told to end it.
+ * A leased unit is lost when its node is silent and the lease has certainly expired, so it is safe to run it elsewhere.
+ * An unleased unit is lost when its node denies having it, or is down for longer than the grace period. With
+ * `on-node-loss: wait`, only a denial counts. `attempt-end.ts` decides what happens next.
+ *
+ * If the node returns during the same attempt, the unit is restored in its current state. If it returns later, it is
+ * told to stop the unit.
  */
 export class UnitMonitor {
   readonly #context: JobContext
@@ -37,7 +39,7 @@ export class UnitMonitor {
     this.#onLost = onLost
   }
 
-  /** Until the unit has exited or its attempt is over. */
+  /** Monitors one unit until it exits or its attempt ends. */
   async follow(job: ControlledJob, index: number): Promise<void> {
     const waker = job.following[index]!
     const backoff = new Backoff(this.#context.runtime.rng, REPEAT_BACKOFF)
@@ -67,16 +69,19 @@ export class UnitMonitor {
     }
   }
 
-  /** Until when a unit whose node does not answer is waited for. */
+  /** Returns the time at which a unit on a silent node counts as lost. */
   #givenUpMs(job: ControlledJob, index: number, awaySinceMs = Infinity): number {
     if (isLeased(job.view, index)) return job.leaseEndsMs(index)
-    // Nothing of it runs that could come to an end meanwhile: its owner is told at once.
+    // A reservation runs nothing that could finish in the meantime, so report the loss at once.
     if (job.view.reserved) return awaySinceMs
     const isAwaited = job.view.description.onNodeLoss === 'wait' && !isUnwanted(job.view, job.view.units[index])
     return isAwaited ? Infinity : awaySinceMs + this.#graceMs
   }
 
-  /** Says to the unit's node what it must hear, or reads its log; a failure with `lost` is one that no repetition mends. */
+  /**
+   * Sends the next pending command, or polls the unit's log. Returns undefined on success; `lost` marks a permanent
+   * failure.
+   */
   async #ask(job: ControlledJob, unit: UnitView, acknowledged: Acknowledged): Promise<{ lost?: string } | undefined> {
     const unitId = unit.unitId!
     const node = unit.node!
@@ -126,14 +131,17 @@ export class UnitMonitor {
     const isStill = (view: JobView): boolean => {
       const unit = view.units[index]
       if (isFinal(view.state) || !unit || unit.unitId !== unitId || isUnitOver(unit)) return false
-      // It may have been renewed a moment ago.
+      // The lease may just have been renewed.
       return !isLeased(view, index) || this.#context.runtime.nowMs >= job.leaseEndsMs(index)
     }
     await retryForever(this.#context, job.id, () => job.append((view) => (isStill(view) ? lost : undefined)))
     this.#onLost(job)
   }
 
-  /** A cluster goes on without the machine that speaks for it: as long as that one is remembered, only who wants the unit no more gives it up. */
+  /**
+   * Returns whether the unit's node is down. A batch cluster keeps running without its gateway, so a known gateway
+   * counts as down only if the unit is no longer wanted.
+   */
   #isAway(unit: UnitView, view: JobView): boolean {
     if (unit.node === this.#context.runtime.self) return false
     const { state, attributes } = this.#nodes.get(unit.node!) ?? {}
@@ -151,13 +159,16 @@ export class UnitMonitor {
 export interface UnitMonitorPorts {
   readonly context: JobContext
   readonly nodes: NodesPort
-  /** Takes what a unit's log says, wherever it was heard. */
+  /** Applies events read from a unit's log. */
   readonly onUnitEvents: (job: ControlledJob, unit: UnitView, unitEvents: readonly ReportedEvent[]) => Promise<unknown>
-  /** A unit was lost: perhaps the last one that the job waited for. */
+  /** Called when a unit is lost, which may end its job. */
   readonly onLost: (job: ControlledJob) => void
 }
 
-/** What the node has acknowledged in this life of the controller; the rest is said again, which does no harm. */
+/**
+ * The commands that the worker has acknowledged to this controller. All are idempotent, so a new controller resends
+ * them.
+ */
 interface Acknowledged {
   start: boolean
   stop: boolean
@@ -173,17 +184,20 @@ function isFullyReported(view: JobView, index: number, acknowledged: Acknowledge
   return acknowledged.isSuspended === view.suspension?.isOn && acknowledged.asOf === view.peerListNumber
 }
 
-/** Whether its owner has taken back that it runs: nothing is lost then with its node. */
+/** Returns whether the job was cancelled or the unit removed, so that losing its node costs nothing. */
 function isUnwanted({ cancelling }: JobView, unit: UnitView | undefined): boolean {
   return cancelling !== undefined || unit?.isGivenBack === true
 }
 
-/** Why a unit is to end, where it is. */
+/** Returns the reason why the unit must stop, if any. */
 function endingOf({ cancelling, retrying }: JobView, { isGivenBack }: UnitView): { reason: string } | undefined {
   return cancelling ?? retrying ?? (isGivenBack ? { reason: 'the unit was removed from the job' } : undefined)
 }
 
-/** Whether the end of its lease decides about a unit. A cancelled job never runs anew: nobody has to be sure. */
+/**
+ * Returns whether the lease must expire before the unit is declared lost. A cancelled job is never retried, so it need
+ * not wait.
+ */
 function isLeased(view: JobView, index: number): boolean {
   return view.units[index]?.leaseMs !== undefined && !view.cancelling
 }

@@ -46,7 +46,10 @@ export class UnitReports {
     this.#queue = queue
   }
 
-  /** A node tells what became of a unit. Who was taken over and has not noticed knows nothing of what was placed since, and may end none of it. */
+  /**
+   * Handles a worker's status report. A controller that has been replaced, but has not noticed yet, does not know about
+   * later placements. It must therefore confirm that it is still the leader before it tells a worker to stop a unit.
+   */
   async unitReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
     const reply = await this.#applyReport(from, report)
     if (reply.type === 'given-up') await this.#ports.jobs.requireLeader?.()
@@ -64,7 +67,10 @@ export class UnitReports {
     return this.applyUnitEvents(job, unit, events)
   }
 
-  /** Takes what a unit's log says, and what follows for its job; `noted` once it is durable, `given-up` where nobody wants the unit any more. */
+  /**
+   * Logs a unit's events and their consequences. Replies `noted` once they are durable, or `given-up` if the unit is no
+   * longer wanted.
+   */
   async applyUnitEvents(
     job: ControlledJob,
     { index, unitId }: UnitView,
@@ -85,12 +91,12 @@ export class UnitReports {
       isFurther = payload !== undefined
       return payload
     }
-    // A lost unit is found by the first event that it takes, and ends by the second.
+    // Apply each event twice: for a lost unit, the first pass logs `unit-found` and the second logs the event itself.
     const taken = unitEvents.flatMap((event) => [take(event), take(event)])
     await job.append(...taken, follow)
     if (isNew && isByItself) this.#recordOutcome(job, index, unitEvents)
     if (isNew) job.saving.wake()
-    // Others may have come since it was ordered.
+    // The peer list may have changed since this unit was confirmed.
     if (isNew && job.view.peerListNumber !== undefined) job.following[index]!.wake()
     const unit = job.view.units[index]
     const isCurrent = unit !== undefined && unit.unitId === unitId
@@ -103,7 +109,7 @@ export class UnitReports {
     return { type: 'noted' }
   }
 
-  /** What the end of a unit says about its node. */
+  /** Reports a unit's exit to the node blocklist. */
   #recordOutcome({ id, view }: ControlledJob, index: number, unitEvents: readonly ReportedEvent[]): void {
     const unit = view.units[index]
     if (unit?.exit === undefined) return
@@ -112,13 +118,16 @@ export class UnitReports {
     const atMs = (type: ReportedEvent['type']): number | undefined =>
       unitEvents.find((event) => event.type === type)?.atMs
     const [beganMs, overMs] = [atMs('started'), atMs('exited')]
-    // By the node's own clock where it tells both at once: it may have been away.
+    // Prefer the worker's timestamps, because the report may have been delayed by an outage.
     const hasBothTimes = beganMs !== undefined && overMs !== undefined
     const ranMs = hasBothTimes ? overMs - beganMs : endedAtMs! - (startedAtMs ?? endedAtMs!)
     this.#ports.blocklist.note(node!, id, { exit, ranMs })
   }
 
-  /** Ends the attempt, or the job, if units that are over say so. `isFurther`: something of that is written down already. */
+  /**
+   * Ends the attempt or the job if its finished units require it. `isFurther` means that the caller has already logged
+   * a first step.
+   */
   async advance(job: ControlledJob, isFurther = false): Promise<void> {
     for (let isOn = isFurther; ; isOn = true) {
       if (isOn) {
@@ -129,19 +138,22 @@ export class UnitReports {
     }
   }
 
-  /** What follows for a job from how its units stand. */
+  /** Returns the next job event implied by the states of the units. */
   #after(view: JobView): JobEventPayload | undefined {
     return view.reserved ? afterReserved(view, this.#context.runtime.wallMs) : afterUnits(view)
   }
 }
 
-/** Whether a lost unit has done something after all. One that its node did not start, since it was lost, stays so. */
+/**
+ * Returns whether an event shows that a lost unit ran after all. A unit that never started, or lost its lease, stays
+ * lost.
+ */
 function hasRun(event: ReportedEvent): boolean {
   if (event.type === 'exited') return event.exit.kind !== 'unstartable' && event.exit.kind !== 'unleased'
   return event.type === 'started'
 }
 
-/** What an event of a unit's log means for its job; nothing where the job knows it already, or is over. */
+/** Translates a unit event into a job event. Returns undefined if it is already known or the job has ended. */
 function toJobEvent(
   view: JobView,
   index: number,
@@ -160,7 +172,7 @@ function toJobEvent(
     return { type: 'unit-exited', ...about, exit, ...(usage && { usage }), ...(empty && { empty }) }
   }
   if (event.type !== 'released') return undefined
-  // That says nothing against the job: it is as if the node had refused the start that comes too late.
+  // The worker timed out waiting for the controller. This is not the job's fault, so it counts as a lost node.
   if (event.reason === CONTROLLER_TIMEOUT_REASON) return { type: 'unit-lost', ...about, reason: event.reason }
   return { type: 'unit-exited', ...about, exit: { kind: 'unstartable', reason: event.reason } }
 }

@@ -7,7 +7,7 @@ import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { preempted } from './preemption.ts'
 
-/** Samples of what its units use in the log of one job. */
+/** The most usage samples in one job log. */
 export const SAMPLES_COUNT_MAX = 10_000
 
 /**
@@ -24,8 +24,8 @@ export class UnitRequests {
   }
 
   /**
-   * A node asks whether its units may run on. Who has a board to ask asks it first: a lease that is granted by somebody who was taken over would
-   * outlast what his follower waits for.
+   * Renews a worker's leases. The controller first confirms that it is still the leader, because a lease from a
+   * replaced controller could outlast the time that its successor waits.
    */
   async renew(from: PeerId, { units }: JobRequest & { type: 'renew' }): Promise<JobReply> {
     await this.#ports.jobs.requireLeader?.()
@@ -38,7 +38,7 @@ export class UnitRequests {
     return { type: 'renewed', unwanted: units.filter((_, at) => !areWanted[at]) }
   }
 
-  /** The same for a program that runs in one of its units. */
+  /** Resizes a job at the request of one of its programs. */
   async unitResize(
     from: PeerId,
     { unitId, size, wish: requestId }: JobRequest & { type: 'unit-resize' },
@@ -48,7 +48,7 @@ export class UnitRequests {
     return this.#replyTo(() => resizeJob(job, size, { fromUnit: parseUnitId(unitId)!.index, wish: requestId }))
   }
 
-  /** A node that is to be empty asks to have a job go on elsewhere. */
+  /** Migrates a job away from a draining node. */
   async unitMove(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-move' }): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
@@ -57,7 +57,7 @@ export class UnitRequests {
     })
   }
 
-  /** A node wants the room of a unit for a job of a higher priority. */
+  /** Preempts a job because a worker needs its resources for one of higher priority. */
   async unitPreempt(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-preempt' }): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
@@ -67,7 +67,7 @@ export class UnitRequests {
     return { type: 'noted' }
   }
 
-  /** The same of a program that runs in one of its units. */
+  /** Logs an event sent by one of the job's programs. */
   async unitEvent(
     from: PeerId,
     { unitId, name, data, wish: requestId }: JobRequest & { type: 'unit-event' },
@@ -79,7 +79,7 @@ export class UnitRequests {
     return reason === undefined ? { type: 'noted' } : { type: 'refused', reason }
   }
 
-  /** What a running unit uses; a job that has been told too often keeps what it has. */
+  /** Logs a usage sample. Samples beyond `SAMPLES_COUNT_MAX` are dropped. */
   async unitSample(from: PeerId, { unitId, usage }: JobRequest & { type: 'unit-sample' }): Promise<JobReply> {
     const { jobId, index, attempt } = parseUnitId(unitId)!
     await this.#table.record(jobId)?.append((view) => {
@@ -91,7 +91,7 @@ export class UnitRequests {
     return { type: 'noted' }
   }
 
-  /** `refused` where the job cannot do what is asked of it. */
+  /** Runs `work`, and turns a `CONFLICT` error into a `refused` reply. */
   async #replyTo(work: () => Promise<void>): Promise<JobReply> {
     try {
       await work()

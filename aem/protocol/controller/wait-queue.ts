@@ -24,7 +24,7 @@ import { inBackground, isStopping, type JobContext, type Leadership } from '../p
 import type { JobTable } from './job-table.ts'
 import { kindOf, WaitingJobs } from './waiting-jobs.ts'
 
-/** Jobs being placed at the same time; the others wait their turn. */
+/** How many jobs a controller places at once. */
 export const PLACING_COUNT_MAX = 16
 
 /**
@@ -41,7 +41,7 @@ export class WaitQueue {
   readonly #pollBackoff: Backoff
   #isPolling = false
   #isNodesChangeNoted = false
-  /** Nodes that have changed, and at which jobs wait that may have been forgotten. */
+  /** Changed nodes whose queue entries are being refreshed, in case they restarted and lost them. */
   readonly #renewing = new Set<PeerId>()
 
   constructor(context: JobContext, leadership: Leadership, table: JobTable, placer: Placer) {
@@ -52,17 +52,20 @@ export class WaitQueue {
     this.#pollBackoff = new Backoff(context.runtime.rng, LOOK_BACKOFF)
   }
 
-  /** Looks for nodes once; or why there are none. */
+  /** Makes one placement attempt. Returns the reason if the job must keep waiting. */
   async tryPlacing(job: ControlledJob): Promise<string | undefined> {
     const isOffered = this.#placer.hasOffers(job)
     const kind = job.view.state === 'submitted' || isOffered ? undefined : kindOf(job)
     const reason = isOffered ? await this.#attempt(job) : await this.#semaphore.run(() => this.#attempt(job))
-    // Where it has found room that nobody offered, there may be more.
+    // The job found capacity without an offer, so there may be more for the next one.
     if (kind !== undefined && !needsNodes(job.view)) for (const next of this.#waiting.after(kind)) next.placing.wake()
     return reason
   }
 
-  /** Has it wait, in the queues of nodes where it can. Says for how long; nothing where that is long, and the lookout wakes it in time. */
+  /**
+   * Marks a job as waiting, and adds it to node queues if possible. Returns how long it should sleep, or undefined if
+   * the polling loop will wake it.
+   */
   async enqueue(job: ControlledJob, backoff: Backoff, untilMs: number): Promise<number | undefined> {
     const refreshMs = Math.max(
       isGang(job.view) ? GANG_QUEUE_REFRESH_MS : QUEUE_REFRESH_MS,
@@ -79,13 +82,13 @@ export class WaitQueue {
     return canPark ? undefined : Math.min(restMs, untilMs - nowMs)
   }
 
-  /** Until it is worth to look for nodes again. */
+  /** Sleeps until the job should try to find nodes again. */
   async waitForTurn(job: ControlledJob, restMs: number | undefined): Promise<void> {
     await job.placing.wait(restMs)
     this.#waiting.delete(job)
   }
 
-  /** Nothing waits for it until it is woken: suspended functions would be a quarter of the memory of a long queue. */
+  /** Calls `resume` when the job is next woken. Suspended functions would take 25% of the memory of a long queue. */
   park(job: ControlledJob, resume: () => Promise<void>): 'parked' {
     job.placing.whenWoken(() => {
       this.#waiting.delete(job)
@@ -99,14 +102,14 @@ export class WaitQueue {
     return this.#semaphore.run(work)
   }
 
-  /** Where a job waits for room, of an array its next element; nowhere where it does not. */
+  /** Returns a job's positions in node queues. For an array, uses its next waiting element. */
   async places(jobId: JobId): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     const elements = [...(this.#table.arrayRun(jobId)?.active ?? [])]
     const job = elements.find(({ view }) => isUnplaced(view)) ?? this.#table.record(jobId)
     return job ? this.#placer.places(job) : new Map()
   }
 
-  /** A node in whose queue a job waits has room for it. */
+  /** Handles a node's offer of resources for a queued job. */
   offer(from: PeerId, { jobId }: JobRequest & { type: 'offer' }): JobReply {
     const job = this.#table.record(jobId)
     if (!job || !needsNodes(job.view) || !this.#placer.offered(job, from))
@@ -115,7 +118,7 @@ export class WaitQueue {
     return { type: 'noted' }
   }
 
-  /** The same where it would have to stop others for that. */
+  /** Handles a node's offer to preempt other units for a queued job. */
   couldPreempt(from: PeerId, { jobId }: JobRequest & { type: 'could-preempt' }): JobReply {
     const job = this.#table.record(jobId)
     if (!job || !needsNodes(job.view)) return { type: 'given-up', reason: 'the job is no longer queued on this node' }
@@ -124,7 +127,7 @@ export class WaitQueue {
       : { type: 'refused', reason: 'the job does not need preemption on this node now' }
   }
 
-  /** Membership has changed its mind about a node, or learnt something new of it. */
+  /** Refreshes the queue entries at a changed node, and schedules another placement round. */
   nodeChanged(node: PeerId): void {
     if (this.#waiting.count === 0) return
     if (!this.#renewing.has(node)) {
@@ -147,7 +150,9 @@ export class WaitQueue {
     )
   }
 
-  /** There may be room now: those who wait longest look at once, the others when their time comes. Who stands in queues is told. */
+  /**
+   * Wakes the longest-waiting jobs because capacity may have been freed. Skips jobs in node queues, which get offers.
+   */
   wakeWaiting(): void {
     this.#pollBackoff.reset()
     let left = PLACING_COUNT_MAX
@@ -183,7 +188,10 @@ export class WaitQueue {
     inBackground(this.#context, this.#leadership.origin, looking())
   }
 
-  /** There may be room at nodes where nobody waits: who comes first of each kind looks, and where that finds some, the next. */
+  /**
+   * Wakes the first job of each kind to look for capacity on nodes where nothing is queued. If it succeeds, it wakes
+   * the next.
+   */
   #wakeFirstOfEachKind(): void {
     for (const job of this.#waiting.firsts(PLACING_COUNT_MAX)) job.placing.wake()
   }

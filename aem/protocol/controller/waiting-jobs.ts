@@ -3,8 +3,8 @@ import { shortfallOf } from '../model/index.ts'
 import { whereOf } from '../placement/index.ts'
 
 /**
- * The jobs of a controller that found no room, in the order in which they looked last. Those of one *kind* ask the same of as many nodes: where the
- * first of them finds nothing the others seldom would, which says nothing of any other kind.
+ * A controller's waiting jobs, ordered by their last search. Jobs of one *kind* have the same requirements and node
+ * count, so if the first finds nothing, the others need not search.
  */
 export class WaitingJobs {
   readonly #waiting = new Map<ControlledJob, { readonly dueMs: number; readonly kind: Kind }>()
@@ -18,7 +18,7 @@ export class WaitingJobs {
     return this.#waiting.keys()
   }
 
-  /** Until it is to look again, at `dueMs`. */
+  /** Adds a job whose next search is due at `dueMs`. */
   add(job: ControlledJob, dueMs: number): void {
     this.delete(job)
     const name = kindOf(job)
@@ -42,13 +42,19 @@ export class WaitingJobs {
     return this.#kinds.get(kind)?.jobs.size ?? 0
   }
 
-  /** Who is to look when one of this kind has found room. Of other kinds two, so that one that finds none does not end it. */
+  /**
+   * Returns the next job of this kind. If none is left, returns two of other kinds, so that one failed search does not
+   * end the chain.
+   */
   after(kind: string): ControlledJob[] {
     const jobs = this.#kinds.get(kind)?.jobs
     return jobs ? [firstIn(jobs)] : this.firsts(2)
   }
 
-  /** The first of each kind, in their turn. Of more than `countMax` half are the very first, the others those that have not looked for longest. */
+  /**
+   * Returns the first job of up to `countMax` kinds, in queue order. Half are the highest ranked; the rest have gone
+   * longest without a search.
+   */
   firsts(countMax: number): ControlledJob[] {
     const all = new Set([...this.#kinds.values()].map(({ jobs }) => firstIn(jobs)))
     const chosen = new Set([...all].sort(inTurn).slice(0, countMax / 2))
@@ -62,7 +68,7 @@ interface Kind {
   readonly jobs: Set<ControlledJob>
 }
 
-/** The same text for jobs that ask the same of as many nodes. */
+/** Returns a key that is equal for jobs with the same requirements and node count. */
 export function kindOf({ view }: ControlledJob): string {
   const { arrangement, reservation = '' } = view.description
   return `${shortfallOf(view).countMin} ${reservation} ${JSON.stringify(arrangement)} ${whereOf(view.description)}`
@@ -72,7 +78,7 @@ function firstIn(jobs: ReadonlySet<ControlledJob>): ControlledJob {
   return [...jobs].reduce((first, job) => (inTurn(job, first) < 0 ? job : first))
 }
 
-/** By priority, then by how long they have waited. */
+/** Compares jobs by priority, then by waiting time. */
 function inTurn({ view: one }: ControlledJob, { view: other }: ControlledJob): number {
   const difference = (other.description.priority ?? 0) - (one.description.priority ?? 0)
   return difference || shortfallOf(one).sinceMs - shortfallOf(other).sinceMs

@@ -13,13 +13,13 @@ import type { JobArchive } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
 import { keyOf, IdempotencyKeys } from './idempotency-keys.ts'
 
-/** A key holds at one home, and an archive has the jobs of several. */
+/** Returns an idempotency key qualified by its origin, since an archive holds the jobs of several origins. */
 export function archiveKeyOf(origin: PeerId, job: CheckedStatement): string | undefined {
   const key = keyOf(job)
   return key && `${origin} ${key}`
 }
 
-/** Jobs that have ended and that no controller holds any more. Nothing happens to them, so whoever has the log of one answers for it. */
+/** Finished jobs that their controllers have evicted. They never change, so any node with the log can serve them. */
 export class ArchivedJobs {
   readonly #archive: JobArchive | undefined
 
@@ -31,7 +31,7 @@ export class ArchivedJobs {
     return ((await this.#archive?.read(jobId)) ?? []).length > 0
   }
 
-  /** The job with this id, or else the one under the key of this statement; fails as `Keys.find` does. */
+  /** Returns the archived job with this id or idempotency key. Fails like `IdempotencyKeys.find`. */
   async submitted(jobId: JobId, signed: VerifiedSubmission, crypto: Crypto): Promise<JobView | undefined> {
     if (await this.has(jobId)) return this.find(jobId)
     const key = keyOf(signed) && archiveKeyOf(signed.submission.controller, signed)
@@ -43,7 +43,7 @@ export class ArchivedJobs {
     return this.find(keys.find(signed)!)
   }
 
-  /** As `Controller.find`. Its checkpoints have gone with its input files. */
+  /** Returns an archived job or element. Its checkpoints are omitted, because they were deleted with its inputs. */
   async find(jobId: JobId): Promise<JobView> {
     const log = await this.#log(submittedIdOf(jobId))
     const { checkpoints: _checkpoints, ...view } = viewOf(log)!
@@ -53,7 +53,7 @@ export class ArchivedJobs {
     return viewOf(elementEvents(log, element))!
   }
 
-  /** As `Controller.events`. */
+  /** Returns a page of an archived job's events. */
   async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
     return (await this.#log(jobId)).filter(({ number }) => number >= fromNumber).slice(0, EVENTS_COUNT_MAX)
   }

@@ -11,13 +11,13 @@ import {
 import { applyEvent, isUnitWanted, viewOf, type JobEvent, type JobEventPayload, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 
-/** What is to be written about a job that stands so; nothing where it does not apply any more. */
+/** Chooses the event to log for a job in the given state, or undefined if none applies any more. */
 export type Decision = (view: JobView) => JobEventPayload | undefined
 
-/** One job at its controller: its view as far as the log is durable, and who waits for something about it. */
+/** One job at its controller: the state derived from its durable log, and the wakers of the tasks that work on it. */
 export class ControlledJob {
   readonly id: JobId
-  /** What the user signed: shown to every node that is asked to confirm a unit. */
+  /** The signed submission, which each worker verifies before it confirms a unit. */
   readonly statement: NonNullable<Plain>
   readonly #store: Pick<JobStore, 'append'>
   readonly #runtime: Runtime
@@ -25,15 +25,18 @@ export class ControlledJob {
   readonly #mutex = new Mutex()
   readonly #sleep: Sleep
   #view: JobView
-  /** Wakes who looks for nodes for it. */
+  /** Wakes the placement loop. */
   readonly placing: Waker
-  /** Wakes who makes its checkpoints. */
+  /** Wakes the checkpoint loop. */
   readonly saving: Waker
-  /** Events that units have sent. */
+  /** Deduplicates the events sent by units. */
   readonly sent = new RecentRequests()
-  /** Wake who follow its units. */
+  /** Wakers for the unit monitors, by unit index. */
   readonly following: Waker[]
-  /** When the lease of each unit was renewed for the last time. What an earlier life has granted began before this one. */
+  /**
+   * When each unit's lease was last renewed. It starts at the load time, which is later than any lease from an earlier
+   * controller.
+   */
   readonly #leasedMs: number[]
 
   constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: ControlledJobPorts) {
@@ -58,9 +61,9 @@ export class ControlledJob {
   }
 
   /**
-   * Appends what each of `decisions` says about the job as it stands then, or nothing; all in one write, and one caller at a time. Resolves to whether
-   * there was something, when that is durable. Where the store fails nothing has happened as far as anybody here knows, and what is appended next takes
-   * the numbers of what may have landed.
+   * Evaluates the decisions in order and appends their events in one write. Calls are serialised. Resolves, once the
+   * write is durable, to whether there was any event. If the write fails, the state is unchanged, and the next append
+   * reuses the event numbers.
    */
   append(...decisions: readonly Decision[]): Promise<boolean> {
     return this.#mutex.run(async () => {
@@ -87,15 +90,15 @@ export class ControlledJob {
   #take({ event, view }: { readonly event: JobEvent; readonly view: JobView }): void {
     this.#view = view
     this.#trackNewUnits()
-    // Every node has confirmed by now, and counts from then.
+    // Every worker has confirmed by now, so its lease started no later than this.
     if (event.type === 'placed') this.#leasedMs.fill(this.#runtime.nowMs)
     if (event.type === 'joined') for (const index of event.units) this.#leasedMs[index] = this.#runtime.nowMs
     this.#onEvent(event, view)
   }
 
   /**
-   * Renews the lease of a unit that its node runs; false where it is not wanted there any more. In turn with what is appended, so that a unit is
-   * either lost or leased.
+   * Renews a unit's lease, or returns false if the unit is no longer wanted. This is serialised with appends, so a unit
+   * cannot be both renewed and declared lost.
    */
   renew({ index, unitId, node }: { index: number; unitId: UnitId; node: PeerId }): Promise<boolean> {
     return this.#mutex.run(async () => {
@@ -106,13 +109,13 @@ export class ControlledJob {
     })
   }
 
-  /** When a unit has surely ended whose node is not heard of any more; never where it has no lease. */
+  /** Returns when a unit will certainly have stopped without another renewal, or `Infinity` if it has no lease. */
   leaseEndsMs(index: number): number {
     const leaseMs = this.#view.units[index]?.leaseMs ?? Infinity
     return this.#leasedMs[index]! + leaseMs * (1 + LEASE_DRIFT_SHARE) + LEASE_STOP_MS
   }
 
-  /** For units that have come. */
+  /** Adds a waker and a lease time for each new unit. */
   #trackNewUnits(): void {
     while (this.following.length < this.#view.units.length) {
       this.following.push(new Waker(this.#sleep))
@@ -120,19 +123,19 @@ export class ControlledJob {
     }
   }
 
-  /** Everybody who waits for something about this job looks again. */
+  /** Wakes every task that works on this job. */
   wakeAll(): void {
     this.placing.wake()
     this.saving.wake()
     this.wakeMonitors()
   }
 
-  /** Who follow its units, which may have to be told something. */
+  /** Wakes the unit monitors, which may have new commands to send. */
   wakeMonitors(): void {
     for (const waker of this.following) waker.wake()
   }
 
-  /** Of those, who follow a unit on this node. */
+  /** Wakes the monitors of the units on one node. */
   wakeMonitorsAt(node: PeerId): void {
     for (const unit of this.#view.units) if (unit.node === node) this.following[unit.index]!.wake()
   }

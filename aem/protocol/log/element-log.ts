@@ -4,9 +4,9 @@ import { ELEMENT_EVENTS_COUNT_MAX, EXIT_CODES, isFinal, type ElementEvent, type 
 import type { ControlledJob } from './controlled-job.ts'
 
 /**
- * The log of an array as its elements write it. Each element keeps a log as a single job does; here they become one. What is said while a
- * write is under way goes into the next one together (group commit: DeWitt et al., "Implementation Techniques for Main Memory Database
- * Systems", 1984), so that ten thousand elements cost their array few writes.
+ * Merges the logs of an array's elements into the array's log. Events that arrive during a write are batched into the
+ * next one, so 10,000 elements need few writes (group commit: DeWitt et al., "Implementation Techniques for Main Memory
+ * Database Systems", 1984).
  */
 export class ElementLog {
   readonly #array: ControlledJob
@@ -16,7 +16,7 @@ export class ElementLog {
     this.#array = array
   }
 
-  /** Durable when it resolves; fails as the store of the array does, and for all who wrote at the same time. */
+  /** Appends an element's events durably. A store error fails the whole batch. */
   append(element: number, events: readonly JobEvent[]): Promise<void> {
     const entries = events.map((event) => ({ element, event }))
     const bytes = plainBytes(entries as unknown as Plain, APPEND_BYTES_MAX)
@@ -31,13 +31,13 @@ export class ElementLog {
     return batch.landed
   }
 
-  /** A write that waits for the one before it, and takes along what comes until then. */
+  /** Opens a batch, which collects events until the previous write has finished. */
   #begin(events: ElementEvent[], bytes: number): Promise<void> {
     const batch: Batch = { events, bytes, landed: Promise.resolve() }
     this.#filling = batch
     const appending = this.#array.append((view) => {
       if (this.#filling === batch) this.#filling = undefined
-      // Cancelled before its turn, while the array ended: it has ended with it.
+      // The array ended while a waiting element was being cancelled, which ended the element too.
       return isFinal(view.state) ? undefined : { type: 'elements', events: batch.events }
     })
     batch.landed = appending.then(() => undefined)
@@ -52,8 +52,8 @@ interface Batch {
 }
 
 /**
- * Picks the events of one element out of those of its array, given from the first one on: its log as that of a single job, which counts as
- * submitted when its turn comes. An element that had not begun when the array ended ended with it.
+ * Returns a function that extracts one element's events from the array's, which must be passed in order from the first.
+ * The element counts as submitted when its turn comes. If it never started, it ends with the array.
  */
 export function elementReader(element: number): (event: JobEvent) => readonly JobEvent[] {
   let submitted: JobEvent | undefined
@@ -76,13 +76,13 @@ export function elementReader(element: number): (event: JobEvent) => readonly Jo
   }
 }
 
-/** The first event of an element, as that of its array has it. */
+/** Derives an element's `submitted` event from the array's. */
 export function submissionOf(array: JobEvent, { element, atMs }: { element: number; atMs: number }): JobEvent {
   const submitted = array as JobEvent & { readonly type: 'submitted' }
   return { ...submitted, jobId: elementIdOf(submitted.jobId, element), atMs }
 }
 
-/** The log of one element. */
+/** Extracts one element's log from the array's. */
 export function elementEvents(array: readonly JobEvent[], element: number): readonly JobEvent[] {
   return array.flatMap(elementReader(element))
 }

@@ -4,7 +4,7 @@ import type { JobView } from '../model/index.ts'
 import type { JobStore, Leadership } from '../ports/index.ts'
 import type { LogCommand, LogReply } from './replicated-log.ts'
 
-/** What boards need of the node that keeps them. */
+/** The node services that job log groups need. */
 export interface LogHost {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'list' | 'get'>
@@ -13,12 +13,15 @@ export interface LogHost {
   readonly log: Log
 }
 
-/** What replica groups of boards are called. */
+/** The kind under which job log groups are registered with the Raft layer. */
 export const LOG_GROUP_KIND = 'jobs'
 
 export type LogGroupClient = GroupAsker<LogCommand, LogReply, Record<string, never>>
 
-/** The name of a home's board among groups: hexadecimal digits of the home's hash. */
+/**
+ * Derives a group's name from its origin. The hashed word `board`, an older term for a job log group, is part of the
+ * format.
+ */
 export function logGroupNameOf(origin: PeerId, crypto: Pick<Crypto, 'hash'>): string {
   const digits = Array.from(crypto.hash(['board', origin]), (byte) => byte.toString(16).padStart(2, '0'))
   return digits.join('').slice(0, NAME_DIGITS)

@@ -3,19 +3,19 @@ import type { JobId } from '../base/index.ts'
 import type { CheckedStatement } from '../model/index.ts'
 
 /**
- * Jobs by the keys that their owners gave them, so that a program that does not know whether it has submitted a job may do so again. A key
- * stands in what was signed, and so in the job's log: it lives as long as the job is kept, here and then in archives.
+ * Maps idempotency keys to jobs, so that a client that lost a reply can safely submit again. A key is part of the
+ * signed submission, and lasts as long as the job is in the log or an archive.
  */
 export class IdempotencyKeys {
   readonly #crypto: Pick<Crypto, 'hash'>
-  /** With the digest of what is to be run. */
+  /** The job id, and a digest of the description and inputs, by key. */
   readonly #jobs = new Map<string, { readonly jobId: JobId; readonly digest: string }>()
 
   constructor(crypto: Pick<Crypto, 'hash'>) {
     this.#crypto = crypto
   }
 
-  /** The job that was submitted under the key of this one; `CONFLICT` where that was to run something else. */
+  /** Returns the job with this submission's key. Throws `CONFLICT` if its description or inputs differ. */
   find(job: CheckedStatement): JobId | undefined {
     const found = this.#jobs.get(keyOf(job) ?? '')
     if (found && found.digest !== this.#digestOf(job))
@@ -31,7 +31,7 @@ export class IdempotencyKeys {
     if (key !== undefined) this.#jobs.set(key, { jobId, digest: this.#digestOf(job) })
   }
 
-  /** The key may be used anew. */
+  /** Frees a job's key for reuse. */
   forget(jobId: JobId): void {
     for (const [key, job] of this.#jobs) if (job.jobId === jobId) this.#jobs.delete(key)
   }
@@ -42,7 +42,7 @@ export class IdempotencyKeys {
   }
 }
 
-/** Two users never share one. */
+/** Returns a submission's idempotency key, qualified by its owner. */
 export function keyOf({ owner, body }: CheckedStatement): string | undefined {
   const { key } = body as { readonly key?: string }
   return key === undefined ? undefined : `${owner} ${key}`

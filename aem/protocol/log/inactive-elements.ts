@@ -3,13 +3,13 @@ import { viewOf, type JobEvent, type JobView } from '../model/index.ts'
 import { elementEvents, submissionOf } from './element-log.ts'
 
 /**
- * Elements that are not under way, as the log of their array tells them. The log that was read last is kept: who wants one element's output
- * mostly wants that of the others too.
+ * Derives the state of waiting and finished elements from their array's log. It caches the last log, because clients
+ * usually read many elements in a row.
  */
 export class InactiveElements {
   #log: readonly JobEvent[] = []
 
-  /** `read` gives the log of the array. */
+  /** Returns an element's state. `read` loads the array's log. */
   async view(array: JobView, id: JobId, read: () => Promise<readonly JobEvent[]>): Promise<JobView> {
     const { element } = parseElementId(id)!
     const isKept = this.#log[0]?.type === 'submitted' && this.#log[0].jobId === array.id

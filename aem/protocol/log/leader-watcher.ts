@@ -4,36 +4,38 @@ import type { ControllerHost } from './group.ts'
 import type { ReplicatedJobLog } from './replicated-log.ts'
 import { LOG_REQUEST_MS, ReplicatedJobStore, type LogClient } from './replicated-store.ts'
 
-/** How soon a node sees that it leads a board's group, or does not any more. Shorter takes over sooner, and looks more often. */
+/**
+ * How often a node checks which job log groups it leads. A shorter interval fails over sooner, but wakes more often.
+ */
 export const LEADER_POLL_MS = 250
 
-/** A board that this node has a replica of, as its group stands. */
+/** The state of one job log replica on this node. */
 export interface LogReplica {
   readonly name: string
   readonly isLeader: boolean
-  /** Undefined before the replica knows whose board it is. */
+  /** Undefined until the replica knows its origin. */
   readonly jobLog: ReplicatedJobLog | undefined
   readonly client: LogClient
 }
 
 export interface LeaderCallbacks {
   readonly onError: (jobLog: string, error: unknown) => void
-  /** What is to be done before the jobs on a board are taken up. */
+  /** Runs after this node has claimed a log, and before its controller starts. */
   readonly onTaken?: (origin: PeerId, store: JobStore) => Promise<void>
 }
 
 /**
- * Has this node control the jobs of every board whose group it leads: when the group chooses it, it takes the board under a new epoch
- * and goes on with the jobs that stand there; when another leads, it lets go. Whoever leads without knowing better is stopped by the
- * epoch alone.
+ * Runs a controller for every job log group that this node leads. On winning an election, it claims the log under a new
+ * epoch and resumes the jobs. On losing leadership, it stops the controller. The epoch fences a leader that has not
+ * noticed its replacement.
  */
 export class LeaderWatcher {
   readonly #agent: ControllerHost
   readonly #replicas: () => readonly LogReplica[]
   readonly #actions: LeaderCallbacks
-  /** Boards that are held here, or being taken. */
+  /** The logs that this node has claimed or is claiming. */
   readonly #held = new Map<string, LeaderTerm>()
-  /** Who held those that are being taken: after a try whose answer was lost a board names this node already. */
+  /** The previous leader of each log being claimed. After a lost reply, the log itself already names this node. */
   readonly #takenFrom = new Map<string, PeerId>()
 
   constructor(agent: ControllerHost, replicas: () => readonly LogReplica[], actions: LeaderCallbacks) {
@@ -42,7 +44,7 @@ export class LeaderWatcher {
     this.#actions = actions
   }
 
-  /** Until the protocol stops; rejects with `CANCELLED` then. */
+  /** Polls until the protocol stops, then rejects with `CANCELLED`. */
   async run(env: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
     for (;;) {
       this.look()
@@ -55,7 +57,7 @@ export class LeaderWatcher {
     for (const [name, term] of this.#held) {
       const { epoch = Infinity } = term
       const replica = led.find((one) => one.name === name)
-      // Between two looks another may have led, and held the board: what that one has written of its jobs is not known here.
+      // Another node may have led between two polls. This controller would not know what it wrote.
       if (!replica || replica.jobLog!.head!.epoch > epoch) this.#release(name, term)
     }
     for (const name of this.#takenFrom.keys()) if (!led.some((one) => one.name === name)) this.#takenFrom.delete(name)
@@ -85,7 +87,7 @@ export class LeaderWatcher {
       origin,
       epoch,
       predecessor: before === leader ? undefined : before,
-      // The home names others whenever a member is replaced.
+      // A getter, because the origin signs a new delegation whenever a replica is replaced.
       get delegation() {
         return jobLog!.head!.mandate
       },
@@ -95,7 +97,7 @@ export class LeaderWatcher {
     this.#takenFrom.delete(name)
   }
 
-  /** Unless it was let go before, and perhaps taken again. */
+  /** Stops the controller, unless this term has already ended. */
   #release(name: string, term: LeaderTerm): void {
     if (this.#held.get(name) !== term) return
     this.#held.delete(name)
@@ -103,7 +105,7 @@ export class LeaderWatcher {
   }
 }
 
-/** Both are known once the board is taken. */
+/** One period of leading a log. Both fields are set once the claim has succeeded. */
 interface LeaderTerm {
   home?: string
   epoch?: number

@@ -3,17 +3,18 @@ import type { JobId } from '../base/index.ts'
 import type { JobEvent } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 
-/** What stands on the disk once the board has the jobs. */
+/** A persistent flag that says that this node's jobs have moved to the replicated log. */
 export interface ReplicationMarker {
-  /** When the daemon started. */
+  /** The value when the daemon started. */
   readonly isSet: boolean
-  /** On the disk when it resolves. */
+  /** Sets the flag durably. */
   set(): Promise<void>
 }
 
 /**
- * The logs of the jobs that this node keeps alone. Its board takes them over once and for good, which is written down before it has the first: from then on
- * a controller that still believes in them is refused, and a node that has lost its board does not take itself for one without jobs.
+ * Stores this node's jobs until it has a replicated log. The move is permanent, and is recorded before the first job is
+ * copied. After that, writes from a stale controller are refused, and a node that has lost its replica does not
+ * conclude that it has no jobs.
  */
 export class LocalJobStore implements JobStore {
   readonly #logs: JobStore
@@ -27,7 +28,7 @@ export class LocalJobStore implements JobStore {
     this.#isClosed = mark.isSet
   }
 
-  /** Whether the board has taken them over. */
+  /** Whether the replicated log has replaced this store. */
   get isClosed(): boolean {
     return this.#isClosed
   }
@@ -48,7 +49,7 @@ export class LocalJobStore implements JobStore {
     return this.#logs.list()
   }
 
-  /** Nothing is written to them any more when it resolves. Where that cannot be written down they stay open. */
+  /** Closes the store and waits for pending writes. It stays open if the marker cannot be written. */
   async close(): Promise<void> {
     if (this.#isClosed) return
     await this.#mark.set()

@@ -24,17 +24,17 @@ import { describeUnavailableLog, type JobLogStatus } from './log-status.ts'
 import { oddUpTo, OwnLogGroup } from './own-group.ts'
 import { logReply, inAppends, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 
-/** How long a submission waits for somebody who controls the jobs of this node. On a busy machine an election alone may take 13 s. */
+/** How long a submission waits for a leader. On a busy machine, an election alone can take 13 s. */
 const READY_MS_MAX = 30_000
-/** How long a daemon that starts waits for its jobs: an election fits in. */
+/** How long a starting daemon waits for its jobs to get a controller. It covers one election. */
 const TAKE_UP_MS_MAX = 3_000
 const POLL_MS = 25
-/** How long submissions wait for this node's board to be made; after that they are taken with one copy, and go onto it when it is there. */
+/** How long submissions wait for the group to be created. After that they are stored locally and replicated later. */
 const CREATE_MS_MAX = 2_000
-/** How often boards are looked after, and how often between this node looks whether somebody else leads its own too early. */
+/** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
 const MAINTENANCE_MS = 10_000
 const LEADER_CHECK_MS = 1_000
-/** Jobs that go onto the board at the same time. */
+/** How many jobs are moved to the replicated log at once. */
 const ADOPTED_COUNT_MAX = 64
 
 type Sleeper = Pick<CallEnv<never, never>, 'sleep'>
@@ -42,24 +42,24 @@ type Sleeper = Pick<CallEnv<never, never>, 'sleep'>
 export interface LogGroupsDependencies {
   readonly host: LogHost
   readonly agent: ControllerHost
-  /** Nodes that are to keep the log of each job, this one among them. */
+  /** The desired number of replicas, including this node. */
   readonly copiesCount: number
-  /** Jobs that this node keeps alone, as long as it has no board. */
+  /** The store for this node's jobs until it has a replicated log. */
   readonly localJobs: LocalJobStore
-  /** The same logs, for what the board has taken over to be removed from. */
+  /** The raw logs behind `localJobs`, from which jobs are removed once they are replicated. */
   readonly jobLogs: JobStore
   readonly inputs: InputReplicator
-  /** For which home a statement says to be signed; whether it is, is not looked into. */
+  /** Returns the origin that a submission names, without verifying it. */
   readonly originOf: (statement: Plain & {}) => unknown
-  /** Takes the log of a job that leaves a board. */
+  /** Archives a job that was removed from a replicated log. */
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
-  /** Those of a board's jobs that have ended which are to leave it. */
+  /** Selects the finished jobs that are past their retention. */
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
 }
 
-/** The files that jobs came with. */
+/** Copies and removes the input files of jobs. */
 export interface InputReplicator {
-  /** Gives those of a job to others, and says how many of these have them then. */
+  /** Copies a job's input files to other nodes, and returns how many of them succeeded. */
   spread(
     job: Pick<JobView, 'id' | 'inputs'> & { readonly statement: Plain & {} },
     others: readonly PeerId[],
@@ -68,8 +68,9 @@ export interface InputReplicator {
 }
 
 /**
- * The boards that this node has replicas of: its own, made with the first job that is submitted here while there are nodes enough, and those of
- * others that chose this node to keep theirs. While this node leads a board's group it controls its jobs (`BoardKeeper`).
+ * Manages the job log groups that have a replica on this node. Its own group is created with the first submission once
+ * the grid has enough nodes. The others belong to nodes that chose this one as a replica. While this node leads a
+ * group, it controls that group's jobs (`LeaderWatcher`).
  */
 export class LogGroups {
   readonly #dependencies: LogGroupsDependencies
@@ -79,11 +80,11 @@ export class LogGroups {
   readonly #ownGroup: OwnLogGroup
   #env: Sleeper | undefined
   #watcher: LeaderWatcher | undefined
-  /** Jobs and the others who have been given their input files, until the next look after the board. */
+  /** Which jobs' inputs were copied to which nodes. Cleared by each maintenance round. */
   readonly #given = new Set<string>()
   #isPolling = false
   #isCreating = false
-  /** Until when submissions wait for the board that is being made. */
+  /** The deadline until which submissions wait for the group to be created. */
   #createUntilMs: number | undefined
 
   constructor(dependencies: LogGroupsDependencies) {
@@ -101,24 +102,24 @@ export class LogGroups {
     })
   }
 
-  /** How many nodes are to keep the jobs that are submitted here. */
+  /** The desired number of replicas of this node's job log. */
   get copiesWanted(): number {
     return oddUpTo(this.#dependencies.copiesCount)
   }
 
-  /** How many nodes keep the jobs of a home, as far as this node knows. Those who may not hold them yet do not count. */
+  /** Returns the known number of replicas of an origin's log. It is 1 until the origin has delegated to the others. */
   copiesOf(origin: PeerId): number {
     return this.replicasOf(origin).length > 1 ? (this.#groupOf(origin)?.configuration.voters.length ?? 1) : 1
   }
 
-  /** Whether this node keeps jobs of anybody. */
+  /** Whether this node has no job log replica at all. */
   get isEmpty(): boolean {
     return !this.#dependencies.host.groups.list().some(({ kind }) => kind === LOG_GROUP_KIND)
   }
 
   /**
-   * Opens the boards that are on the disk, and holds what this node is chosen for until the daemon stops. Resolves when somebody controls
-   * the jobs of this node again, or after a while without.
+   * Opens the replicas on disk and starts watching for leadership. Resolves when this node's jobs have a controller, or
+   * after `TAKE_UP_MS_MAX`.
    */
   async start(env: Sleeper): Promise<void> {
     const { host, agent, localJobs, inputs, archive } = this.#dependencies
@@ -149,7 +150,10 @@ export class LogGroups {
     }
   }
 
-  /** Any member can make a board, have others keep it, and write onto it what it likes: that says nothing of the jobs of other homes. */
+  /**
+   * Returns whether a log really belongs to this origin. Any member can create a group and write anything to it, and
+   * that must not affect the jobs of other origins.
+   */
   #isSubmittedAt(origin: PeerId, jobId: JobId, [first]: readonly JobEvent[]): boolean {
     const { host, originOf } = this.#dependencies
     if (first?.type !== 'submitted' || first.statement === undefined) return false
@@ -157,7 +161,7 @@ export class LogGroups {
     return isFromOrigin && first.jobId === jobId && jobIdOf(first.statement, host.runtime.crypto) === jobId
   }
 
-  /** Most nodes keep no board and are submitted no job: they have nothing to wake up for. */
+  /** Starts the background loops on first use. Most nodes have no replica and no jobs, and need no timers. */
   #startPolling(): void {
     if (this.#isPolling) return
     this.#isPolling = true
@@ -166,8 +170,9 @@ export class LogGroups {
   }
 
   /**
-   * Who controls the jobs that are submitted here, with as many copies as there are nodes for: this node, unless another took over while it
-   * was away. `GROUP_UNREACHABLE` where nobody is found in time, as when most of those who keep them are away.
+   * Returns the controller of this node's jobs, first creating the group if there are enough nodes. It is this node
+   * unless a failover has happened. Throws `GROUP_UNREACHABLE` if no leader appears in time, for example without a
+   * quorum.
    */
   async ownLeader(): Promise<PeerId> {
     const { host, localJobs } = this.#dependencies
@@ -208,7 +213,7 @@ export class LogGroups {
     })
   }
 
-  /** Has the board made, and waits for that for a moment once. */
+  /** Starts creating the group and waits for it. All callers share one deadline. */
   async #waitForCreation(): Promise<void> {
     const { host, localJobs } = this.#dependencies
     this.#createUntilMs ??= host.runtime.nowMs + CREATE_MS_MAX
@@ -226,7 +231,10 @@ export class LogGroups {
       .finally(() => (this.#isCreating = false))
   }
 
-  /** A job of a former version, or from before it was to be kept by several, may be too large for a board: it ends first. */
+  /**
+   * Throws if an unfinished job is too large to replicate. It may come from an older version, or from before
+   * replication was enabled.
+   */
   async #requireShortJobs(): Promise<void> {
     const { localJobs } = this.#dependencies
     for (const { id } of this.#unfinished()) {
@@ -242,7 +250,10 @@ export class LogGroups {
     }
   }
 
-  /** Resolves when this node controls its jobs, where it is about to: while they go onto its board they are nowhere else. */
+  /**
+   * Waits briefly if this node is about to resume control of its jobs, which are not visible while they move to the
+   * replicated log.
+   */
   async waitForTakeover(): Promise<void> {
     const { host, agent, localJobs } = this.#dependencies
     const isAbout = (): boolean =>
@@ -256,27 +267,30 @@ export class LogGroups {
   #leader(): PeerId | undefined {
     const { host, agent, localJobs } = this.#dependencies
     const own = agent.leaderships.find(({ origin }) => origin === host.self)
-    // While its jobs go onto the board this node still controls them as one that keeps them alone, and can write none.
+    // During the move, the local controller still exists but can no longer write.
     if (own !== undefined && (own.delegation !== undefined || !localJobs.isClosed)) return host.self
     const leader = this.#logs.get(this.#own)?.head?.holder
     if (leader === undefined || leader === host.self) return undefined
-    // Membership knows nothing of one that is in another cell by now.
+    // Membership does not track a node that has moved to another cell.
     const state = host.nodes.get(leader)?.state
     return state === 'alive' || (state === undefined && this.#ownGroup.group?.leader === leader) ? leader : undefined
   }
 
-  /** Whose jobs this node may come to control, itself included. */
+  /** The delegations that name this node, including its own. */
   get kept(): readonly Delegation[] {
     const { self } = this.#dependencies.host
     return [...this.#logs.values()].flatMap(({ head }) => (head?.mandate.holders.includes(self) ? head.mandate : []))
   }
 
-  /** Who may hold the board of a home that this node keeps; nobody where it keeps none. */
+  /** Returns the nodes that may lead an origin's log. Empty if this node has no replica of it. */
   replicasOf(origin: PeerId): readonly PeerId[] {
     return this.#logs.get(this.#nameOf(origin))?.head?.mandate.holders ?? []
   }
 
-  /** Whether a peer may have files of a home's jobs kept here: who may hold their board, and the home while that is being made. */
+  /**
+   * Returns whether a peer may store an origin's input files here. Replicas may, and so may the origin while it creates
+   * the group.
+   */
   mayGive(peer: PeerId, origin: PeerId): boolean {
     return this.replicasOf(origin).includes(peer) || (peer === origin && this.#groupOf(origin) !== undefined)
   }
@@ -286,7 +300,7 @@ export class LogGroups {
     return this.#dependencies.host.groups.list().find((one) => one.kind === LOG_GROUP_KIND && one.name === name)
   }
 
-  /** Whether the log of a job is on a board here, or on its way onto one. */
+  /** Returns whether a job is in one of this node's replicas, or is being moved into one. */
   async keeps(jobId: JobId): Promise<boolean> {
     const { localJobs, jobLogs } = this.#dependencies
     const isMoving = localJobs.isClosed && !this.#ownGroup.isShared
@@ -294,12 +308,12 @@ export class LogGroups {
     return [...this.#logs.values()].some((jobLog) => jobLog.log(jobId, 1).length > 0)
   }
 
-  /** The jobs on the boards that this node keeps whose ids begin so. */
+  /** Returns the job ids with this prefix in this node's replicas. */
   ids(prefix: string): readonly JobId[] {
     return [...this.#logs.values()].flatMap((jobLog) => jobLog.jobs().filter((id) => id.startsWith(prefix)))
   }
 
-  /** A job on a board that this node keeps, as far as it has heard. */
+  /** Returns a job's state from a local replica, which may lag behind the leader. */
   view(jobId: JobId): JobView | undefined {
     const element = parseElementId(jobId)?.element
     for (const jobLog of this.#logs.values()) {
@@ -310,8 +324,8 @@ export class LogGroups {
   }
 
   /**
-   * Takes the jobs onto the board that this node kept alone until now, before anybody else may hold it. What a crash left half done is gone on
-   * with.
+   * Moves this node's local jobs into the replicated log, and only then lets other replicas lead. Resumes a move that a
+   * crash interrupted.
    */
   async #adopt(jobLog: JobStore): Promise<void> {
     if (this.#ownGroup.isShared) return
@@ -326,7 +340,7 @@ export class LogGroups {
     await this.#ownGroup.share()
   }
 
-  /** Whoever goes on with a job needs the files that it came with. What was given before the jobs went onto the board is not given again. */
+  /** Copies the inputs of unfinished jobs to other replicas, which need them after a failover. Skips recent copies. */
   async #spreadInputs(others: readonly PeerId[]): Promise<void> {
     const { host, inputs, jobLogs } = this.#dependencies
     if (others.length === 0) return
@@ -385,7 +399,7 @@ export class LogGroups {
     return agent.views().filter(({ controller, state }) => controller === host.self && !isFinal(state))
   }
 
-  /** A home that has named nobody else has jobs that are not on its board yet. */
+  /** Returns whether this node may claim a log. An origin delegates only after all of its jobs are in the log. */
   #mayLead(name: string): boolean {
     const { self } = this.#dependencies.host
     const delegation = this.#logs.get(name)?.head?.mandate
@@ -418,7 +432,7 @@ export class LogGroups {
     await this.#forgetOld()
   }
 
-  /** Ended jobs beyond their count and age, of every board that is held here. */
+  /** Removes expired jobs from every replicated log that this node leads. */
   async #forgetOld(): Promise<void> {
     const { agent, expired } = this.#dependencies
     for (const { origin, delegation } of agent.leaderships) {

@@ -3,40 +3,46 @@ import { REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
 import { LOG_GROUP_KIND, type LogHost, type LogGroupClient } from './group.ts'
 import type { LogHead } from './replicated-log.ts'
 
-/** How long members may take to come in, until others are tried. Nobody waits for that: jobs are taken alone meanwhile. */
+/** How long the first members may take to join before others are tried. Jobs are stored locally in the meantime. */
 const JOIN_MS_MAX = 60_000
 const POLL_MS = 25
-/** How long a member may be away until another takes its place: longer than a restart. A second loss within it stops the board. */
+/**
+ * How long a member may be down before it is replaced. It covers a restart; a second failure within it loses the
+ * quorum.
+ */
 const REPLACE_MS = 60_000
-/** And until it leaves where there is no other, which costs the jobs their copies: longer than a night's update. */
+/**
+ * How long a member may be down before it is removed without a replacement, which reduces redundancy. It covers a
+ * system update.
+ */
 const SHRINK_MS = 10 * 60_000
-/** How long a new member may take to catch up: a large board over a slow line fits in. */
+/** How long a new member may take to catch up. It allows for a large log on a slow link. */
 const LEARN_MS_MAX = 10 * 60_000
-/** Between two tries to give a member what it needs, which may be much. */
+/** The delay between attempts to copy input files, which may be large, to a new member. */
 const COPY_RETRY_MS = 60_000
 const ASK_MS = 10_000
 
 export interface OwnLogGroupDependencies {
   readonly host: LogHost
-  /** The group that the board is to be. */
+  /** The name of the Raft group. */
   readonly name: string
   readonly client: () => LogGroupClient
-  /** Nodes that are to keep it, this one among them. */
+  /** The desired number of replicas, including this node. */
   readonly copiesCount: number
-  /** By whose word this node's replica stands, once it knows. */
+  /** Returns the head of the local replica, once the log exists. */
   readonly head: () => LogHead | undefined
   readonly sleep: (delayMs: number) => Promise<void>
-  /** Gives others what they need beside the board to go on with its jobs; fails where most of those who keep it do not have it then. */
+  /** Copies the jobs' input files to other members. Fails if they do not reach a majority. */
   readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
 }
 
-/** The board of this very node: made once, and kept by as many nodes as it is to be, as far as there are any. */
+/** Creates this node's own job log group, and keeps it as close to the desired size as the grid allows. */
 export class OwnLogGroup {
   readonly #dependencies: OwnLogGroupDependencies
   readonly #absences: Absences
-  /** Since when those have been coming in who do not count yet. */
+  /** When each learner started to catch up. */
   #learningSinceMs = new Map<PeerId, number>()
-  /** Members that may lack what `equip` gives, with when that is to be tried. */
+  /** Members that may lack input files, with the time of the next copy attempt. */
   readonly #awaitingInputs = new Map<PeerId, number>()
 
   constructor(dependencies: OwnLogGroupDependencies) {
@@ -50,8 +56,8 @@ export class OwnLogGroup {
   }
 
   /**
-   * How many can keep it now: an odd number, since one more survives no more, and with two either would stop both. So on a grid of one or two
-   * nodes it is 1.
+   * The group size that is possible now. It is odd, because an extra member tolerates no extra failure, and in a group
+   * of 2 either failure stops both. On a grid of 1 or 2 nodes it is 1.
    */
   get reachableCount(): number {
     const { host, copiesCount } = this.#dependencies
@@ -59,38 +65,41 @@ export class OwnLogGroup {
     return oddUpTo(Math.min(copiesCount, REPLICAS_COUNT_MAX, livingCount))
   }
 
-  /** Whether this node's replica knows whose board it is. */
+  /** Whether the local replica has applied the command that creates the log. */
   get isCreated(): boolean {
     return this.#dependencies.head() !== undefined
   }
 
-  /** Whether others than this node may hold it. Where there are others and they may not, it has not all of the jobs yet. */
+  /** Whether other members may lead. They may not until all local jobs have moved into the log. */
   get isShared(): boolean {
     return (this.#dependencies.head()?.mandate.holders.length ?? 0) > 1
   }
 
-  /** Whether another leads it while its jobs are still to come onto it, from here: then nobody controls them. */
+  /**
+   * Whether another member became the Raft leader before it was delegated to, which leaves the jobs without a
+   * controller.
+   */
   get hasWrongLeader(): boolean {
     return this.isCreated && !this.isShared && this.#members().length > 1 && this.group!.role !== 'leader'
   }
 
-  /** Has this node lead it again. */
+  /** Transfers Raft leadership back to this node. */
   async reclaimLeadership(): Promise<void> {
     const { host, client } = this.#dependencies
     await client().handOver(host.self, { timeoutMs: ASK_MS })
   }
 
-  /** Says that its members may hold it in this node's place. */
+  /** Copies input files to all members, then delegates to them. */
   async share(): Promise<void> {
     const members = this.#members()
     await this.#copyInputs(members)
     await this.#delegate(members)
   }
 
-  /** Brings the members to as many as there can be, and finds another for one that is away for long. */
+  /** Grows the group if possible, and replaces a member that has been down for too long. */
   async repair(): Promise<void> {
     if (!this.isShared && this.#members().length > 1) return
-    // Who is replaced leaves when the other has come.
+    // A replacement takes two steps: add the new member, then remove the old one.
     if (await this.#changeOnce()) await this.#changeOnce()
     await this.#copyToNewMembers()
   }
@@ -106,7 +115,7 @@ export class OwnLogGroup {
       }
   }
 
-  /** While some do not count yet no voter leaves for them; one that never comes in leaves itself. */
+  /** Chooses the member to remove. No voter is removed while learners are catching up, but a stuck learner is. */
   #leavingFor(wanted: PeerId | undefined): PeerId | undefined {
     const { nowMs } = this.#dependencies.host.runtime
     const { learners = [] } = this.group?.configuration ?? {}
@@ -118,7 +127,7 @@ export class OwnLogGroup {
     )
   }
 
-  /** By word of the home. False where there is nothing to change. */
+  /** Makes one membership change and signs the matching delegation. Returns false if no change is needed. */
   async #changeOnce(): Promise<boolean> {
     const { host } = this.#dependencies
     const members = this.#members()
@@ -132,7 +141,7 @@ export class OwnLogGroup {
     const { fresh } = change
     const leaving = fresh.length > 0 ? undefined : this.#leavingFor(change.leaving)
     const replicas = [...members.filter((peer) => peer !== leaving), ...fresh]
-    // Also where a change broke off after the word for it: a member that may not hold the board can come to lead it.
+    // This also repairs an interrupted change. Otherwise a member without a delegation could become the Raft leader.
     if (!this.#isDelegated(replicas)) await this.#delegate(replicas)
     if (fresh.length === 0 && leaving === undefined) return false
     for (const peer of fresh) this.#awaitingInputs.set(peer, 0)
@@ -141,7 +150,10 @@ export class OwnLogGroup {
     return true
   }
 
-  /** Makes it with others, for this node to hold; once at a time. `GROUP_UNREACHABLE` where they do not come in. */
+  /**
+   * Creates the group, with only this node allowed to lead. Do not call it concurrently. Throws `GROUP_UNREACHABLE` if
+   * the members do not join.
+   */
   async create(): Promise<void> {
     const { host, name } = this.#dependencies
     if (this.isCreated) return
@@ -159,13 +171,16 @@ export class OwnLogGroup {
     return copyInputs(members.filter((peer) => peer !== host.self))
   }
 
-  /** All at once: a group of one takes several in together, and never depends on a second one alone. */
+  /** Requests all changes at once, so that a group of 1 grows without passing through a fragile group of 2. */
   async #change(action: 'add' | 'remove', peers: readonly PeerId[]): Promise<void> {
     const { client } = this.#dependencies
     await Promise.all(peers.map((peer) => client().change(action, peer, { timeoutMs: ASK_MS })))
   }
 
-  /** Until all members count. Those who do not in time, or are gone, make room for others, who are tried the next time. */
+  /**
+   * Waits until all members are voters. If a learner is too slow or down, removes the learners so that the next attempt
+   * picks others.
+   */
   async #joined(): Promise<void> {
     const { host, sleep, name } = this.#dependencies
     const untilMs = host.runtime.nowMs + JOIN_MS_MAX
@@ -204,8 +219,9 @@ export class OwnLogGroup {
 }
 
 /**
- * Who comes into a board or who leaves it next, beside its home and these others. One that is gone leaves when another has come, where there is one: were it
- * back just then, and another gone, the rest would never be most again. Of an even number one leaves too.
+ * Chooses the next membership change, given the members other than the origin. A dead member is removed only after a
+ * replacement has joined, if one exists. Otherwise a second failure could lose the quorum for good, even if the first
+ * member returned. A group of even size also drops one member.
  */
 export function nextChange(
   others: readonly PeerId[],
@@ -226,8 +242,8 @@ export function nextChange(
 }
 
 /**
- * So many of these nodes, first of the half that has been there for longest: who has stayed tends to stay (Maymounkov and Mazières, Kademlia,
- * section 2.2). Within a half by chance, so that the eldest does not keep every board.
+ * Picks `count` nodes, preferring the older half, because long-lived nodes tend to stay (Maymounkov and Mazières,
+ * Kademlia, section 2.2). The choice within a half is random, so that the oldest node does not replicate every log.
  */
 export function likelyToStay(
   nodes: readonly { readonly id: PeerId; readonly sinceMs: number }[],
@@ -240,7 +256,7 @@ export function likelyToStay(
   return [...elders, ...sample(byAge.slice(eldersCount), count - elders.length, rng)].map(({ id }) => id)
 }
 
-/** A group of four survives no more than one of three. */
+/** Rounds down to an odd number. A group of 4 tolerates no more failures than a group of 3. */
 export function oddUpTo(count: number): number {
   return count - ((count + 1) % 2)
 }

@@ -12,22 +12,24 @@ import { APPEND_BYTES_MAX, jobId, plainBytes, type JobId } from '../base/index.t
 import { delegationShape, parseJobEvent, type JobEvent, type Delegation } from '../model/index.ts'
 
 /**
- * What the replica group of a home keeps: the logs of its jobs, and who may write them. One member at a time holds the board; who takes
- * over gets a higher epoch, and what a former holder still sends is refused. The one truth about a job is what stands here.
+ * The Raft state machine that holds one origin's job logs, and the source of truth for those jobs. One member at a time
+ * may write. A new leader gets a higher epoch, and writes from earlier epochs are refused.
+ *
+ * In the stored format, `found` creates the log, `mandate` is the delegation and `holder` is the leader.
  */
 export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply, Record<string, never>> {
   readonly command = logCommand
   readonly query = shape.record({}) as shape.Shape<Record<string, never>>
   readonly #rows = new SnapshotTable<DefinedValue>(row)
   readonly #listeners: LogListeners
-  /** How long each log is; made from the rows when it is wanted after a snapshot. */
+  /** The length of each job's log. Rebuilt lazily after a snapshot is restored. */
   #lengths: Map<JobId, number> | undefined = new Map()
 
   constructor(listeners: LogListeners = {}) {
     this.#listeners = listeners
   }
 
-  /** Whose jobs these are, who may hold them and who does; undefined before `found`. */
+  /** The delegation, leader and epoch. Undefined until the log is created. */
   get head(): LogHead | undefined {
     return this.#rows.get(HEAD) as unknown as LogHead | undefined
   }
@@ -36,7 +38,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return [...this.#lengthsNow().keys()]
   }
 
-  /** The events of a job from this number on. */
+  /** Returns a job's events, starting at number `from`. */
   log(id: JobId, from: number): readonly JobEvent[] {
     const events: JobEvent[] = []
     const length = this.#lengthsNow().get(id) ?? 0
@@ -75,7 +77,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     }
   }
 
-  /** By the home itself, once: from then on only whom it named may hold the board. */
+  /** Creates the log or replaces its delegation. Only the origin may do this. */
   #create({ mandate: delegation }: LogCommand & { type: 'found' }, peer: PeerId): LogReply {
     const head = this.head
     if (head && peer !== head.mandate.home)
@@ -96,7 +98,10 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return this.read()
   }
 
-  /** Again: nothing. The last append may be replaced by a later word of the holder, who was not told that it landed. */
+  /**
+   * Appends events. A duplicate is refused without effect. A leader that missed the reply to its last append may
+   * overwrite that append with a later one.
+   */
   #append({ epoch, serial, jobId: id, events }: LogCommand & { type: 'append' }, peer: PeerId): LogReply {
     this.#requireLeader(epoch, peer)
     const lengths = this.#lengthsNow()
@@ -115,7 +120,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return this.read()
   }
 
-  /** The number of the first event that was appended together with this one. */
+  /** Returns the number of the first event in the same append as this one. */
   #firstOfAppend(id: JobId, number: number): number {
     const { epoch, serial } = this.#eventRow(id, number)!
     let first = number
@@ -169,13 +174,13 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   }
 }
 
-/** Jobs that are removed by one command. */
+/** The most jobs that one command removes. */
 export const REMOVED_COUNT_MAX = 256
 
-/** Events of one append. */
+/** The most events in one append. */
 const APPENDED_COUNT_MAX = 16
 
-/** A log, or the rest of one, in pieces that a board takes at once. */
+/** Splits events into batches that each fit in one append command. */
 export function* inAppends(events: readonly JobEvent[]): Generator<readonly JobEvent[]> {
   let batch: JobEvent[] = []
   let bytes = 0
@@ -194,17 +199,17 @@ export function* inAppends(events: readonly JobEvent[]): Generator<readonly JobE
 
 const HEAD = 'head'
 
-/** What the node that keeps a replica wants to know of it. Must not throw. */
+/** Callbacks from a replica to its node. They must not throw. */
 export interface LogListeners {
-  /** Whose board this is, once that is known. */
+  /** Called when the replica learns its origin. */
   readonly onOrigin?: (origin: PeerId, jobLog: ReplicatedJobLog) => void
-  /** A job was taken off the board of this home, with this log. */
+  /** Called with a job's log when the job is removed. */
   readonly onRemoved?: (jobId: JobId, log: readonly JobEvent[], origin: PeerId) => void
 }
 
 export interface LogHead {
   readonly mandate: Delegation
-  /** Where in the group's log its holder took it; 0 while nobody has. */
+  /** The Raft index at which the leader claimed the log, or 0 before the first claim. */
   readonly epoch: number
   readonly holder?: PeerId | undefined
 }
@@ -227,14 +232,14 @@ const row = ((value: unknown, path: string) =>
 
 const logCommand = shape.union({
   found: shape.record({ mandate: delegationShape }),
-  /** From now on the sender holds the board. */
+  /** Makes the sender the only writer, under a new epoch. */
   lead: shape.record({}),
   append: shape.record({ epoch, serial, jobId, events: shape.list(event, APPENDED_COUNT_MAX) }),
   remove: shape.record({ epoch, jobId, others: shape.optional(shape.list(jobId, REMOVED_COUNT_MAX)) }),
 })
 export type LogCommand = ReturnType<typeof logCommand>
 
-/** Who holds the board, and since when. */
+/** The current leader and its epoch. */
 export const logReply = shape.record({ epoch, holder: shape.optional(shape.peerId) })
 export type LogReply = ReturnType<typeof logReply>
 

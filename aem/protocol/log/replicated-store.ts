@@ -4,18 +4,18 @@ import type { JobEvent } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { REMOVED_COUNT_MAX, type LogCommand, type LogReply, type ReplicatedJobLog } from './replicated-log.ts'
 
-/** How long one word to the group may take: a takeover among its members fits in. */
+/** The timeout of a command to the group. It covers a leader election. */
 export const LOG_REQUEST_MS = 15_000
 
 export interface LogClient {
   execute(command: LogCommand, options: AskOptions): Promise<LogReply>
-  /** From a state with all that was acknowledged before. */
+  /** Performs a linearisable read. */
   read(query: Record<string, never>, options: AskOptions): Promise<LogReply>
 }
 
 /**
- * The logs of a home's jobs as who holds its board writes them: an append has resolved when most members have it on their disks. Read from
- * the replica at hand, which has whatever its own holder was told is there.
+ * The leader's store on top of a replicated job log. An append resolves when a majority has it on disk. Reads use the
+ * local replica, which has applied every append that this leader has had acknowledged.
  */
 export class ReplicatedJobStore implements JobStore {
   readonly #jobLog: ReplicatedJobLog
@@ -23,7 +23,7 @@ export class ReplicatedJobStore implements JobStore {
   readonly #epoch: number
   readonly #onSuperseded: () => void
   #serial = 0
-  /** The removal that was asked for last, and its jobs as long as more can join it. */
+  /** The latest removal. `#gathered` holds its jobs while more can still be added. */
   #removal: Promise<void> = Promise.resolve()
   #gathered: JobId[] | undefined
   readonly #removing = new Set<JobId>()
@@ -52,7 +52,7 @@ export class ReplicatedJobStore implements JobStore {
     return this.#jobLog.jobs()
   }
 
-  /** A full controller forgets a job with each submission: those that come while one removal is under way go together with the next. */
+  /** Removes a job. A full controller evicts one job per submission, so concurrent removals are batched. */
   async remove(jobId: JobId): Promise<void> {
     if (this.#gathered && this.#gathered.length < REMOVED_COUNT_MAX) this.#gathered.push(jobId)
     else this.#removal = this.#removeAfter(this.#removal, (this.#gathered = [jobId]))

@@ -16,14 +16,14 @@ import type { JobView, UnitState, UnitView } from './job-view.ts'
 import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
 import { readSubmission } from './submission.ts'
 
-/** The view of a log from its first event on; undefined of an empty one. */
+/** Derives a job's state from its whole log. Returns undefined for an empty log. */
 export function viewOf(events: readonly JobEvent[]): JobView | undefined {
   let view: JobView | undefined
   for (const event of events) view = applyEvent(view, event)
   return view
 }
 
-/** The view after one more event. Events come in order, `submitted` first: only a log's keeper and a feed apply them. */
+/** Returns the state after one more event. The caller must apply events in order, starting with `submitted`. */
 export function applyEvent(view: JobView | undefined, event: JobEvent): JobView {
   if (event.type === 'submitted') return firstView(event)
   if (view === undefined) throw new TypeError('a job log must start with a submission')
@@ -202,7 +202,7 @@ function reasonOfArray(array: ArrayProgress, held?: JobView['held']): string {
   return held ? shorten(`${progressText(array)}; held: ${held.reason}`) : progressText(array)
 }
 
-/** Without what the attempt before has left; what stood still of it is gone, and the next one runs. */
+/** Resets the state for a new attempt, which also clears any suspension. */
 function requeued(view: JobView, atMs: number): JobView {
   const { retrying, startedAtMs: _startedAtMs, suspension: _suspension, ...resized } = view
   const { growth: _growth, peerListNumber: _peerListNumber, ...kept } = resized
@@ -240,7 +240,7 @@ function withUnit(view: JobView, unit: UnitView): JobView {
   return progressed({ ...view, units: view.units.with(unit.index, unit) })
 }
 
-/** How a placed job stands, as its units do. */
+/** Derives a placed job's state and reason from its units. */
 function progressed(view: JobView): JobView {
   const units = ownUnits(view)
   const isSuspended = view.suspension?.isOn === true

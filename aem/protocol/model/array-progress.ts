@@ -1,15 +1,15 @@
 import { indexesOf, indexesText, type ArrayDescription } from '../spec/index.ts'
 import { isFinal, JOB_STATES, type FinalState, type JobEvent, type JobState } from './events.ts'
 
-/** An array as its log tells it: a byte for each element, whatever has happened to it. */
+/** The state of an array, with one byte per element. */
 export interface ArrayProgress {
-  /** Of its elements, sorted; what else is here goes by the position in it. */
+  /** The sorted element indexes. `states` uses the same positions. */
   readonly indexes: Uint32Array
   /** Positions in `JOB_STATES`. */
   readonly states: Uint8Array
-  /** How many elements stand in each of `JOB_STATES`. */
+  /** The number of elements in each of `JOB_STATES`. */
   readonly counts: readonly number[]
-  /** Of the elements that ended otherwise than `done` the one with the lowest index: as it ended, so does the whole. */
+  /** The unsuccessful element with the lowest index, which determines the array's outcome. */
   readonly fault?: Fault
 }
 
@@ -28,7 +28,7 @@ export function firstProgress(description: ArrayDescription): ArrayProgress {
   return { indexes, states, counts: JOB_STATES.map((_, code) => (code === WAITING ? indexes.length : 0)) }
 }
 
-/** `hasInputs`: elements get files before they start. */
+/** Applies a batch of element events. `hasInputs` says whether elements stage files before they start. */
 export function progressAfter(
   progress: ArrayProgress,
   { events }: ElementsEvent,
@@ -50,7 +50,7 @@ export function progressAfter(
   return { ...progress, states, counts, ...(fault && { fault }) }
 }
 
-/** The array has ended: elements that never began ended with it. */
+/** Marks the elements that never started as cancelled when the array ends. */
 export function progressAtEnd(progress: ArrayProgress): ArrayProgress {
   const states = progress.states.map((code) => (code === WAITING ? CANCELLED : code))
   const counts = [...progress.counts]
@@ -59,7 +59,7 @@ export function progressAtEnd(progress: ArrayProgress): ArrayProgress {
   return { ...progress, states, counts }
 }
 
-/** Where an element stands among the others; undefined where the array has none of this index. */
+/** Returns the position of an element index, or undefined if the array does not contain it. */
 export function positionOf({ indexes }: ArrayProgress, element: number): number | undefined {
   let [low, high] = [0, indexes.length]
   while (low < high) {
@@ -78,7 +78,7 @@ export function countOf({ counts }: ArrayProgress, state: JobState): number {
   return counts[JOB_STATES.indexOf(state)]!
 }
 
-/** Elements that have nodes. */
+/** Counts the unfinished elements that have nodes. */
 export function runningCountOf({ indexes, counts }: ArrayProgress): number {
   return JOB_STATES.reduce(
     (count, state, code) => (state === 'queued' || isFinal(state) ? count - counts[code]! : count),
@@ -86,7 +86,10 @@ export function runningCountOf({ indexes, counts }: ArrayProgress): number {
   )
 }
 
-/** How an array stands that has not ended: it runs from its first start on, and is held where it is told to be and nothing of it runs. */
+/**
+ * Returns the state of an unfinished array. It is `running` once any element has started, and `held` if it is on hold
+ * with no active element.
+ */
 export function stateOfArray(progress: ArrayProgress, { isHeld }: { readonly isHeld: boolean }): JobState {
   const states = JOB_STATES.filter((state) => countOf(progress, state) > 0)
   if (isHeld && states.every((state) => state === 'queued' || isFinal(state))) return 'held'
@@ -94,7 +97,7 @@ export function stateOfArray(progress: ArrayProgress, { isHeld }: { readonly isH
   return countOf(progress, 'matched') > 0 ? 'matched' : 'queued'
 }
 
-/** `80 done, 10 running, 10 queued`: what has ended first. */
+/** Formats progress as `80 done, 10 running, 10 queued`, final states first. */
 export function progressText(progress: ArrayProgress): string {
   return STATES_ENDED_FIRST.filter((state) => countOf(progress, state) > 0)
     .map((state) => `${countOf(progress, state)} ${state}`)
@@ -104,11 +107,11 @@ export function progressText(progress: ArrayProgress): string {
 export interface ElementGroup {
   readonly state: JobState
   readonly count: number
-  /** `1-80,95` */
+  /** Index ranges, such as `1-80,95`. */
   readonly indexes: string
 }
 
-/** The elements by state, what has ended first. */
+/** Groups the elements by state, final states first. */
 export function groupsOf(progress: ArrayProgress): readonly ElementGroup[] {
   const { indexes, states } = progress
   return STATES_ENDED_FIRST.filter((state) => countOf(progress, state) > 0).map((state) => {
@@ -122,12 +125,12 @@ const STATES_ENDED_FIRST: readonly JobState[] = [
   ...JOB_STATES.filter(isFinal),
   ...JOB_STATES.filter((state) => !isFinal(state)).toReversed(),
 ]
-/** Those in which nothing of an element has run. */
+/** The states that do not count as the start of the array. */
 const BEFORE_START: ReadonlySet<JobState> = new Set(['submitted', 'queued', 'held', 'matched', 'cancelled'])
 const WAITING = JOB_STATES.indexOf('queued')
 const CANCELLED = JOB_STATES.indexOf('cancelled')
 
-/** What an event of an element makes of it; nothing where it stays as it is. */
+/** Returns an element's state after an event, or undefined if it does not change. */
 function stateAfter(event: JobEvent, hasInputs: boolean): JobState | undefined {
   switch (event.type) {
     case 'queued':
@@ -145,7 +148,7 @@ function stateAfter(event: JobEvent, hasInputs: boolean): JobState | undefined {
     case 'ended':
       return event.state
     default:
-      // Also while it is `retrying`: it runs until the others of its units are over, and is `queued` then.
+      // This includes `retrying`: the element stays running until all its units have stopped.
       return undefined
   }
 }

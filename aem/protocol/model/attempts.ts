@@ -2,16 +2,22 @@ import type { PeerId } from '../../../overlay/index.ts'
 import type { JobEvent } from './events.ts'
 import { describeExit } from './exit-text.ts'
 
-/** One attempt to place a job, and what became of it. Times are Unix milliseconds by the controller's clock. */
+/** One placement attempt and its outcome. Times are Unix milliseconds by the controller's clock. */
 export interface Attempt {
-  /** From 1. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number
   readonly atMs: number
-  /** `asking`: its nodes are to confirm; `placed`: all have, and it starts; `given-up`: not all did; `retried`: it failed or was preempted, and another follows; `continued`: another goes on with what was saved of it. */
+  /**
+   * - `asking`: waiting for the nodes to confirm.
+   * - `placed`: all nodes confirmed.
+   * - `given-up`: a node did not confirm.
+   * - `retried`: the attempt failed or was preempted, and another follows.
+   * - `continued`: another attempt resumes from a checkpoint.
+   */
   readonly outcome: 'asking' | 'placed' | 'given-up' | 'retried' | 'continued'
-  /** Why it was given up, or is followed by another. */
+  /** Why the attempt was aborted or followed by another. */
   readonly reason?: string
-  /** By index. */
+  /** The units, ordered by index. */
   readonly units: readonly AttemptUnit[]
 }
 
@@ -20,15 +26,15 @@ export interface AttemptUnit {
   readonly node: PeerId
   readonly startedAtMs?: number
   readonly endedAtMs?: number
-  /** How it ended, in words, or how it was lost. */
+  /** A description of how the unit ended or was lost. */
   readonly end?: string
 }
 
-/** Every attempt that a log tells of, the first one first. */
+/** Returns all attempts in a job log, oldest first. */
 export function attemptsOf(events: readonly JobEvent[]): Attempt[] {
   const attempts = new Map<number, Attempt>()
   let newest: Attempt | undefined
-  /** Why the attempt ends with the checkpoint that is being made. */
+  /** The reason for the checkpoint in progress, if it will end the attempt. */
   let leaving: string | undefined
   const keep = (attempt: Attempt): void => {
     attempts.set(attempt.attempt, attempt)

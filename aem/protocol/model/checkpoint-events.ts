@@ -9,7 +9,7 @@ export type CheckpointEvent = Extract<
   { readonly type: 'checkpointing' | 'checkpointed' | 'checkpoint-failed' }
 >
 
-/** A job after one more event about its checkpoints. */
+/** Applies a checkpoint event to a job's state. */
 export function checkpointed(view: JobView, event: CheckpointEvent): JobView {
   const { making, ...before } = view.checkpoints ?? { lastNumber: 0, lastAtMs: 0, kept: [] }
   if (event.type === 'checkpointing') {
@@ -21,7 +21,7 @@ export function checkpointed(view: JobView, event: CheckpointEvent): JobView {
   const { chosen: _chosen, ...settled } = before
   const { checkpoint: number, atMs, unitsCount, bytes, keepers: kept } = event
   const checkpoint = { number, atMs, attempt: view.attempt, unitsCount, bytes, keepers: kept }
-  // Where all have ended to be started again there is nothing else to follow.
+  // If all units have exited with `CHECKPOINTED_CODE`, the job restarts even if that was not requested.
   const {
     reason,
     to,
@@ -39,12 +39,15 @@ export function checkpointed(view: JobView, event: CheckpointEvent): JobView {
   }
 }
 
-/** Whether a unit has ended to be started again. */
+/** Returns whether a unit exited with `CHECKPOINTED_CODE` to request a restart. */
 export function hasSavedItself({ description }: JobView, { exit }: UnitView): boolean {
   return description.checkpoint !== undefined && exit?.kind === 'exited' && exit.code === CHECKPOINTED_CODE
 }
 
-/** What a unit of the next attempt begins with; nothing where that is not saved, as of one that has joined since. */
+/**
+ * Returns the checkpoint that a unit resumes from. Undefined if there is none, or if the unit joined after it was
+ * taken.
+ */
 export function savedStateOf({ checkpoints }: JobView, index: number): SavedState | undefined {
   const { kept = [], chosen } = checkpoints ?? {}
   const checkpoint = kept.find(({ number }) => number === chosen) ?? kept.at(-1)
@@ -52,12 +55,12 @@ export function savedStateOf({ checkpoints }: JobView, index: number): SavedStat
   return { checkpoint: checkpoint.number, keepers: checkpoint.keepers }
 }
 
-/** The same of a job that has nodes again. */
+/** Clears the pending migration once the job has been placed. */
 export function arrived({ move: _move, ...checkpoints }: Checkpoints): Checkpoints {
   return checkpoints
 }
 
-/** The same where the one that was being made comes to nothing, since what it was to save is over. */
+/** Drops the checkpoint in progress, because its attempt has ended. */
 export function withoutPending({ making: _making, ...checkpoints }: Checkpoints): Checkpoints {
   return checkpoints
 }

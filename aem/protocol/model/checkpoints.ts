@@ -1,49 +1,52 @@
 import { shape, type PeerId, type Shape } from '../../../overlay/index.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 
-/** All units of a job as they stood: their sandboxes, with which it can begin anew on any nodes. */
+/** The saved sandboxes of all units of a job, from which it can resume on any nodes. */
 export interface Checkpoint {
-  /** From 1; those that failed have had numbers too. */
+  /** Starts at 1. Failed checkpoints use up numbers too. */
   readonly number: number
   readonly atMs: number
-  /** The attempt whose units these were. */
+  /** The attempt that was saved. */
   readonly attempt: number
   readonly unitsCount: number
-  /** Of all sandboxes together. */
+  /** The total size of the sandboxes. */
   readonly bytes: number
-  /** Nodes that were asked to keep it; most of them do. */
+  /** The checkpoint replicas: the nodes that were asked to store it. A majority of them has it. */
   readonly keepers: readonly PeerId[]
 }
 
-/** What the job does once a checkpoint is there: it begins anew with it, wherever there is room, or on other nodes if it can. Without it the job goes on. */
+/**
+ * What follows a checkpoint: `anew` restarts the job on any nodes, and `elsewhere` prefers different ones. Without a
+ * sequel the job keeps running.
+ */
 export const CHECKPOINT_SEQUELS = ['anew', 'elsewhere'] as const
 export type CheckpointSequel = (typeof CHECKPOINT_SEQUELS)[number]
 
-/** What a job's log says of its checkpoints. */
+/** The checkpoint state of a job. */
 export interface Checkpoints {
-  /** Of the newest that was begun, and when that was. */
+  /** The number of the last checkpoint that was started. `lastAtMs` is its start time. */
   readonly lastNumber: number
   readonly lastAtMs: number
-  /** The one that is being made. */
+  /** The checkpoint in progress. */
   readonly making?: { readonly reason: string; readonly sequel?: CheckpointSequel; readonly to?: PeerId }
-  /** The last ones, the newest at the end. */
+  /** The retained checkpoints, oldest first. */
   readonly kept: readonly Checkpoint[]
-  /** Which of them its owner wants the job to begin with; the newest where absent. */
+  /** The checkpoint that the owner chose to restart from. Default: the newest. */
   readonly chosen?: number
-  /** Until it has nodes again: those that it leaves, and the one that it would like. */
+  /** During a migration: the previous nodes and the preferred target. */
   readonly move?: { readonly from: readonly PeerId[]; readonly to?: PeerId }
 }
 
-/** Checkpoints of a job that are kept. More let it go further back; each takes the room of all its sandboxes, on several nodes. */
+/** How many checkpoints a job retains. More allow older restarts, but each stores every sandbox on several nodes. */
 export const CHECKPOINTS_KEPT_MAX = 3
 
-/** Where a unit finds the sandbox that it begins with. */
+/** The checkpoint that a unit resumes from, and the nodes that store it. */
 export interface SavedState {
   readonly checkpoint: number
   readonly keepers: readonly PeerId[]
 }
 
 export const checkpointNumber = shape.integer(1, 9_999_999)
-/** A home, and those who may control its jobs. */
+/** A list of checkpoint replicas: the origin and the members of its job log group. */
 export const replicas = shape.list(shape.peerId, REPLICAS_COUNT_MAX + 1)
 export const savedState: Shape<SavedState> = shape.record({ checkpoint: checkpointNumber, keepers: replicas })

@@ -1,29 +1,31 @@
 import { shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
 
 /**
- * A home's word, signed by its node, that others may control its jobs in its place. The user signed for the home; the home signs for
- * them: that is all that a node asks of who wants to start or stop a unit.
+ * An origin's signed list of the nodes that may control its jobs. The user signs a job for the origin, and the origin
+ * signs for these nodes. A worker needs no other proof before it starts or stops a unit.
+ *
+ * The wire and disk formats call a delegation `mandate`, the origin `home`, and the listed replicas `holders`.
  */
 export interface Delegation {
-  /** The node that the jobs were submitted at, and that signs. */
+  /** The origin: the node at which the jobs were submitted, and the signer. */
   readonly home: PeerId
   readonly holders: readonly PeerId[]
   readonly signature: Uint8Array
 }
 
-/** As many as a replica group has voters. */
+/** The most voters that a Raft group can have. */
 export const REPLICAS_COUNT_MAX = 7
 
 const CONTEXT = 'roost/aem/mandate/1'
-/** Ed25519 (RFC 8032). */
+/** The size of an Ed25519 signature (RFC 8032). */
 const SIGNATURE_BYTES = 64
 
-/** Signed by this very node for its own jobs. */
+/** Signs a delegation for this node's own jobs. */
 export function signDelegation(self: PeerId, replicas: readonly PeerId[], crypto: Pick<Crypto, 'sign'>): Delegation {
   return { home: self, holders: replicas, signature: crypto.sign(CONTEXT, signedPart(self, replicas)) }
 }
 
-/** Whether the home said that this node may control its jobs. */
+/** Returns whether the delegation is authentic and names this replica. */
 export function allows(delegation: Delegation, replica: PeerId, crypto: Pick<Crypto, 'verify'>): boolean {
   const { home: origin, holders: replicas, signature } = delegation
   return replicas.includes(replica) && crypto.verify(origin, CONTEXT, signedPart(origin, replicas), signature)

@@ -23,26 +23,28 @@ import { spanShape, type Span } from '../spec/index.ts'
 import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, type CheckpointSequel } from './checkpoints.ts'
 
 /**
- * A job is its log. Everything that ever happened to it is an event, numbered from 1 without gaps, on the disk of its controller before
- * anything is done about it; the state is derived (`job-view.ts`). Who watches reads the same log from a cursor.
+ * An entry in a job's log. Every change to a job is logged durably before it takes effect, and the job's state is
+ * derived from the log (`apply-event.ts`). Watchers read the same log from a cursor.
  *
- * One attempt to place a job is `matched` (nodes chosen and held; each is now asked to confirm), then either `placed` (all have confirmed:
- * it starts whole, come what may) or `queued` again (not all have: every one is told to let go). A crash between the two is a `queued`. Of a single unit both are
- * written at once.
- * A placed attempt that fails and may be repeated is `retrying` until nothing of it runs any more, and then `queued` too.
+ * A placement attempt starts with `matched`: nodes are holding resources and are asked to confirm. If all confirm,
+ * `placed` commits the whole gang. If not, or if the controller crashes in between, `queued` aborts it. For a single
+ * unit, `matched` and `placed` are written together. A failed attempt that may be repeated is `retrying` until its
+ * units have stopped, and then `queued`.
  *
- * A job that runs may be `resized`. More units come in the same steps as the first: `joining`, then `joined` or `delayed`.
+ * A running job can be `resized`. New units go through similar steps: `joining`, then `joined` or `delayed`.
  */
 export type JobEvent = JobEventPayload & {
-  /** From 1, no gaps. */
+  /** The sequence number, starting at 1, without gaps. */
   readonly number: number
-  /** Unix time in milliseconds as the controller's clock said; for people only. */
+  /** Unix milliseconds by the controller's clock. Not used to order events. */
   readonly atMs: number
 }
 
-/** What an event says, before it has its number. */
+/** A job event before it gets its number and timestamp. */
 export type JobEventPayload =
-  /** The job is accepted. `body` is what the user signed, `statement` the signed whole: what nodes ask to see, and nobody else does. */
+  /**
+   * The job was accepted. `body` is the signed content. `statement` is the whole signed request, which only nodes see.
+   */
   | {
       readonly type: 'submitted'
       readonly jobId: JobId
@@ -51,11 +53,11 @@ export type JobEventPayload =
       readonly body: Plain
       readonly statement?: NonNullable<Plain>
     }
-  /** It waits for nodes. Ends the attempt that was under way, if one was. */
+  /** The job is waiting for nodes. This ends the current attempt, if any. */
   | { readonly type: 'queued'; readonly reason: string }
-  /** `nodes` is the node of each unit, by index. */
+  /** Nodes were chosen and are asked to confirm. `nodes` is ordered by unit index. */
   | { readonly type: 'matched'; readonly attempt: number; readonly nodes: readonly PeerId[] }
-  /** With `leaseMs` units run under a lease of that length, all but `unleased`. */
+  /** All nodes confirmed. With `leaseMs`, every unit except those in `unleased` runs under a lease. */
   | {
       readonly type: 'placed'
       readonly attempt: number
@@ -64,7 +66,7 @@ export type JobEventPayload =
     }
   | { readonly type: 'unit-started'; readonly unit: number; readonly node: PeerId; readonly attempt: number }
   | ({ readonly type: 'unit-exited'; readonly unit: number; readonly node: PeerId; readonly attempt: number } & UnitEnd)
-  /** What a running unit has used so far, where the job asks for that. */
+  /** A usage sample of a running unit, if the job requested sampling. */
   | {
       readonly type: 'sampled'
       readonly unit: number
@@ -72,7 +74,7 @@ export type JobEventPayload =
       readonly attempt: number
       readonly usage: UnitUsage
     }
-  /** Nobody knows what became of it: its node is gone, or has no record of it. */
+  /** The unit's fate is unknown: its node is down or has no record of it. */
   | {
       readonly type: 'unit-lost'
       readonly unit: number
@@ -80,7 +82,7 @@ export type JobEventPayload =
       readonly attempt: number
       readonly reason: string
     }
-  /** A lost unit whose node came back with it while the job still went on. */
+  /** A lost unit's node returned with it before the job ended. */
   | {
       readonly type: 'unit-found'
       readonly unit: number
@@ -89,8 +91,8 @@ export type JobEventPayload =
       readonly reason: string
     }
   /**
-   * The attempt is given up, and the job is to begin anew: what still runs of it is stopped. When all is over it is `queued`. With `checkpoint` its owner wants that,
-   * and it begins with that one.
+   * The attempt is being stopped, after which the job is `queued` again. `checkpoint` is set if the owner requested a
+   * restart from that checkpoint.
    */
   | {
       readonly type: 'retrying'
@@ -99,7 +101,7 @@ export type JobEventPayload =
       readonly reason: string
       readonly checkpoint?: number
     }
-  /** The sandboxes of all units are to be saved; what follows then is its `sequel`. `by` where its owner wants it. */
+  /** A checkpoint has started. `sequel` says what follows it, and `by` is set if the owner requested it. */
   | {
       readonly type: 'checkpointing'
       readonly checkpoint: number
@@ -108,7 +110,7 @@ export type JobEventPayload =
       readonly to?: PeerId
       readonly by?: string
     }
-  /** All of them are, with most of the `keepers`. Where it has a sequel this is the end of the attempt, as `retrying` is. */
+  /** Every sandbox is stored on a majority of `keepers`. With a sequel, this ends the attempt like `retrying`. */
   | {
       readonly type: 'checkpointed'
       readonly checkpoint: number
@@ -116,11 +118,11 @@ export type JobEventPayload =
       readonly bytes: number
       readonly keepers: readonly PeerId[]
     }
-  /** Not all of them could be: none counts, and the job goes on. */
+  /** A sandbox could not be saved. The checkpoint is discarded, and the job keeps running. */
   | { readonly type: 'checkpoint-failed'; readonly checkpoint: number; readonly reason: string }
   /**
-   * It is to have another size: without `units`, and with `missing` more than it has then. By its owner, `by`, or a program in one of its units;
-   * `wish` names what was asked for, since that may be asked twice.
+   * The job was resized by its owner (`by`) or one of its units (`fromUnit`). `units` are removed, and `missing` units
+   * are to be added. `wish` is the request id that deduplicates retries.
    */
   | {
       readonly type: 'resized'
@@ -130,9 +132,9 @@ export type JobEventPayload =
       readonly by?: string
       readonly fromUnit?: number
     }
-  /** Nodes have room for more units, which get the next indexes, and are asked to confirm. */
+  /** Nodes are asked to confirm additional units, which get the next indexes. */
   | { readonly type: 'joining'; readonly attempt: number; readonly nodes: readonly PeerId[] }
-  /** Of these `units` have confirmed, and start; the others never will. Leases as in `placed`. */
+  /** The listed joining units were confirmed and will start; the others are dropped. Leases work as in `placed`. */
   | {
       readonly type: 'joined'
       readonly attempt: number
@@ -140,26 +142,29 @@ export type JobEventPayload =
       readonly leaseMs?: number
       readonly unleased?: readonly number[]
     }
-  /** A reservation has another time: these units stand for it, and the others are given back. `statement` is what its owner has signed for that. */
+  /**
+   * A reservation moved to a new period, and `units` replace its previous units. `statement` is the owner's signed
+   * request.
+   */
   | {
       readonly type: 'moved'
       readonly units: readonly number[]
       readonly reserved: Span
       readonly statement?: NonNullable<Plain>
     }
-  /** Why more units are not to be had yet. None of those that are `joining` does. */
+  /** Additional units cannot be placed yet. All joining units are dropped. */
   | { readonly type: 'delayed'; readonly reason: string }
-  /** A job that this one comes after has ended. */
+  /** A dependency has ended. */
   | { readonly type: 'awaited'; readonly job: JobId; readonly state: FinalState }
-  /** Its owner, `by`, keeps it from looking for nodes, until it is `released`. */
+  /** The owner blocked the job from placement until it is `released`. */
   | { readonly type: 'held'; readonly by: string; readonly reason: string }
   | { readonly type: 'released'; readonly by: string }
-  /** Its owner has its units stand still, until it is `resumed`. */
+  /** The owner suspended the job's units until it is `resumed`. */
   | { readonly type: 'suspended'; readonly by: string; readonly reason: string }
   | { readonly type: 'resumed'; readonly by: string }
-  /** Its owner has sent a signal to these units, and their nodes have passed it on. */
+  /** A signal from the owner was delivered to these units. */
   | { readonly type: 'signalled'; readonly by: string; readonly signal: string; readonly units: readonly number[] }
-  /** Something that its owner, `by`, or a program in one of its units has to say to whoever listens. */
+  /** A user event, sent by the owner (`by`) or by a program in a unit (`fromUnit`). */
   | {
       readonly type: 'sent'
       readonly name: string
@@ -167,24 +172,30 @@ export type JobEventPayload =
       readonly by?: string
       readonly fromUnit?: number
     }
-  /** Another node controls it from here on. */
+  /** The job failed over to another controller. */
   | { readonly type: 'taken-over'; readonly from: PeerId; readonly controller: PeerId }
-  /** From here on the job only winds down. `by` is the user's key id. */
+  /** The job is being cancelled. `by` is the requester's key id. */
   | { readonly type: 'cancelling'; readonly by: string; readonly reason: string }
   /** The last event of every job. */
   | { readonly type: 'ended'; readonly state: FinalState; readonly exitCode: number; readonly reason: string }
-  /** What happened to elements of an array, written together. */
+  /** A batch of events of an array's elements. */
   | { readonly type: 'elements'; readonly events: readonly ElementEvent[] }
 
-/** An event of one element, numbered within the element; its submission, which is that of the array, has number 1 and is not repeated. */
+/**
+ * An event of one array element, numbered within that element. Number 1 is the array's submission, which is not
+ * repeated.
+ */
 export type ElementEvent = { readonly element: number; readonly event: JobEvent }
 
-/** Most events of elements in one write. */
+/** The most element events in one batch. */
 export const ELEMENT_EVENTS_COUNT_MAX = 100
 
 /**
- * `node-loss`: a machine, or the way to it, was lost. `exit`: a unit failed by itself. `checkpoint`: nothing has failed; it goes on with what was
- * saved. `preemption`: a node wants its room for a job of a higher priority.
+ * Why an attempt is retried:
+ * - `node-loss`: a node failed or became unreachable.
+ * - `exit`: a unit failed.
+ * - `checkpoint`: nothing failed; the job resumes from a checkpoint.
+ * - `preemption`: a job of higher priority needed the resources.
  */
 export const RETRY_CAUSES = ['node-loss', 'exit', 'checkpoint', 'preemption'] as const
 export type RetryCause = (typeof RETRY_CAUSES)[number]
@@ -192,7 +203,7 @@ export type RetryCause = (typeof RETRY_CAUSES)[number]
 export const FINAL_STATES = ['done', 'failed', 'cancelled', 'timeout', 'lost'] as const
 export type FinalState = (typeof FINAL_STATES)[number]
 
-/** Of these, `staging-out` is a name that no job of this version reaches. */
+/** All job states. No job reaches `staging-out` in this version. */
 export const JOB_STATES = [
   'submitted',
   'queued',
@@ -315,14 +326,14 @@ const jobEvent = shape.union({
   elements: shape.record({ ...base, events: shape.list(elementEvent, ELEMENT_EVENTS_COUNT_MAX) }),
 })
 
-/** The only way in for an event from a peer or a disk: the event, or `MESSAGE_MALFORMED`. */
+/** Validates a job event from a peer or from disk, or throws `MESSAGE_MALFORMED`. */
 export function parseJobEvent(value: unknown): JobEvent {
   return jobEvent(value, 'event') as JobEvent
 }
 
 /**
- * The event as anybody may see it, and as JSON can carry it: without the signed statement, and without what was signed, the job's
- * description, in whose place an empty table stands.
+ * Returns a JSON-safe event that any member may see. It omits the signed request and empties the body, which holds the
+ * description.
  */
 export function publicEvent(event: JobEvent): JobEvent {
   if (event.type !== 'submitted' && event.type !== 'moved') return event

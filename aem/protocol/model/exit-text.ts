@@ -1,6 +1,6 @@
 import { bytesText, SIGNAL_NUMBERS, type UnitExit } from '../base/index.ts'
 
-/** How a unit ended, in words for people. */
+/** Describes how a unit ended. */
 export function describeExit(exit: UnitExit): string {
   switch (exit.kind) {
     case 'exited':
@@ -24,7 +24,7 @@ export function describeExit(exit: UnitExit): string {
   }
 }
 
-/** Where a unit is a shell, this is all that is left of a program that crashed in it. */
+/** Formats an exit code. A shell reports a program that was killed by a signal only as 128 plus the signal number. */
 function codeText(code: number): string {
   const signal = code > 128 && Object.keys(SIGNAL_NUMBERS).find((name) => SIGNAL_NUMBERS[name] === code - 128)
   return signal ? `${code} (from a shell, this means signal ${signal})` : `${code}`

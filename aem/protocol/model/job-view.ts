@@ -13,7 +13,7 @@ import type { Checkpoints } from './checkpoints.ts'
 import { isFinal, type FinalState, type JobState, type RetryCause } from './events.ts'
 import type { InputFile } from './unit-order.ts'
 
-/** A job as its log tells it. Times are Unix milliseconds by the controller's clock. */
+/** A job's state, derived from its log. Times are Unix milliseconds by the controller's clock. */
 export interface JobView extends Resizing {
   readonly id: JobId
   /** The user's key id. */
@@ -22,91 +22,91 @@ export interface JobView extends Resizing {
   readonly description: JobDescription
   readonly inputs: readonly InputFile[]
   readonly state: JobState
-  /** Why it stands there, in words. */
+  /** A human-readable explanation of the state. */
   readonly reason: string
-  /** By index; none of an array, whose elements have them. */
+  /** The units, ordered by index. Empty for an array, whose units belong to its elements. */
   readonly units: readonly UnitView[]
-  /** How the elements stand, where it is an array. */
+  /** For an array: the states of its elements. */
   readonly array?: ArrayProgress
-  /** When it is on, where it is a reservation. */
+  /** For a reservation: its period. */
   readonly reserved?: Span
-  /** What its owner has signed for that time; absent where that is the submission. */
+  /** The signed request that last changed the reservation's period, if any. */
   readonly modification?: { readonly statement?: NonNullable<Plain> }
-  /** The newest attempt to place it, from 1; 0 before the first. */
+  /** The number of the latest placement attempt, or 0 before the first. */
   readonly attempt: number
-  /** How far that attempt is: `matched` asks its nodes to confirm, `placed` starts whole. */
+  /** The phase of the latest attempt: `matched` awaits confirmations, and `placed` is committed. */
   readonly placement: 'none' | 'matched' | 'placed'
-  /** How jobs ended that this one comes after, as far as is known. */
+  /** The final states of the dependencies that are known to have ended. */
   readonly awaited?: Readonly<Record<JobId, FinalState>>
   readonly held?: { readonly by: string; readonly reason: string }
-  /** The attempt is being ended, to begin anew. */
+  /** Set while the attempt is being stopped for a retry. */
   readonly retrying?: { readonly cause: RetryCause; readonly reason: string }
-  /** How often it has begun anew because something failed. */
+  /** How many retries have been used, by cause. */
   readonly retried: RetryCounts
-  /** Absent where none was ever begun. */
+  /** Absent if no checkpoint was ever started. */
   readonly checkpoints?: Checkpoints
-  /** Since when it may look for nodes, or could before it had them. */
+  /** When the job last became eligible for placement. */
   readonly waitingSinceMs: number
-  /** Whether its units are to stand still; absent where that was never asked for. */
+  /** Whether the job is suspended. Absent if this attempt never was. */
   readonly suspension?: { readonly isOn: boolean; readonly by: string }
-  /** How many events its owner and its programs have sent; absent where none. */
+  /** The number of user events in the log, if any. */
   readonly sentCount?: number
-  /** How often its log was told what its units use; absent where never. */
+  /** The number of usage samples in the log, if any. */
   readonly sampledCount?: number
   readonly cancelling?: { readonly by: string; readonly reason: string }
   readonly submittedAtMs: number
   readonly startedAtMs?: number
   readonly endedAtMs?: number
-  /** Stands when the state is final. */
+  /** Set once the state is final. */
   readonly exitCode?: number
-  /** The number of the last event in here. */
+  /** The number of the last event applied. */
   readonly lastNumber: number
 }
 
-/** `waiting` for nodes, `starting` on one that has confirmed, `running`, `exited` in whatever way, or `lost`. */
+/** A unit is `waiting` for a node, `starting` on one that has confirmed, `running`, `exited` or `lost`. */
 export type UnitState = 'waiting' | 'starting' | 'running' | 'exited' | 'lost'
 
 export interface UnitView {
   readonly index: number
   readonly state: UnitState
-  /** Why it stands there, in words. */
+  /** A human-readable explanation of the state. */
   readonly reason: string
   readonly node?: PeerId
-  /** The attempt that gave it this node, and its name there. */
+  /** The attempt that placed the unit on `node`. */
   readonly attempt?: number
   readonly unitId?: UnitId
-  /** The length of the lease that it runs under, if it does. */
+  /** The length of the unit's lease, if it has one. */
   readonly leaseMs?: number
   readonly exit?: UnitExit
-  /** What it has used, as far as the log says. */
+  /** The last usage recorded in the log. */
   readonly usage?: UnitUsage
   readonly startedAtMs?: number
   readonly endedAtMs?: number
-  /** The job does not want it any more, or never had it: it ends, or has, and counts for nothing. */
+  /** The unit was removed from the job or never joined it. It is stopped, and does not affect the outcome. */
   readonly isGivenBack?: true
 }
 
-/** Whether nothing of the job can happen any more at any node that counts. */
+/** Returns whether a unit has exited or is lost. */
 export function isUnitOver(unit: UnitView): boolean {
   return unit.state === 'exited' || unit.state === 'lost'
 }
 
-/** Whether there are processes of it that its owner may stop, or send signals to. */
+/** Returns whether the job is active and has a running unit that can be suspended or signalled. */
 export function isRunning(view: JobView): boolean {
   return isActive(view) && view.units.some(({ state }) => state === 'running')
 }
 
-/** Whether the units of a placed job are to run on. */
+/** Returns whether the job is placed and is not finished, cancelling or retrying. */
 export function isActive(view: JobView): boolean {
   return view.placement === 'placed' && !isFinal(view.state) && !view.cancelling && !view.retrying
 }
 
-/** Whether a unit is to run on. */
+/** Returns whether a unit should keep running. */
 export function isUnitWanted(view: JobView, unit: UnitView): boolean {
   return isActive(view) && !unit.isGivenBack && !isUnitOver(unit)
 }
 
-/** What a job still waits for. An element waits with its array. */
+/** Returns the dependencies that have not ended. An element has none, because its array waits for them. */
 export function openConditions({
   id,
   description,
@@ -115,28 +115,28 @@ export function openConditions({
   return parseElementId(id) ? [] : (description.after ?? []).filter(({ job }) => awaited?.[job] === undefined)
 }
 
-/** Units that a running job is to have beside those that it has. */
+/** The units that a resize has yet to add. */
 export interface Growth {
   readonly count: number
-  /** Since when it looks for nodes for them. */
+  /** When the search for their nodes started. */
   readonly sinceMs: number
-  /** Why there are none yet, in words. */
+  /** Why the units have not been placed yet. */
   readonly reason: string
 }
 
-/** What a job whose size was changed knows of that. */
+/** The state that resizing adds to a job. */
 export interface Resizing {
-  /** How many units it is to have. */
+  /** The target number of units. */
   readonly size?: number
-  /** Absent where it has all units that it is to have. */
+  /** Absent if no units are pending. */
   readonly growth?: Growth
-  /** The number of the event since which it has the units that it has; absent where it has those that it began with. */
+  /** The number of the event that last changed the set of units. Absent if it has not changed in this attempt. */
   readonly peerListNumber?: number
-  /** What asked for its last sizes: an answer may be lost, and the same be asked again. */
+  /** The ids of recent resize requests, used to deduplicate retries. */
   readonly resizes?: readonly JobId[]
 }
 
-/** What of a reservation concerns the jobs that run in it. */
+/** The part of a reservation's state that is needed to place jobs in it. */
 export interface ReservationView extends Pick<JobView, 'owner' | 'state' | 'reserved'> {
   readonly units: readonly Pick<UnitView, 'state' | 'node' | 'isGivenBack'>[]
 }

@@ -21,26 +21,31 @@ import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } fro
 import { KEPT_COUNT_MAX, usageRecord } from './usage-record.ts'
 
 /**
- * What controllers and nodes say to each other about units. A controller asks a node to `hold` room (in memory, for a time), to
- * `confirm` (on disk, until it is told to start or to stop), to `start`, to `stop`, and reads `unit-events`. Where there is no room it has the job
- * `wait` in the node's queue, until the node makes an `offer`, or it is to `leave`. A node sends its controller `unit-report`; who took over says so with `govern`. Every one may arrive twice, or late: each names the one unit of one attempt that it is about.
+ * The requests between controllers and workers. A controller asks a worker to `hold` resources (in memory, with a
+ * timeout), to `confirm` a unit (on disk), and to `start` or `stop` it. On a busy worker a job can `wait` in the queue
+ * until it gets an `offer` or decides to `leave`. Workers push a `unit-report`, and controllers can poll `unit-events`.
+ * A new controller announces itself with `govern`. Any request may be duplicated or delayed, so each names the exact
+ * unit and attempt.
+ *
+ * The wire format keeps some older terms: `home` is the origin, `mandate` a delegation, `holders` the job log replicas,
+ * `keepers` the checkpoint replicas, `room` the resources to hold, and `wish` a request id.
  */
 export type JobRequest = ReturnType<typeof request>
 export type JobReply = ReturnType<typeof reply>
 
-/** How long a hold may be asked for. Longer survives slower placing, but lets a dead controller block the node longer. */
+/** The longest hold. A longer one tolerates slower placement, but lets a dead controller block the node for longer. */
 export const HOLD_MS_MAX = 60_000
 
-/** The assignment (a thousand peer ids and a signed statement) is the longest part of any message. */
+/** The maximum message size. The largest message is an assignment, with 1,000 peer ids and a signed submission. */
 const MESSAGE_BYTES_MAX = 256 * 1024
 
-/** Units whose leases are renewed in one request; a node that runs more of one home asks more often. */
+/** The most leases in one renewal. A worker with more units of one origin sends several requests. */
 export const RENEWED_COUNT_MAX = 1_000
 
-/** How long a job may wait at a node without coming again, and how far ahead it may say that the other nodes of its gang will have room. */
+/** The upper limit for a queue entry's lifetime without a refresh, and for `notBeforeInMs`. */
 export const WAIT_MS_MAX = 24 * 3_600_000
 
-/** An event of a unit's log as it travels: the controller knows the order, it made it. */
+/** A unit event as sent to the controller. It omits the order, which the controller can derive. */
 export type ReportedEvent = ReturnType<typeof reportedEvent>
 
 const reason = shape.text(REASON_CHARS_MAX)
@@ -50,14 +55,14 @@ const reportedEvent = shape.union({
   ...laterUnitEvents,
 })
 
-/** The event without its order. */
+/** Strips the order from a unit event. */
 export function toReportedEvent(event: UnitEvent): ReportedEvent {
   return event.type === 'confirmed' ? { type: event.type, number: event.number, atMs: event.atMs } : event
 }
 
 /**
- * As what a unit waits: by this its turn is decided. Whose it is, its priority and its limit must be what the owner signed, or it is not confirmed.
- * A gang's `gangSinceMs` is by the clock of its controller, and the same at all nodes.
+ * The properties that rank a unit in a node's queue. The owner, priority and time limit must match the signed job, or
+ * confirmation fails. `gangSinceMs` comes from the controller's clock, so it is equal on all nodes.
  */
 const claim = shape.record({
   owner: shape.peerId,
@@ -68,7 +73,7 @@ const claim = shape.record({
 })
 export type Claim = ReturnType<typeof claim>
 
-/** A place in a node's queue: how many come before it, and when it would start, and have room there, if all went as is known now. */
+/** A position in a node's queue, with estimates of when resources will be free and when the unit will start. */
 const queuePlace = shape.record({
   aheadCount: shape.integer(),
   startInMs: shape.optional(shape.integer()),
@@ -77,7 +82,7 @@ const queuePlace = shape.record({
 })
 export type QueuePlace = ReturnType<typeof queuePlace>
 
-/** By what right somebody controls a home's jobs. */
+/** A controller's proof of leadership. */
 const right = { epoch: shape.integer(1), mandate: shape.optional(delegationShape) } as const
 
 const unitEvents = shape.list(reportedEvent, EVENTS_COUNT_MAX)
@@ -85,8 +90,8 @@ const unitEvents = shape.list(reportedEvent, EVENTS_COUNT_MAX)
 const need = { cores: shape.integer(1, CORES_MAX), memoryBytes: shape.integer() } as const
 
 /**
- * Room that is to be held for a unit, and for how long. Without a claim it comes last. With `reserved` it is room of that time to come; with `reservation` it is
- * that of one.
+ * The resources to hold, and for how long. A request without a claim ranks last. `reserved` holds them for a future
+ * period, and `reservation` takes them from an existing reservation.
  */
 const room = {
   ...need,
@@ -97,102 +102,109 @@ const room = {
 } as const
 
 const request = shape.union({
-  /** Answered `held` or `refused`: also where there is room, and others wait for it. Again for the same unit: the hold begins anew. */
+  /**
+   * Holds resources, or restarts the unit's hold. Replies `held`, or `refused` if they are in use or queued jobs go
+   * first.
+   */
   hold: shape.record({ unitId, ...room }),
-  /** From when on room could be reserved for a unit of this reservation, for as long as it says. Answered `free-from`. */
+  /** Asks for the earliest time at which a reservation of this size and length fits. Replies `free-from`. */
   'when-free': shape.record({ jobId, ...need, owner: shape.peerId, reserved: spanShape }),
-  /** A unit of this job is to wait for room. Answered `waiting` or `refused`. Again for the same job: it keeps its place. */
+  /** Queues a job, or refreshes its entry without changing its position. Replies `waiting` or `refused`. */
   wait: shape.record({
     jobId: placedJobId,
     ...need,
     claim,
-    /** How long; it comes again long before. */
+    /** The lifetime of the entry. The controller refreshes it well before it expires. */
     forMs: shape.integer(1, WAIT_MS_MAX),
-    /** The other nodes of its gang have no room before that. */
+    /** The time until the gang's other nodes are expected to be ready. */
     notBeforeInMs: shape.optional(shape.integer(0, WAIT_MS_MAX)),
   }),
-  /** It waits no longer. Answered `noted`. */
+  /** Removes a job from the queue. Replies `noted`. */
   leave: shape.record({ jobId: placedJobId }),
-  /** To who had the job wait: there is room for a unit of it. Answered `noted`, or `given-up` where it does not wait there any more. */
+  /**
+   * Tells a controller that its queued job can start. Replies `noted`, or `given-up` if the job no longer waits there.
+   */
   offer: shape.record({ jobId: placedJobId }),
-  /** To the same: room could be made for it, by stopping others. Answered `noted` where that is wanted here, else `refused`, or `given-up`. */
+  /** Offers to preempt other units for a queued job. Replies `noted` to accept, `refused` or `given-up`. */
   'could-preempt': shape.record({ jobId: placedJobId }),
   /**
-   * Answered `confirmed` or `refused`; only a unit that is held is confirmed. With `room` that is held first, and let go where it is not; `given-up` where the unit
-   * was confirmed before, and is over.
+   * Confirms a held unit. Replies `confirmed` or `refused`. With `room`, the worker first takes the hold and releases
+   * it on failure, and replies `given-up` if the unit has already ended.
    */
   confirm: shape.record({ ...assignmentFields, room: shape.optional(shape.record(room)) }),
-  /** Answered `noted`, or `refused` where the unit is not confirmed here or was stopped. */
+  /** Starts a unit. Replies `noted`, or `refused` if it is not confirmed or was stopped. */
   start: shape.record({ unitId }),
   /**
-   * Answered `noted`, whatever the unit is doing: held or confirmed, it is let go; running, it is told to end. With `isOnlyHeld` it is about a hold alone: where
-   * the unit is confirmed this word is late, and of an earlier try.
+   * Releases a held or confirmed unit, or stops a running one. Replies `noted`. With `isOnlyHeld`, a confirmed unit is
+   * left alone, because the request is a late one from an earlier try.
    */
   stop: shape.record({ unitId, reason, isOnlyHeld: shape.optional(shape.boolean) }),
-  /** To a running unit: which units its job has now, and where. Answered `noted` once its programs can read it, `refused` as long as it only starts. */
+  /** Updates a unit's peer list. Replies `noted` once its programs can read it, or `refused` while it is starting. */
   regroup: shape.record({ unitId, asOf: eventNumber, ...peerListFields }),
-  /** A running unit is to stand still, or to go on. Answered `noted` once it does, or has ended; `refused` as long as it only starts. */
+  /** Suspends or resumes a unit. Replies `noted` when done or if it has ended, or `refused` while it is starting. */
   suspend: shape.record({ unitId, isOn: shape.boolean }),
-  /** Answered `noted` when its processes have the signal, or `refused` where it does not run. `wish` names what its owner signed: where this arrives twice, the signal is passed on once. */
+  /** Signals a unit, once per request id. Replies `noted` after delivery, or `refused` if it is not running. */
   signal: shape.record({ unitId, signal: signalName, wish: jobId }),
   /**
-   * The sandbox of a unit that runs, or has ended, is to be saved with these nodes, for the unit that will have this index. Answered `saving`, and `saved` where it is asked again once most of
-   * them have it; `refused` where it could not be.
+   * Saves a running or exited unit's sandbox to `keepers`, for the future unit with index `place`. Replies `saving`
+   * until a majority has it, then `saved`, or `refused` on failure.
    */
   save: shape.record({ unitId, checkpoint: checkpointNumber, place: unitIndex, keepers: replicas }),
-  /** Answered `events`, or `UNIT_NOT_FOUND`. */
+  /** Reads a unit's log. Replies `events`, or fails with `UNIT_NOT_FOUND`. */
   'unit-events': shape.record({ unitId, from: eventNumber }),
-  /** To who controls the home's jobs. Answered `noted` when it is in the job's log, or `given-up`: the unit is to end; and when `record`, which one that has
-   * ended has, is in the ledger. Without a home it is the one who is told. */
+  /**
+   * Reports unit events, and a finished unit's usage record, to the controller. Replies `noted` once both are stored,
+   * or `given-up` if the unit must stop. `home` defaults to the receiver.
+   */
   'unit-report': shape.record({
     unitId,
     home: shape.optional(shape.peerId),
     events: unitEvents,
     record: shape.optional(usageRecord),
   }),
-  /** To who controls the home's jobs: what a running unit has used so far. Answered `noted`; where no answer comes, it is not sent again. */
+  /** Sends a usage sample to the controller. Replies `noted`. It is never retried. */
   'unit-sample': shape.record({ unitId, home: shape.peerId, usage: unitUsage }),
-  /** To those who may control the home's jobs later, by who does. Answered `noted` when the records are on the disk. */
+  /** Copies usage records from a controller to a replica. Replies `noted` once they are on disk. */
   'keep-usage': shape.record({ mandate: delegationShape, records: shape.list(usageRecord, KEPT_COUNT_MAX) }),
-  /**
-   * To who controls the home's jobs: a program of a unit has sent an event. Answered `noted` when it is in the job's log, or `refused`. `wish` is its own: where this
-   * arrives twice, the event is one.
-   */
+  /** Sends a program's event to the controller, which logs it once per request id. Replies `noted` or `refused`. */
   'unit-event': shape.record({ unitId, home: shape.peerId, name: eventName, data: eventData, wish: jobId }),
-  /** The same of the size that the job is to have: more units, fewer, or without some. */
+  /** Asks the controller to resize the job on behalf of a program. Replies `noted` or `refused`. */
   'unit-resize': shape.record({ unitId, home: shape.peerId, size: readSize, wish: jobId }),
-  /** The same by the node of a unit that drains: its job is to go on elsewhere, with what is saved of it. */
+  /** Asks the controller to migrate the job off a draining node. Replies `noted` or `refused`. */
   'unit-move': shape.record({ unitId, home: shape.peerId, reason }),
-  /** The same by a node that wants its room for a job of a higher priority. */
+  /** Asks the controller to preempt the job for one of higher priority. Replies `noted` or `refused`. */
   'unit-preempt': shape.record({ unitId, home: shape.peerId, reason }),
-  /** To who controls the home's jobs, by a node that runs these units. Answered `renewed`: their leases begin anew when this was sent. */
+  /** Asks the controller to renew leases. Replies `renewed`. The new leases count from when the request was sent. */
   renew: shape.record({ home: shape.peerId, units: shape.list(unitId, RENEWED_COUNT_MAX) }),
-  /** To a node, by who controls the jobs of a home from now on. Answered `noted` once it is on the node's disk. */
+  /** Announces a new controller to a worker. Replies `noted` once this is on disk. */
   govern: shape.record({ home: shape.peerId, ...right }),
-  /** By a node whose controller does not answer. Answered `controls` by who controls the home's jobs, `holders` by who else keeps their board; else `CONTROLLER_SUPERSEDED`. */
+  /**
+   * Asks which node controls an origin's jobs. The controller replies `controls`, and another replica replies
+   * `holders`. Other nodes fail with `CONTROLLER_SUPERSEDED`.
+   */
   'who-controls': shape.record({ home: shape.peerId }),
-  /** To any node. Answered `has` by who controls this job or keeps its log, `refused` by everybody else. */
+  /** Asks whether a node controls or stores a job. Replies `has` or `refused`. */
   'who-has': shape.record({ jobId: placedJobId }),
 })
 
 const reply = shape.union({
   has: shape.record({ isController: shape.boolean }),
   held: shape.record({}),
-  /** `isNew`: it did not wait there before. Without a place where that is not known yet. */
+  /** `isNew` means that the job was not queued before. `place` is absent until it has been estimated. */
   waiting: shape.record({ isNew: shape.boolean, place: shape.optional(queuePlace) }),
-  /** `isLeased`: the unit will run under the lease that was asked for. */
+  /** `isLeased` means that the worker will enforce the requested lease. */
   confirmed: shape.record({ isLeased: shape.optional(shape.boolean) }),
   noted: shape.record({}),
   saving: shape.record({}),
   saved: shape.record({ bytes: shape.integer() }),
   refused: shape.record({ reason }),
-  /** As it was asked for, or the first time after that, and why; without a time never. */
+  /** The earliest start, with the reason if it is later than requested. Without `atMs` there is none. */
   'free-from': shape.record({ atMs: shape.optional(wallMs), reason: shape.optional(reason) }),
   'given-up': shape.record({ reason }),
   events: shape.record({ events: unitEvents }),
   controls: shape.record(right),
   holders: shape.record({ holders: shape.list(shape.peerId, REPLICAS_COUNT_MAX) }),
-  /** All but `unwanted`, which are to end. */
+  /** All leases were renewed except those of the `unwanted` units, which must stop. */
   renewed: shape.record({ unwanted: shape.list(unitId, RENEWED_COUNT_MAX) }),
 })
 

@@ -5,8 +5,8 @@ import type { JobView, UnitView } from './job-view.ts'
 import { ownUnits } from './size.ts'
 
 /**
- * How a job ends, from how its units did (docs/jobs.md, "Exit codes"): 0 when every unit exited 0, otherwise what the unit of the lowest
- * index that did not gives. One unit that nobody knows the end of makes the job `lost`.
+ * A job's final state and exit code (docs/guides/jobs.md). The code is 0 if every unit exited with 0, and otherwise
+ * that of the failed unit with the lowest index. One lost unit makes the job `lost`.
  */
 export interface Outcome {
   readonly state: FinalState
@@ -15,9 +15,9 @@ export interface Outcome {
 }
 
 /**
- * As shells and `timeout` have them: a program that cannot be run, a time limit, 128 and the number of a signal. Out of memory, or beyond its disk, is that of
- * KILL, which is what it gets. `unpublished`: as `sysexits.h` has what cannot be created. `neverStarted`: it waited in vain, for nodes or for a job
- * that it was to come after.
+ * Exit codes for outcomes other than a normal exit. They follow the shell and timeout(1) where possible. `killed` (128
+ * + KILL) covers the memory and disk limits, and `unpublished` is `EX_CANTCREAT` from `sysexits.h`. `neverStarted`
+ * means that the job never got its nodes, or that a dependency was not met.
  */
 export const EXIT_CODES = {
   lost: 5,
@@ -30,7 +30,7 @@ export const EXIT_CODES = {
   signalled: 128,
 } as const
 
-/** The outcome of a job all of whose units are over, or which is cancelled before it has a node. */
+/** Returns the outcome of a job whose units have all ended, or that was cancelled before placement. */
 export function outcomeOf(view: JobView): Outcome {
   if (view.array) return outcomeOfArray(view, view.array)
   const units = ownUnits(view)
@@ -48,7 +48,7 @@ export function outcomeOf(view: JobView): Outcome {
   }
 }
 
-/** An array ends as the element of the lowest index does that was not `done`. */
+/** Returns an array's outcome, which is that of its unsuccessful element with the lowest index. */
 function outcomeOfArray({ cancelling }: JobView, array: ArrayProgress): Outcome {
   const { fault, indexes } = array
   if (cancelling)
@@ -58,12 +58,12 @@ function outcomeOfArray({ cancelling }: JobView, array: ArrayProgress): Outcome 
   return { state: fault.state, exitCode: fault.exitCode, reason }
 }
 
-/** Whether the machine took it along, or the way to it: not its own failure. */
+/** Returns whether a unit ended because of a node or network failure, rather than its own. */
 export function isLost(unit: UnitView): boolean {
   return unit.state === 'lost' || unit.exit?.kind === 'vanished' || unit.exit?.kind === 'unleased'
 }
 
-/** What one unit gives its job; a unit that has not ended gives that of a cancelled one. */
+/** Returns a unit's exit code. A unit that has not ended counts as cancelled. */
 export function exitCodeOf(unit: Pick<UnitView, 'state' | 'exit'>): number {
   if (unit.state === 'lost') return EXIT_CODES.lost
   switch (unit.exit?.kind) {

@@ -5,18 +5,18 @@ import { isActive, type JobView } from './job-view.ts'
 import { runningUnits } from './size.ts'
 
 /**
- * Nodes that a job lacks. One that waits lacks one for each of its units, and takes them together or not at all. One that runs may be to have more units:
- * each of these joins it by itself, as soon as there is a node for it.
+ * The nodes that a job still needs. A waiting job needs one per unit, all at once. A growing job adds units one by one
+ * as nodes become available.
  */
 export interface Shortfall {
-  /** The index of the first unit that lacks one, and how many there are. */
+  /** The index of the first unit without a node. */
   readonly first: number
   readonly count: number
-  /** Fewer are no use. */
+  /** The fewest nodes that the job can use. */
   readonly countMin: number
-  /** Since when it looks for them, in Unix time. */
+  /** When the job started to wait for these nodes, in Unix time. */
   readonly sinceMs: number
-  /** Nodes that run a unit of it already. */
+  /** The nodes that already run a unit of the job. */
   readonly taken: ReadonlySet<PeerId>
 }
 
@@ -33,14 +33,14 @@ export function shortfallOf({ placement, units, growth, waitingSinceMs }: JobVie
   }
 }
 
-/** Whether a job that runs is to have more units. None joins it once those that it has are over; a reservation goes on without any. */
+/** Returns whether an active job has units to add. A job must still have a running unit; a reservation need not. */
 export function isGrowing(view: JobView): boolean {
   return view.growth !== undefined && isActive(view) && (view.reserved !== undefined || runningUnits(view).length > 0)
 }
 
 const NONE: ReadonlySet<PeerId> = new Set()
 
-/** Whether it is to be given nodes as soon as there are some: its first, or more. */
+/** Returns whether the job should be given nodes now, either to start or to grow. */
 export function needsNodes(view: JobView): boolean {
   return isUnplaced(view) ? !view.cancelling && !view.held : isGrowing(view)
 }

@@ -6,12 +6,12 @@ import type { PeerList } from './unit-order.ts'
 
 export type SizeEvent = Extract<JobEvent, { readonly type: 'resized' | 'joining' | 'joined' | 'moved' | 'delayed' }>
 
-/** Wishes that a job remembers. */
+/** How many resize request ids a job remembers. */
 const RESIZES_KEPT_MAX = 64
 
 /**
- * A job's units after one more event about its size. An index is given once in an attempt, so that no unit can be taken for another: those that
- * were given back, and those whose nodes did not confirm, keep theirs, and count for nothing.
+ * Applies an event that changes a job's set of units. An index is never reused within an attempt, so units cannot be
+ * confused. Removed and unconfirmed units keep their indexes, but no longer count.
  */
 export function sizeAfter(view: JobView, event: SizeEvent): JobView {
   const { growth, ...sized } = view
@@ -58,8 +58,8 @@ export function sizeAfter(view: JobView, event: SizeEvent): JobView {
 }
 
 /**
- * With how many units a job begins anew, and how many are to join it then: no more start together than were submitted to do so, since nobody knows whether the grid ever
- * has room for all at once.
+ * Returns how many units a retry starts with, and how many join later. The gang is never larger than at submission,
+ * because the grid may never fit a larger one at once.
  */
 export function sizeForRetry(view: JobView, atMs: number): { readonly count: number; readonly growth?: Growth } {
   const { size, growth, description, units } = view
@@ -74,29 +74,31 @@ function growthTo(count: number, before: Growth | undefined, atMs: number): { re
   return { growth: { count, sinceMs, reason } }
 }
 
-/** The units of a job that it has not given back: by them it is judged. */
+/** Returns the units that have not been removed. They determine the job's outcome. */
 export function ownUnits({ units }: Pick<JobView, 'units'>): readonly UnitView[] {
   return units.filter(({ isGivenBack }) => !isGivenBack)
 }
 
-/** Those of them that a checkpoint has, by their places in it. One that is only joining begins with nothing then, too. */
+/**
+ * Returns the units that a checkpoint contains, in order. Joining units are left out, and start empty after a restart.
+ */
 export function savedUnits(view: Pick<JobView, 'units'>): readonly UnitView[] {
   return ownUnits(view).filter(({ state }) => state !== 'waiting')
 }
 
-/** Those of them that have begun, or are about to, and not ended. */
+/** Returns the starting and running units that have not been removed. */
 export function runningUnits(view: Pick<JobView, 'units'>): readonly UnitView[] {
   return ownUnits(view).filter(({ state }) => state === 'starting' || state === 'running')
 }
 
-/** Which units a running job has, and where; undefined where these are those that its attempt began with, who know each other. */
+/** Returns the current peer list, or undefined if the units still have the one that they started with. */
 export function peerListOf({ units, peerListNumber }: JobView): PeerList | undefined {
   if (peerListNumber === undefined) return undefined
   const absent = units.filter(({ isGivenBack, state }) => isGivenBack || state === 'waiting').map(({ index }) => index)
   return { asOf: peerListNumber, peers: units.map(({ node }) => node!), absent }
 }
 
-/** Those of the others, by index. */
+/** Returns the indexes of the removed units. */
 export function absentUnits({ units }: Pick<JobView, 'units'>): readonly number[] {
   return units.filter(({ isGivenBack }) => isGivenBack).map(({ index }) => index)
 }
@@ -117,12 +119,12 @@ function joinedUnit(unit: UnitView, { units, leaseMs, unleased = [] }: Joined): 
 
 type Joined = Pick<SizeEvent & { type: 'joined' }, 'units' | 'leaseMs' | 'unleased'>
 
-/** Without an id: whoever asks for it hears that it is not wanted. */
+/** Marks a unit that did not join. It loses its id, so a worker that asks about it is told to release it. */
 function unjoinedUnit({ index, node }: UnitView): UnitView {
   return { index, state: 'exited', reason: 'never started', isGivenBack: true, ...(node !== undefined && { node }) }
 }
 
-/** How many units a job is to have, how many more or, below 0, fewer; or which of them it gives back. */
+/** A resize request: a target count, a positive or negative change, or the units to remove. */
 export type Size = { readonly count: number } | { readonly change: number } | { readonly units: readonly number[] }
 
 const sizeShape = shape.record({
@@ -131,7 +133,7 @@ const sizeShape = shape.record({
   units: shape.optional(shape.list(unitIndex, NODES_MAX)),
 })
 
-/** What somebody wants of a job's size, or `MESSAGE_MALFORMED`. */
+/** Parses a resize request, or throws `MESSAGE_MALFORMED`. */
 export function readSize(value: unknown, path = 'wish'): Size {
   const { count, change, units } = sizeShape(value, path)
   const wanted = [count !== undefined && { count }, change !== undefined && { change }, units && { units }]

@@ -1,8 +1,8 @@
 import type { JobState } from './events.ts'
 
-/** How other grids and batch systems call the state of a job. */
+/** The names of a job state in other grid and batch systems. */
 export interface StateNames {
-  /** gLite Logging and Bookkeeping, status.T; `doneCode` is its `done_code`, which says how what is `Done` went. */
+  /** gLite Logging and Bookkeeping (L&B), status.T. `doneCode` is its `done_code`, the result of a `Done` job. */
   readonly lb: string
   readonly doneCode?: 'OK' | 'FAILED' | 'CANCELLED'
   /** OGSA Basic Execution Service 1.0 (GFD.108), bes-factory.xsd. */
@@ -11,18 +11,18 @@ export interface StateNames {
   readonly drmaa2: string
   /** ARC's A-REX, GMJob.cpp. */
   readonly arc: string
-  /** CREAM, as status.T of L&B has it. */
+  /** CREAM, as listed in L&B's status.T. */
   readonly cream: string
 }
 
 /**
- * Every state of a job under the names that other systems give it. Where one has no name for what roost tells apart, it is the state that
- * promises the same to who waits: whether the job may still run, whether it does, and how it ended.
+ * Maps job states to those of other systems. If there is no exact match, it uses the state that agrees on whether the
+ * job may still run, whether it is running, and how it ended.
  *
- * - L&B's `Ready` is a match that no node has taken yet, `Scheduled` a job that its nodes have taken on. To BES a job is `Running` from
- *   stage-in to stage-out. L&B and BES know no suspension but as a mark on a running job.
- * - L&B's `Aborted` is what the system ended or lost sight of; a program that failed is `Done` all the same, with its `done_code`.
- * - DRMAA2 has two ends, and what did not end well is `FAILED`, whoever ended it.
+ * - In L&B, `Ready` means matched and `Scheduled` means accepted by the nodes. In BES, `Running` includes staging. Both
+ *   treat suspension as a flag on a running job.
+ * - In L&B, `Aborted` means that the system stopped or lost the job. A failed program is `Done`, with a `done_code`.
+ * - DRMAA2 has two final states, and every unsuccessful job is `FAILED`.
  */
 export const STATE_NAMES: Readonly<Record<JobState, StateNames>> = {
   submitted: { lb: 'Submitted', bes: 'Pending', drmaa2: 'QUEUED', arc: 'ACCEPTED', cream: 'registered' },
@@ -41,7 +41,7 @@ export const STATE_NAMES: Readonly<Record<JobState, StateNames>> = {
 }
 
 /**
- * States after which nothing more runs, though their systems do not count them as final: L&B and A-REX keep a job open until its output
- * was fetched or forgotten (`Cleared`, `DELETED`), which to roost is no state of the job.
+ * States that are final in roost but not in L&B and A-REX, which keep a job open until its output is fetched or deleted
+ * (`Cleared`, `DELETED`).
  */
 export const ENDED_BUT_KEPT: Readonly<Record<'lb' | 'arc', string>> = { lb: 'Done', arc: 'FINISHED' }

@@ -24,18 +24,21 @@ import {
 import type { Assignment } from './unit-log.ts'
 import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 
-/** The action under which a submission is signed; its body is `{ controller, description, inputs, key?, loans? }`, the description as the user wrote it. */
+/**
+ * The signed action that submits a job. Its body is `{ controller, description, inputs, key?, loans? }`, with the
+ * description as the user wrote it.
+ */
 export const SUBMIT_ACTION = 'job.submit'
 
-/** What a signed statement says, and who says it: the user's key id. */
+/** The body of a verified request, and the key id of its signer. */
 export interface CheckedStatement {
   readonly owner: string
   readonly body: Plain
 }
 
 /**
- * Checks a user's signed statement, given as a plain value: signature, certificate and action; `fresh` also asks that it is new. Throws a
- * `RoostError` as `Trust.check` does.
+ * Verifies a signed request's certificate, signature and action. `fresh` also rejects old and replayed requests. Throws
+ * the errors of `Trust.check`.
  */
 export type CheckStatement = (
   statement: Plain,
@@ -44,13 +47,13 @@ export type CheckStatement = (
 ) => CheckedStatement
 
 export interface Submission {
-  /** The one node that may control the job: who else is handed the statement cannot run it a second time. */
+  /** The origin. It is signed, so that another node that sees the request cannot run the job a second time. */
   readonly controller: PeerId
   readonly description: JobDescription
   readonly inputs: readonly InputFile[]
-  /** By which its owner's program knows it: what is submitted again under it is this job. */
+  /** The idempotency key. Submitting again with the same key returns this job. */
   readonly key?: string
-  /** One for each volume that the job uses. */
+  /** The owner's access grant for each volume that the job uses. */
   readonly loans?: readonly KeyedVolumeGrant[]
 }
 
@@ -65,8 +68,8 @@ const submissionBody = shape.record({
 })
 
 /**
- * The body of a signed submission. `JOB_MALFORMED` also where `inputs` are not just the files that `stage.in` names: what is not signed
- * is not staged.
+ * Parses the body of a submission. Throws `JOB_MALFORMED` if it is invalid, or if `inputs` differs from `stage.in`,
+ * because only signed files may be staged.
  */
 export function readSubmission(value: unknown): Submission {
   const { controller, description: raw, inputs, key, loans } = submissionBody(value, 'submission')
@@ -90,7 +93,7 @@ export function readSubmission(value: unknown): Submission {
   return { controller, description, inputs, ...(key !== undefined && { key }), ...(loans && { loans }) }
 }
 
-/** What one unit is to run: a function of what the user signed and of where the controller put the units. */
+/** Builds a unit's order from the signed submission and the controller's assignment. */
 export function orderOf(submission: Submission, owner: string, assignment: Assignment): UnitOrder {
   const { description, inputs, loans } = submission
   const { jobId, attempt, index, peers, absent, controller, holders: replicas, leaseMs, saved } = assignment
@@ -137,12 +140,12 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
   }
 }
 
-/** Whether its units begin with something from sandboxes of other jobs. */
+/** Returns whether the job starts from another job's checkpoint or sandbox files. */
 function isTakingFromOthers({ stage, checkpoint }: JobDescription): boolean {
   return checkpoint?.from !== undefined || stage.from?.some(({ url }) => sandboxFileOf(url)) === true
 }
 
-/** Which element of its array a job is; `DENIED` where the user signed no such one, or signed an array and this is none of it. */
+/** Returns an element's index and its array's size. Throws `DENIED` if the signed submission does not cover this id. */
 function elementOf({ array }: JobDescription, jobId: JobId): UnitOrder['array'] {
   const element = parseElementId(jobId)?.element
   if (element === undefined && array === undefined) return undefined

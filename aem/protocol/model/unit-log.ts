@@ -19,51 +19,52 @@ import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { unitOrder, type UnitOrder } from './unit-order.ts'
 
 /**
- * What a node knows of a unit is a numbered log too, on its disk before it acts: `confirmed` (its cores are promised until the controller
- * says start or let go), `starting` (from here on it counts as run), then how it ended. The controller reads it from its cursor.
+ * An entry in a worker's log of one unit, written durably before the worker acts. `confirmed` allocates the resources
+ * until the controller starts or stops the unit. From `starting` on, the unit counts as having run. The controller
+ * reads this log from a cursor.
  */
 export type UnitEvent = UnitEventPayload & {
-  /** From 1, no gaps. */
+  /** The sequence number, starting at 1, without gaps. */
   readonly number: number
-  /** Unix time in milliseconds as the node's clock said; for people only. */
+  /** Unix milliseconds by the worker's clock. Not used to order events. */
   readonly atMs: number
 }
 
 export type UnitEventPayload =
   | { readonly type: 'confirmed'; readonly order: UnitOrder }
-  /** It will be started, or was: a restart in between never starts it twice. */
+  /** Logged before the launch, so that a daemon restart never starts the unit twice. */
   | { readonly type: 'starting' }
-  /** Its process runs. */
+  /** The unit's process is running. */
   | { readonly type: 'started' }
-  /** It is to end: its process is told so, if there is one. */
+  /** The unit must stop. Its process, if any, is signalled. */
   | { readonly type: 'stopping'; readonly reason: string }
   /** The end of a unit that was started. */
   | ({ readonly type: 'exited' } & UnitEnd)
   /** The end of a unit that was never started. */
   | { readonly type: 'released'; readonly reason: string }
-  /** The controller has its end on disk: nothing is left to be told. */
+  /** The controller has stored the unit's end, so nothing is left to report. */
   | { readonly type: 'settled' }
 
-/** One unit as its controller gives it to a node; with the statement, all that an order is made of. */
+/** A controller's assignment of one unit to a worker. It contains everything needed to build the order. */
 export interface Assignment {
   readonly jobId: JobId
   readonly attempt: number
   readonly index: number
   /** The node of each unit, by index. */
   readonly peers: readonly PeerId[]
-  /** Where the job has changed its size: indexes at which it has no unit any more. */
+  /** After a resize: the indexes that no longer have a unit. */
   readonly absent?: readonly number[]
-  /** The home: who controls its jobs places it. */
+  /** The job's origin. The sender must be the current controller for it. */
   readonly controller: PeerId
-  /** Others who may control it later. */
+  /** The job log replicas, which may become the controller. */
   readonly holders?: readonly PeerId[]
-  /** What the user signed. */
+  /** The signed submission. */
   readonly statement: NonNullable<Plain>
-  /** What he signed since for another time of his reservation. */
+  /** The signed request that changed the reservation's period, if any. */
   readonly modified?: NonNullable<Plain>
-  /** The lease that it is to run under. */
+  /** The length of the requested lease. */
   readonly leaseMs?: number
-  /** The sandbox that it is to begin with. */
+  /** The checkpoint to resume from. */
   readonly saved?: SavedState
 }
 
@@ -88,7 +89,7 @@ export const assignmentFields = {
 const reason = shape.text(REASON_CHARS_MAX)
 const base = { number: eventNumber, atMs: wallMs }
 
-/** What comes after the confirmation: the same on a disk and in a message. */
+/** The schemas of the events after `confirmed`, which are equal on disk and on the wire. */
 export const laterUnitEvents = {
   starting: shape.record(base),
   started: shape.record(base),
@@ -100,29 +101,32 @@ export const laterUnitEvents = {
 
 const unitEvent = shape.union({ confirmed: shape.record({ ...base, order: unitOrder }), ...laterUnitEvents })
 
-/** The only way in for a unit's event from a peer or a disk: the event, or `MESSAGE_MALFORMED`. */
+/** Validates a unit event from a peer or from disk, or throws `MESSAGE_MALFORMED`. */
 export function parseUnitEvent(value: unknown): UnitEvent {
   return unitEvent(value, 'event') as UnitEvent
 }
 
 export type UnitPhase = 'confirmed' | 'starting' | 'running' | 'exited' | 'released'
 
-/** What a unit's log says so far. */
+/** A unit's state, derived from its log. */
 export interface UnitStatus {
   readonly phase: UnitPhase
   readonly order: UnitOrder
   readonly lastNumber: number
-  /** Why it was told to end, where it was. */
+  /** Why the unit was told to stop, if it was. */
   readonly stopping?: string
   readonly exit?: UnitExit
-  /** Whether its controller knows its end. */
+  /** Whether the controller has acknowledged the unit's end. */
   readonly isSettled: boolean
 }
 
-/** Why a node releases a unit by itself. Controllers know it by these very words, also those of other versions. */
+/**
+ * The reason that a worker gives for releasing a unit by itself. Do not reword it: controllers of every version compare
+ * this text.
+ */
 export const CONTROLLER_TIMEOUT_REASON = 'its controller has not answered for an hour'
 
-/** The status after one more event; events arrive in order. */
+/** Returns the status after one more event. Events must be applied in order. */
 export function applyUnitEvent(status: UnitStatus | undefined, event: UnitEvent): UnitStatus {
   if (event.type === 'confirmed')
     return { phase: 'confirmed', order: event.order, lastNumber: event.number, isSettled: false }

@@ -48,80 +48,86 @@ import {
 import { savedState, type SavedState } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 
-/** All that is needed to run one unit. It follows from what the user signed, not from what a controller says. */
+/**
+ * Everything needed to run one unit. The worker derives it from the signed submission, so a controller cannot alter
+ * what runs.
+ */
 export interface UnitOrder {
   readonly unitId: UnitId
   readonly jobId: JobId
   readonly name: string
-  /** From 0, of `count`. */
+  /** The unit's index in the job, starting at 0. */
   readonly index: number
   readonly count: number
-  /** Where the job is an element of an array: its index there, and how many elements there are. */
+  /** For an array element: its index and the size of the array. */
   readonly array?: { readonly index: number; readonly count: number }
-  /** The attempt to place the job, from 1. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number
   /** Text for `/bin/sh -c`, or a program with its arguments. */
   readonly run: string | readonly string[]
-  /** The unit is this process of the node, which runs already; nothing is begun. */
+  /** An existing process to adopt, instead of starting one. */
   readonly attached?: AttachedProcess
   readonly env: Readonly<Record<string, string>>
   readonly cores: number
   readonly memoryBytes?: number
-  /** 0 where absent. */
+  /** Default: 0. */
   readonly priority?: number
   readonly limits: UnitLimits
-  /** Where present it sees only the system, read-only, and its own sandbox; the network only where `network` is true. */
+  /** If set, the unit sees only a read-only system and its sandbox, and has network access only with `network`. */
   readonly isolate?: Isolation
-  /** Where present it sees this file system instead: an input file of this name, else an image of the node's. */
+  /** The container image: the input file with this name, or else an image offered by the node. */
   readonly container?: string
-  /** Fetched from the controller into the sandbox. */
+  /** Files to fetch from the controller into the sandbox. */
   readonly inputs: readonly InputFile[]
-  /** Fetched into it from where they say. Absent: none. */
+  /** Files to fetch from their URLs into the sandbox. */
   readonly remoteInputs?: readonly RemoteFile[]
-  /** What the owner signed, where it begins with something from sandboxes of his other jobs: who has that asks to see it. */
+  /**
+   * The signed submission. It is present if the unit reads from another job's sandbox or checkpoint, as proof of
+   * access.
+   */
   readonly statement?: NonNullable<Plain>
   /** Patterns of files in the sandbox that can be fetched afterwards. */
   readonly outputs: readonly string[]
-  /** The directory of a volume in which they appear once it has exited with 0. Absent: nowhere. */
+  /** The volume directory that receives the outputs if the unit exits with 0. */
   readonly publishTo?: string
-  /** Volumes that its owner has lent to whoever runs it. */
+  /** The owner's access grant for each volume that the job uses. */
   readonly loans?: readonly KeyedVolumeGrant[]
-  /** Where in the sandbox it starts; the sandbox itself where absent. */
+  /** The working directory, relative to the sandbox. Default: the sandbox itself. */
   readonly workdir?: string
-  /** The home of the job: the node that it was submitted at. */
+  /** The origin: the node at which the job was submitted. */
   readonly controller: PeerId
-  /** Who else may control the home's jobs. */
+  /** The job log replicas, which may become the controller. */
   readonly holders?: readonly PeerId[]
   /** The user's key id. */
   readonly owner: string
   /** The node of each unit, by index. */
   readonly peers: readonly PeerId[]
-  /** Where the job has changed its size: indexes at which it has no unit any more. */
+  /** After a resize: the indexes that no longer have a unit. */
   readonly absent?: readonly number[]
-  /** It runs nothing: its room is kept for jobs of its owner during this time (`hosting/reserved-units.ts`). */
+  /** If set, the unit runs nothing and reserves its resources for this period (`worker/reserved-units.ts`). */
   readonly reserved?: Span
-  /** The reservation in whose room it runs, and with which it ends. */
+  /** The reservation whose resources the unit uses. The unit is stopped when the reservation ends. */
   readonly reservation?: JobId
-  /** It runs only while its controller renews its lease, which lasts so long (`hosting/leases.ts`). Absent: until it ends. */
+  /** The length of the unit's lease (`worker/leases.ts`). Without one, the unit runs until it exits. */
   readonly leaseMs?: number
-  /** How it is saved, where it can be. */
+  /** How to checkpoint the unit, if the job supports it. */
   readonly checkpoint?: CheckpointPlan
-  /** It begins with this sandbox, in which its inputs are already. Absent: with an empty one. */
+  /** The checkpoint to restore, which already contains the inputs. Without one, the sandbox starts empty. */
   readonly saved?: SavedState
-  /** How often its controller is told what it uses. Absent: at its end alone. */
+  /** The interval between usage samples. Without it, usage is reported only at the end. */
   readonly sampleMs?: number
-  /** What its job is to be told of, while it runs. */
+  /** The alerts to evaluate while the unit runs. */
   readonly alerts?: Alerts
 }
 
-/** A file that a unit finds in its sandbox before it starts: `name` is a relative path, `sha256` 64 hexadecimal digits. */
+/** A file that is staged before a unit starts. `name` is a relative path, and `sha256` is 64 hexadecimal digits. */
 export interface InputFile {
   readonly name: string
   readonly bytes: number
   readonly sha256: string
 }
 
-/** Which units a job has, and where, as of an event of its log. */
+/** A job's units and their nodes, as of event number `asOf`. */
 export interface PeerList extends Pick<UnitOrder, 'peers' | 'absent'> {
   readonly asOf: number
 }
@@ -144,7 +150,7 @@ const remoteInputs = shape.list(
   STAGE_COUNT_MAX,
 )
 
-/** An order as a node's disk keeps it. */
+/** The on-disk schema of an order. */
 export const unitOrder: Shape<UnitOrder> = shape.record({
   unitId,
   jobId: placedJobId,

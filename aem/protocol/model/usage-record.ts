@@ -5,27 +5,27 @@ import type { UnitEvent } from './unit-log.ts'
 import type { UnitOrder } from './unit-order.ts'
 
 /**
- * What one unit of one attempt has used, in the word of the node that ran it. It follows from the unit's log alone, so that a node that tells it again, be it
- * after a restart, tells the very same; and the unit's id is its name. So whoever keeps records keeps each once, however often and from whomever it comes.
+ * The usage of one unit, signed by the node that ran it. It is derived from the unit's log alone, so a resent record is
+ * identical even after a restart. Stores can therefore deduplicate records by unit id.
  */
 export type UsageRecord = ReturnType<typeof usageRecord>
 
-/** Ed25519 (RFC 8032). */
+/** The size of an Ed25519 signature (RFC 8032). */
 const SIGNATURE_BYTES = 64
 const CONTEXT = 'roost/aem/usage/1'
 
 const fields = {
   unitId,
-  /** The job's. */
+  /** The job's name. */
   name: shape.text(NAME_CHARS_MAX),
   owner: shape.peerId,
   node: shape.peerId,
-  /** Where the job was submitted. */
+  /** The origin: the node at which the job was submitted. */
   home: shape.peerId,
-  /** What was promised to it. */
+  /** The allocated cores. */
   cores: shape.integer(1, CORES_MAX),
   memoryBytes: shape.optional(shape.integer()),
-  /** By the clock of the node; of one whose process never ran both are its end. */
+  /** By the worker's clock. Equal to `endedAtMs` if no process ever ran. */
   startedAtMs: wallMs,
   endedAtMs: wallMs,
   exit: unitExit,
@@ -36,7 +36,7 @@ const signedFields = shape.record(fields)
 
 export const usageRecord = shape.record({ ...fields, signature: shape.bytes(SIGNATURE_BYTES) })
 
-/** The record of a unit that was started and has ended; undefined of any other, and of one that only kept room. */
+/** Builds and signs the record of an exited unit. Returns undefined for other units and for reservations. */
 export function recordOf(
   order: UnitOrder,
   log: readonly Omit<UnitEvent, 'order'>[],
@@ -66,11 +66,11 @@ export function recordOf(
   return { ...signed, signature: crypto.sign(CONTEXT, signed as Plain) }
 }
 
-/** Whether the node that it names has said so. */
+/** Returns whether the record was signed by the node that it names. */
 export function isAuthenticRecord(record: UsageRecord, crypto: Pick<Crypto, 'verify'>): boolean {
   const signed = signedFields(record, 'record') as Plain
   return crypto.verify(record.node, CONTEXT, signed, record.signature)
 }
 
-/** Records in one message: each has some 400 bytes, and three kilobytes where names and reasons are as long as may be. */
+/** The most records in one message. A record is typically 400 bytes, and at most 3 kB. */
 export const KEPT_COUNT_MAX = 64

@@ -1,41 +1,41 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
 import { CANDIDATE_TTL_MS } from '../base/index.ts'
 
-/** Kinds of jobs of which it is remembered where they fit; the oldest is forgotten first. */
+/** How many queries are cached. The oldest is evicted first. */
 const KINDS_COUNT_MAX = 64
 
 interface Found {
   readonly nodes: Set<PeerId>
-  /** Why there were none. */
+  /** Why the search found no nodes. */
   readonly shortage: string | undefined
   readonly atMs: number
-  /** Whether a job was sent to search again. */
+  /** Whether a job has been sent to refresh this entry. */
   isRenewed: boolean
 }
 
 /**
- * Nodes that had room a moment ago, by the expression that found them. A search is a third of what a short job costs, and jobs that come by the hundred
- * mostly want the same (HTCondor's autoclusters). It is only a guess whom to ask: whether a node has room is what it says itself when it confirms. Where
- * none had room, that is shared too, and so are the busy nodes in whose queues they wait.
+ * Caches recent search results by query. A search is a third of the cost of a short job, and jobs submitted in bulk
+ * usually have the same requirements (compare HTCondor's autoclusters). An entry is only a hint, since each node checks
+ * its own capacity when it confirms. Empty results and lists of busy nodes are cached too.
  */
 export class CandidateCache {
   readonly #clock: Pick<Runtime, 'nowMs'>
   readonly #found = new Map<string, Found>()
-  /** How many jobs are asking each at this moment. */
+  /** The number of placements in flight to each node. */
   readonly #askingCounts = new Map<PeerId, number>()
 
   constructor(clock: Pick<Runtime, 'nowMs'>) {
     this.#clock = clock
   }
 
-  /** What a search has found, best first, or why it has found nobody. */
+  /** Stores a search result, best node first, or the reason why it was empty. */
   note(where: string, nodes: readonly PeerId[], shortage?: string): void {
     this.#found.delete(where)
     this.#found.set(where, { nodes: new Set(nodes), shortage, atMs: this.#clock.nowMs, isRenewed: false })
     if (this.#found.size > KINDS_COUNT_MAX) this.#found.delete(this.#found.keys().next().value!)
   }
 
-  /** Asks the node that the fewest others ask. False where there is none, or it does not take the job: that has to search. */
+  /** Tries the cached node with the fewest placements in flight. Returns false if there is none or it refuses. */
   async fill(where: string, takes: (node: PeerId) => Promise<boolean>): Promise<boolean> {
     const [node] = this.nodes(where).sort((one, other) => this.#askingCount(one) - this.#askingCount(other))
     if (node === undefined) return false
@@ -45,17 +45,20 @@ export class CandidateCache {
     return isTaken
   }
 
-  /** Who was found a moment ago; nobody where it has to search. */
+  /** Returns the cached nodes. If the list is empty, the caller must search. */
   nodes(where: string): PeerId[] {
     return [...(this.#recent(where)?.nodes ?? [])]
   }
 
-  /** Why nobody was found a moment ago. */
+  /** Returns the cached reason for an empty result. */
   shortage(where: string): string | undefined {
     return this.#found.get(where)?.shortage && this.#recent(where)?.shortage
   }
 
-  /** At half of the time one job is given nothing: it searches for all, while the others go on. */
+  /**
+   * Returns a fresh entry. At half its lifetime one caller gets a miss and refreshes it, while the others keep using
+   * it.
+   */
   #recent(where: string): Found | undefined {
     const found = this.#found.get(where)
     const ageMs = this.#clock.nowMs - (found?.atMs ?? -Infinity)

@@ -4,18 +4,18 @@ import type { ControlledJob } from '../log/index.ts'
 import type { FindAnswer, InputBytes, JobInputs, JobContext } from '../ports/index.ts'
 import { volumeInputsOf } from '../spec/index.ts'
 
-/** What `rank` calls it. */
+/** The attribute through which `rank` sees how much of the input a node stores. */
 const INPUT_ATTRIBUTE = 'InputBytes'
-/** Jobs of which it is remembered; beyond it the first one is asked for again. */
+/** How many jobs' input locations are cached. The oldest is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
-/** Jobs whose input is being copied; others fetch theirs when they start, as all can. */
+/** How many jobs' inputs are prefetched at once. Other jobs fetch theirs when they start. */
 const BRINGING_COUNT_MAX = 2
 
 const NOTHING: InputBytes = new Map()
 
 /**
- * Has jobs go where their input is, and input where its jobs wait. That is a hint: it is asked for once for a job, while nodes are looked for, and a job whose volume does not answer at
- * once is placed as any other.
+ * Steers jobs to the nodes that store their input, and prefetches input to the nodes where jobs are queued. Locality is
+ * only a hint. It is looked up once per job during the node search, and ignored if the volume is slow to answer.
  */
 export class InputLocality {
   readonly #context: JobContext
@@ -42,7 +42,7 @@ export class InputLocality {
     return Promise.race([known, late])
   }
 
-  /** Once for a job; it never fails, and nobody waits for it. */
+  /** Prefetches a job's input, at most once. It never fails, and callers need not wait for it. */
   async bring(job: ControlledJob, nodes: readonly PeerId[]): Promise<void> {
     const submitted = submittedIdOf(job.id)
     if (!this.#inputs || volumeInputsOf(job.view.description).length === 0 || this.#brought.has(job)) return
@@ -55,12 +55,12 @@ export class InputLocality {
   }
 }
 
-/** Whether a job says itself what its input counts. */
+/** Returns whether a rank expression refers to `InputBytes`. */
 export function ranksByInput(rank: string | undefined): boolean {
   return rank !== undefined && referencedNames(parseExpression(rank)).has(INPUT_ATTRIBUTE.toLowerCase())
 }
 
-/** Of nodes that rank alike those first that have more of the input. */
+/** Sorts candidates by rank, then by how much of the input they store. */
 export function nearestFirst(
   candidates: FindAnswer['candidates'],
   input: InputBytes,

@@ -1,24 +1,25 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { BAD_NODE_MS, QUICK_FAILURE_MS, type JobId, type UnitExit } from '../base/index.ts'
 
-/** Different jobs that must fail on a node, one after another, until it is avoided: two may be the same user's mistake. */
+/** How many different jobs must fail in a row before a node is blocklisted. Two could be one user's mistake. */
 export const FAILED_JOBS_MAX = 3
 
-/** Nodes whose last failures are remembered; who failed longest ago is forgotten first. */
+/** How many nodes are tracked. The least recently updated is evicted first. */
 export const TRACKED_NODES_MAX = 10_000
 
-/** Why a node is not asked for a while. */
+/** A node's recent failures. */
 export interface Avoided {
-  /** Jobs that failed there, one after another. */
+  /** The jobs that failed in a row on the node. */
   readonly jobs: readonly JobId[]
-  /** Monotonic time. */
+  /** When the node leaves the blocklist, in monotonic time. */
   readonly untilMs: number
 }
 
 /**
- * Nodes on which whatever is started fails at once: a full disk, a library that is missing. Such a node is always free, and so would draw and spoil
- * one job after another. It is left out for a while, and then again after its next failure, until something succeeds there. Where it is the jobs and not
- * the nodes, all of them come to be avoided; so who places a job takes them all the same where no others match (`placing.ts`).
+ * Tracks nodes on which every job fails at once, for example because of a full disk or a missing library. Such a node
+ * is always free, so it would attract and fail job after job. It is excluded for a while, and again after each further
+ * failure, until a job succeeds there. Faulty jobs could get every node listed, so placement still uses listed nodes if
+ * no others match (`node-finder.ts`).
  */
 export class NodeBlocklist {
   readonly #nowMs: () => number
@@ -28,7 +29,7 @@ export class NodeBlocklist {
     this.#nowMs = nowMs
   }
 
-  /** A unit has ended by itself. */
+  /** Records the exit of a unit that the controller did not stop. */
   note(node: PeerId, jobId: JobId, { exit, ranMs }: { exit: UnitExit; ranMs: number }): void {
     const isDone = exit.kind === 'exited' && exit.code === 0
     if (isDone || ranMs >= QUICK_FAILURE_MS) return this.#recordOutcome(node, NO_FAILURES)
@@ -44,7 +45,7 @@ export class NodeBlocklist {
     return new Map([...this.#tried].filter(([, { untilMs }]) => untilMs > nowMs))
   }
 
-  /** Somebody has mended it; false where it was not avoided. */
+  /** Removes a repaired node from the blocklist. Returns false if it was not listed. */
   clear(node: PeerId): boolean {
     const wasAvoided = this.avoided.has(node)
     if (wasAvoided) this.#recordOutcome(node, NO_FAILURES)
@@ -60,5 +61,8 @@ export class NodeBlocklist {
 
 const NO_FAILURES: Avoided = { jobs: [], untilMs: 0 }
 
-/** Ends that may be the node's fault. A job's own limits say nothing, and a machine that lost its power has had it again since. */
+/**
+ * The exits that may be the node's fault. Job limits are not, and a node that reports a power loss has already
+ * recovered.
+ */
 const NODE_FAULT_KINDS: ReadonlySet<UnitExit['kind']> = new Set(['exited', 'signalled', 'unstartable'])

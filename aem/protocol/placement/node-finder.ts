@@ -27,15 +27,15 @@ import {
 import type { RemoteQueues } from './remote-queues.ts'
 import { placedAmong, ReservedNodes, type Found, type ReservedNodesPorts } from './reserved-nodes.ts'
 
-/** Nodes asked for beyond those needed, to stand in where one refuses. */
+/** Extra candidates to request, in case some refuse. */
 const SPARE_COUNT = 4
-/** Busy nodes among which it is drawn where a job waits: so that not all wait at the same. */
+/** Extra busy nodes to choose queues from at random, so that jobs do not all wait at the same ones. */
 const DRAWN_COUNT = 16
-/** Nodes among which it is chosen where those of a job are to lie in some way to each other. */
+/** Extra candidates for a job with `spread` or `pack`, or that ranks by input. */
 const ARRANGED_COUNT = 200
-/** The same for those that begin with files of volumes, of which they had better be near; and for those with a rank, whose best nodes may refuse each time. */
+/** Extra candidates for a job that should be near its volume inputs, or whose best-ranked nodes may keep refusing. */
 const CHOSEN_COUNT = 50
-/** Nodes of one name among which one in particular is looked for. */
+/** How many nodes with the same name are checked when looking for a migration target. */
 const NAMESAKES_COUNT_MAX = 16
 
 export interface PlacerPorts extends ReservedNodesPorts {
@@ -52,7 +52,7 @@ export class NodeFinder {
   readonly reserved: ReservedNodes
   readonly inputs: InputLocality
   readonly candidates: CandidateCache
-  /** Nodes that would not confirm a job, for reasons that stay, and until when they are not asked again. */
+  /** For each job, the nodes that refused it with a permanent error, and until when to avoid them. */
   readonly #avoided = new WeakMap<ControlledJob, Map<PeerId, number>>()
 
   constructor(context: JobContext, ports: PlacerPorts, leadership: Leadership, queues: RemoteQueues) {
@@ -72,14 +72,17 @@ export class NodeFinder {
     return reservation === undefined ? this.#find(job) : this.reserved.within(job)
   }
 
-  /** Why another of its kind has just found no room. Only a job that has just come goes by that: one that waits is woken when there may be some. */
+  /**
+   * Returns the cached reason why a similar job just found no capacity. Only new jobs use it, because a waiting job is
+   * woken when capacity may have changed.
+   */
   knownShortage({ view }: ControlledJob): string | undefined {
     return view.state === 'submitted' && takesAnyNode(view)
       ? this.candidates.shortage(whereOf(view.description))
       : undefined
   }
 
-  /** Enough nodes, best first; or why there are not. */
+  /** Returns enough free nodes, best first, or the reason why there are too few. */
   async #find(job: ControlledJob): Promise<readonly PeerId[] | string> {
     const { description } = job.view
     const { rank, arrangement } = description
@@ -97,7 +100,7 @@ export class NodeFinder {
     try {
       const except = new Set([...unfit, ...bad])
       let answer = await nodes.find(query, { timeoutMs: FIND_MS, except })
-      // Better a node where others have failed, or that it was to leave, than none; but not while a better one is only busy.
+      // Fall back to blocklisted nodes and migration sources, but not if better nodes exist and are merely busy.
       if (
         bad.size > 0 &&
         answer.candidates.length < countMin &&
@@ -127,7 +130,7 @@ export class NodeFinder {
     }
   }
 
-  /** Nodes that match, with room or without, in the order in which it had better wait there. */
+  /** Returns matching nodes, busy or free, in the order in which the job should join their queues. */
   async findBusy(job: ControlledJob, { wasTried }: { readonly wasTried: boolean }): Promise<readonly PeerId[]> {
     const { description, checkpoints } = job.view
     const { rank, arrangement } = description
@@ -148,11 +151,11 @@ export class NodeFinder {
       (await this.#ports.nodes.find({ ...query, where: text }, { timeoutMs: FIND_MS, except: but })).candidates
     let candidates = await find(sized, except)
     if (candidates.length < count && except.size > unfit.size) candidates = await find(sized, unfit)
-    // A node may give its jobs more than it has.
+    // A node may be configured to offer more than its hardware has.
     if (candidates.length < count && sized !== where) candidates = await find(where, unfit)
     if (candidates.length < count || asksSensors(description, candidates)) return []
     const inOrder = preemptingFirst(rank === undefined ? shuffle([...candidates], rng) : candidates, description)
-    // What was kept for it where it stands would be lost.
+    // Prefer the queues that the job is already in, so that it does not lose its position.
     const places = this.#queues.get(job)
     const queuedFirst = inOrder.toSorted((one, other) => Number(places.has(other.id)) - Number(places.has(one.id)))
     const nodes = this.#arranged(job, queuedFirst, count).map(({ id }) => id)
@@ -160,23 +163,23 @@ export class NodeFinder {
     return nodes
   }
 
-  /** Whether so many nodes could run its units, now or when they have room. */
+  /** Returns whether `count` nodes could run the job, now or once they are free. */
   async #hasEnoughNodes(description: JobDescription, count: number, except: ReadonlySet<PeerId>): Promise<boolean> {
     const query = { where: largeEnough(eligibleWhere(description), description), count }
     return (await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })).candidates.length >= count
   }
 
-  /** Nodes for a job in the order in which it had better take them; too few where they cannot lie as it asks. */
+  /** Orders candidates by `spread` or `pack`. Returns too few if the constraint cannot be met. */
   #arranged(job: ControlledJob, candidates: FindAnswer['candidates'], count: number): FindAnswer['candidates'] {
     const { arrangement } = job.view.description
     if (!arrangement) return candidates
     const beside = placedAmong(this.#ports.nodes, shortfallOf(job.view).taken)
-    // It may have given back so many units that its bound is beyond it.
+    // The job may have shrunk below its minimum number of places.
     const placesMin = Math.min(arrangement.placesMin ?? 0, beside.length + count)
     return arranged(candidates, count, { ...arrangement, ...(placesMin > 0 && { placesMin }) }, beside)
   }
 
-  /** Whether one node in particular is among those that a query finds. */
+  /** Returns whether a specific node matches a query. */
   async #isFit(node: PeerId, { where }: { readonly where: string }): Promise<boolean> {
     const name = this.#ports.nodes.get(node)?.attributes?.['Name']
     if (typeof name !== 'string') return false

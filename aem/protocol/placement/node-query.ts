@@ -5,7 +5,9 @@ import { UNLIMITED_MS } from '../scheduling/index.ts'
 import { allocatedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../spec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
 
-/** The user's expression and what a unit needs free. The line break ends a comment that the expression may end with. */
+/**
+ * Builds the query for nodes that can start a unit now. The newline ends any trailing comment in the user's expression.
+ */
 export function whereOf(description: JobDescription): string {
   const memoryBytes = allocatedBytes(description)
   const hold = `FreeCores >= ${description.cores}${memoryBytes > 0 ? ` && FreeMemory >= ${memoryBytes}` : ''}`
@@ -13,19 +15,19 @@ export function whereOf(description: JobDescription): string {
   return `(${requirementOf(description)}\n) && ${hold} && (FreeTime >= ${seconds}) =!= false`
 }
 
-/** Nodes that match and take units, with room or without. */
+/** Builds the query for matching nodes that accept jobs, whether busy or free. */
 export function eligibleWhere(description: JobDescription): string {
   return `(${requirementOf(description)}\n) && Production =!= false`
 }
 
-/** Those of them that are not known to be too small for a unit. */
+/** Extends a query to exclude nodes that are known to be too small for a unit. */
 export function largeEnough(where: string, description: JobDescription): string {
   const [{ cores }, memoryBytes] = [description, allocatedBytes(description)]
   const sizes = [cores > 1 && `Cores >= ${cores}`, memoryBytes > 0 && `Memory >= ${memoryBytes}`]
   return [where, ...sizes.filter(Boolean).map((size) => `(${size}) =!= false`)].join(' && ')
 }
 
-/** Whether it is the first attempt of a single unit, to which one node that matches is as good as another. */
+/** Returns whether this is the first attempt of a single-unit job with no preference among matching nodes. */
 export function takesAnyNode({ attempt, units, description }: JobView): boolean {
   const { rank, arrangement, attached, reserve, reservation } = description
   const isParticular = [rank, arrangement, attached, reserve, reservation].some(
@@ -34,12 +36,12 @@ export function takesAnyNode({ attempt, units, description }: JobView): boolean 
   return attempt === 0 && units.length === 1 && !isParticular && volumeInputsOf(description).length === 0
 }
 
-/** Whether it wants something of a node that may be different a moment later. */
+/** Returns whether the job's requirements depend on dynamic values. */
 export function asksForLive(description: JobDescription): boolean {
   return conditionsOf(wantedOf(description)).some(({ isLive }) => isLive)
 }
 
-/** The same of names that only nodes know to be measured. */
+/** Returns whether `where` refers to an attribute that one of these nodes declares as dynamic. */
 export function asksSensors(description: JobDescription, nodes: FindAnswer['candidates']): boolean {
   const conditions = conditionsOf({ ...wantedOf(description), needs: [] })
   const names = new Set(conditions.flatMap((condition) => condition.names.map((name) => name.toLowerCase())))
@@ -68,10 +70,10 @@ export function shortageOf(
   return parts.filter((part) => part !== '').join('; ')
 }
 
-/** What a node that preempts says of itself: jobs of a higher priority than this can have room made there. */
+/** The node attribute that gives the priority above which the node will preempt for a job. */
 export const PREEMPTS_ATTRIBUTE = 'PreemptsAbove'
 
-/** The same nodes, with those in front that would make room for such a job. */
+/** Sorts the nodes that would preempt for this job to the front. */
 export function preemptingFirst(nodes: FindAnswer['candidates'], { priority = 0 }: JobDescription): typeof nodes {
   const preempts = ({ attributes }: (typeof nodes)[number]): boolean =>
     Number(attributes[PREEMPTS_ATTRIBUTE]) < priority

@@ -10,24 +10,24 @@ import {
   type JobView,
 } from '../model/index.ts'
 
-/** Units that are given nodes together: those of this attempt from this index on. */
+/** The units placed together in one round: those of `attempt`, from index `first` on. */
 export interface PlacementGroup {
   readonly attempt: number
   readonly first: number
-  /** Of a reservation that is to have another time. */
+  /** Set if the round moves a reservation to a new period. */
   readonly modification?: Modification
 }
 
 export interface Confirmed {
-  /** Why one node did not confirm. */
+  /** Why a node did not confirm, if one did not. */
   readonly reason: string | undefined
-  /** The indexes of those that are bound, and of those that hold a lease of this length. */
+  /** The indexes of the confirmed units. Those in `leased` hold a lease of `leaseMs`. */
   readonly units: readonly number[]
   readonly leased: ReadonlySet<number>
   readonly leaseMs: number | undefined
 }
 
-/** The end of an attempt that all its nodes were asked to confirm. */
+/** Returns the event that commits or aborts an attempt after the confirmation round. */
 export function decided(view: JobView, confirmed: Confirmed): JobEventPayload | undefined {
   if (view.placement !== 'matched') return undefined
   if (view.cancelling) return { type: 'ended', ...outcomeOf(view) }
@@ -35,20 +35,22 @@ export function decided(view: JobView, confirmed: Confirmed): JobEventPayload | 
   return { type: 'placed', attempt: view.attempt, ...leasesOf(confirmed) }
 }
 
-/** The same where units were to join a job that runs: who has confirmed does, if it is still wanted and others of the job still run. */
+/**
+ * Returns the event that ends a round of growth. Confirmed units join if the job still needs them and is still running.
+ */
 export function joined(view: JobView, { attempt }: PlacementGroup, confirmed: Confirmed): JobEventPayload | undefined {
   const units = confirmed.units.slice(0, isGrowing(view) ? view.growth!.count : 0)
   if (units.length > 0) return { type: 'joined', attempt, units, ...leasesOf({ ...confirmed, units }) }
   return { type: 'delayed', reason: shorten(confirmed.reason ?? 'no more units are needed') }
 }
 
-/** A reservation that cannot be had, or a job that was to run in one that is over. */
+/** Returns the final event for a reservation that cannot be made, or a job whose reservation cannot be used. */
 export function rejected(view: JobView, reason: string): JobEventPayload | undefined {
   if (view.placement !== 'none' || view.cancelling || isFinal(view.state)) return undefined
   return { type: 'ended', state: 'cancelled', exitCode: EXIT_CODES.neverStarted, reason }
 }
 
-/** A reservation has its new time once all of its nodes have confirmed that, and none was lost meanwhile. */
+/** Returns the event that moves a reservation if all nodes confirmed, or that aborts the move. */
 export function moved(
   view: JobView,
   { first, modification }: PlacementGroup,

@@ -12,18 +12,17 @@ import { isFound } from './reserved-nodes.ts'
 import { ONLY_HELD, WorkerClient } from './worker-client.ts'
 
 /**
- * Puts a job on nodes, whole or not at all.
+ * Places a job on nodes atomically, using two-phase commit (Gray, "Notes on Data Base Operating Systems", 1978) with a
+ * cheap round in front.
  *
- * Two-phase commit (Gray, "Notes on Data Base Operating Systems", 1978), with a cheap round before it. First every chosen node is asked to
- * *hold* room: in memory, for a time, refused at once where there is none. Nobody ever waits while holding, and who fails lets go and
- * waits without holding anything (`queue-places.ts`), so competing gangs cannot deadlock. Only with every hold in hand is the attempt written down
- * (`matched`) and every node asked to *confirm*, which binds it. All confirmed: `placed` is written, and from then on the job starts,
- * whoever crashes. One not: `queued` is written, and then everybody is told to let go. A node that confirmed and hears nothing asks, and
- * the controller's log has the answer.
+ * 1. Each chosen node is asked to *hold* resources, in memory and with a timeout. A busy node refuses at once. A job
+ *    that cannot get all holds releases them before it waits (`remote-queues.ts`), so competing gangs cannot deadlock.
+ * 2. The attempt is logged as `matched`, and each node is asked to *confirm*, which is binding.
+ * 3. If all confirm, `placed` is logged, and the job starts despite any later crash. Otherwise `queued` is logged and
+ *    the nodes are released. A confirmed node that hears nothing asks the controller for the decision.
  *
- * Units that join a job that runs come in the same steps, `joining` and `joined`, but each for itself: who confirms starts.
- *
- * With one participant there is nothing to agree on: a job of a single unit is held and confirmed by one request, and written down once.
+ * Units added to a running job go through `joining` and `joined`, but each succeeds or fails alone. A single-unit job
+ * needs no agreement, so it takes one request and one log write.
  */
 export class Placer {
   readonly #context: JobContext
@@ -32,7 +31,10 @@ export class Placer {
   readonly #finder: NodeFinder
   readonly #workers: WorkerClient
   readonly #queues: RemoteQueues
-  /** Of jobs of one unit: the attempt that comes next at the earliest, the one that is being made, and the node that may have confirmed that already. */
+  /**
+   * For each single-unit job: the lowest unused attempt number, the current attempt, and the node that may have
+   * confirmed it.
+   */
   readonly #singles = new WeakMap<ControlledJob, { next: number; readonly attempt: number; node: PeerId | undefined }>()
 
   constructor(context: JobContext, ports: PlacerPorts, leadership: Leadership, { leaseMs = LEASE_MS } = {}) {
@@ -44,7 +46,7 @@ export class Placer {
     this.#workers = new WorkerClient(context, leadership, this.#finder, leaseMs)
   }
 
-  /** One attempt. Afterwards the job is placed or ended, or has more units, or the result says why it has to wait. */
+  /** Makes one attempt to place or grow a job. Returns the reason if the job must wait. */
   async attempt(job: ControlledJob): Promise<string | undefined> {
     const offers = this.#queues.offersTo(job)
     if (offers.length === 0) {
@@ -67,7 +69,7 @@ export class Placer {
     return reason
   }
 
-  /** Where another of its kind has just found room, unless it was refused before; false where it has to search. */
+  /** Tries a cached candidate for a job that has not been tried before. Returns false if a search is needed. */
   async #placeFromCache(job: ControlledJob): Promise<boolean> {
     if (this.#singles.has(job) || !takesAnyNode(job.view)) return false
     return this.#finder.candidates.fill(
@@ -77,8 +79,9 @@ export class Placer {
   }
 
   /**
-   * At the first of these nodes that takes it. One may have confirmed this attempt already for a controller that was gone before it wrote that down: there the number is
-   * used up, and the next attempt has another. So it is wherever a node was told to let go: that word may be late, and would end the same attempt made anew.
+   * Places a single-unit job on the first node that accepts it. Two cases use up the attempt number. A node may already
+   * have confirmed it for a controller that crashed before logging that. Or a node was sent a stop, which could arrive
+   * late and hit a repeat of the same attempt.
    */
   async #placeSingle(job: ControlledJob, found: readonly PeerId[]): Promise<string | undefined> {
     const earliest = this.#singles.get(job)?.next ?? 0
@@ -98,7 +101,7 @@ export class Placer {
       if (refusal === undefined) {
         const confirmed = { units: [0], leased: new Set(isLeased ? [0] : []), leaseMs: this.#workers.leaseMsOf(job) }
         const { attempt } = group
-        // A write that seems to fail may have landed, and would count after a restart: so the node is kept until that is sure.
+        // A write that seems to fail may have succeeded and would count after a restart, so keep the node and retry.
         const isPlaced = await retryForever(this.#context, job.id, () =>
           job.append(
             (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
@@ -119,7 +122,7 @@ export class Placer {
     return `no capacity for a unit (${refusals.join('; ')})`
   }
 
-  /** Whether a node may have confirmed a unit that its job's log does not know yet. */
+  /** Returns whether a node may have confirmed a unit that is not in the job log yet. */
   isConfirming(job: ControlledJob, unitId: UnitId, node: PeerId): boolean {
     const single = this.#singles.get(job)
     return single?.node === node && unitIdOf(job.id, single.attempt, 0) === unitId
@@ -142,11 +145,11 @@ export class Placer {
     return undefined
   }
 
-  /** Has more units join a job that runs: as many as there is room for. */
+  /** Adds as many of a running job's pending units as the nodes can take. */
   async #addAt(job: ControlledJob, found: readonly PeerId[]): Promise<string | undefined> {
     const group: PlacementGroup = { attempt: job.view.attempt, first: shortfallOf(job.view).first }
     const held = await this.#workers.holdAll(job, group, found)
-    // Indexes have no gaps, but where a node breaks its word.
+    // Use only the holds before the first gap, so that unit indexes stay contiguous.
     const [count = held.nodes.length] = held.missing.toSorted((one, other) => one - other)
     const nodes = held.nodes.slice(0, count)
     this.#workers.release(job, { ...group, first: group.first + count }, held.nodes.slice(count), ONLY_HELD)
@@ -170,8 +173,8 @@ export class Placer {
   }
 
   /**
-   * Gives a reservation another time, at the nodes that it has: all of them, or it stays as it is, and the result says why. They have both until that is
-   * written down.
+   * Moves a reservation to a new period on all of its nodes, or returns why it is unchanged. The nodes keep both
+   * periods until the move is logged.
    */
   async move(job: ControlledJob, modification: Modification): Promise<string | undefined> {
     const nodes = await this.#finder.reserved.stay(job, modification.reserved)
@@ -196,7 +199,7 @@ export class Placer {
     return reason ?? 'the reservation changed concurrently; try again'
   }
 
-  /** Writes down who is asked to confirm, or lets them go. */
+  /** Logs which nodes will be asked to confirm. Releases their holds if nothing was logged. */
   async #write(
     job: ControlledJob,
     { group, nodes }: { readonly group: PlacementGroup; readonly nodes: readonly PeerId[] },
@@ -211,26 +214,26 @@ export class Placer {
     return isWritten
   }
 
-  /** Whether nodes have said that they have room for it. */
+  /** Returns whether enough nodes have offered resources to the job. */
   hasOffers(job: ControlledJob): boolean {
     return this.#queues.offersTo(job).length > 0
   }
 
-  /** A node has room for a job that waits there; false where it does not, or had better wait elsewhere. */
+  /** Records a node's offer. Returns false if the job is not queued there or should avoid that node. */
   offered(job: ControlledJob, node: PeerId): boolean {
     if (this.#finder.isAvoided(job, node) && this.#queues.get(job).size > shortfallOf(job.view).countMin)
       this.#queues.lose(job, [node])
     return this.#queues.offered(job, node)
   }
 
-  /** A node could make room for a job that waits there; whether it is to. */
+  /** Records a node's offer to preempt, and returns whether it should go ahead. */
   couldPreempt(job: ControlledJob, node: PeerId): boolean {
     return !this.#finder.isAvoided(job, node) && this.#queues.couldPreempt(job, node)
   }
 
   /**
-   * A node has come, gone, or restarted, and then has forgotten who waits there: of these jobs those that wait there come again, or have too few places
-   * left and are to look for others.
+   * Refreshes the queue entries at a node that has joined, failed or restarted, since a restart empties its queue.
+   * Wakes the jobs that are left in too few queues.
    */
   async nodeChanged(node: PeerId, jobs: readonly ControlledJob[]): Promise<void> {
     const isGone = !isHere(this.#ports.nodes.get(node)?.state)
@@ -243,8 +246,9 @@ export class Placer {
   }
 
   /**
-   * Has it wait in the queues of busy nodes that match, and come there again after `restMs`. False where it has to look by itself: there are too few, or it asks for something that may be different a moment
-   * later, which nobody looks at when its turn comes. Whoever has to do with reservations waits in no queue.
+   * Adds a job to the queues of matching busy nodes, to be refreshed after `restMs`. Returns false if the job must poll
+   * instead: there are too few nodes, it involves a reservation, or it depends on dynamic attributes, which a queue
+   * does not check.
    */
   async queue(job: ControlledJob, restMs: number): Promise<boolean> {
     const { description } = job.view
@@ -258,7 +262,7 @@ export class Placer {
     try {
       const nodes = await this.#finder.findBusy(job, { wasTried: this.#singles.has(job) })
       if (nodes.length < shortfallOf(job.view).countMin) return false
-      // Whichever of its nodes have room first are taken: so it stands at none that would not do.
+      // The job takes whichever nodes offer first, so it must leave those that would break its arrangement.
       if (description.arrangement)
         this.#queues.lose(
           job,
@@ -272,7 +276,7 @@ export class Placer {
     return this.#queues.isQueued(job)
   }
 
-  /** Its places in the queues in which it waits, as they are at this moment. */
+  /** Fetches the job's current position from each queue that it waits in. */
   async places(job: ControlledJob): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     return this.#queues.look(job)
   }
@@ -281,12 +285,12 @@ export class Placer {
     return this.#queues.isQueued(job)
   }
 
-  /** It waits no longer: it has nodes, or is to have none. */
+  /** Removes a job from all node queues. */
   leaveQueues(job: ControlledJob): void {
     this.#queues.leave(job)
   }
 
-  /** How long a job rests before it looks again, where that has to do with reservations. */
+  /** Returns the retry delay for a job that involves a reservation, if one applies. */
   restMs(job: ControlledJob): number | undefined {
     return this.#finder.reserved.restMs(job)
   }

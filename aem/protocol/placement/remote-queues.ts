@@ -5,52 +5,55 @@ import { shortfallOf, WAIT_MS_MAX, type Claim, type JobReply, type QueuePlace } 
 import { inBackground, unlessStopping, type JobContext } from '../ports/index.ts'
 import { allocatedBytes } from '../spec/index.ts'
 
-/** Nodes at which a job waits beyond those that it needs. More find room sooner, and make more messages when it starts. */
+/** How many more queues a job joins than it needs nodes. More queues start it sooner, but cost more messages. */
 export const SPARE_PLACES_COUNT = 3
 
-/** Requests of one job under way at once. */
+/** The most concurrent requests for one job. */
 const ASKED_AT_ONCE = 32
 
-/** A node keeps a place for so many rests: the word that the job still waits may be late, or lost once. */
+/** How many refresh intervals a queue entry lasts, so that one refresh may be late or lost. */
 const RESTS_COUNT = 3
 
-/** What other nodes expect rests on limits: smaller changes are not worth a message. */
+/**
+ * The smallest change in a start estimate that is worth a message. Estimates are based on time limits, and are rough.
+ */
 const ESTIMATE_CHANGE_MS = 5_000
 
 /**
- * The controller's side of queues: where each of its jobs waits, and which nodes have room for it (`hosting/node-queue.ts` is the nodes').
+ * Tracks the node queues in which each job waits, and the offers that it has received. `worker/node-queue.ts` is the
+ * other side.
  *
- * The units of a gang get room at different times, and what is kept for one while another has none stands idle. So each node says when it will have room, and is
- * told when enough of the others will: until then it lends the room to units that end by then.
+ * A gang's nodes become free at different times, which would leave the early ones idle. So each node estimates when it
+ * will be free, and is told when enough of the others will be. Until then it backfills units that end in time.
  */
 export class RemoteQueues {
   readonly #context: JobContext
   readonly #places = new WeakMap<ControlledJob, Map<PeerId, Place>>()
-  /** When each came to its places the last time, and how long it meant to rest there. */
+  /** When each job last refreshed its queue entries, and its refresh interval. */
   readonly #joins = new WeakMap<ControlledJob, { readonly joinedMs: number; readonly restMs: number }>()
 
   constructor(context: JobContext) {
     this.#context = context
   }
 
-  /** Nodes that have room for it now, as they said; none where they are too few. */
+  /** Returns the nodes with an open offer, or none if they are too few for the job. */
   offersTo(job: ControlledJob): readonly PeerId[] {
     const offers = this.#at(job).filter(([, { isOffered }]) => isOffered)
     return offers.length < shortfallOf(job.view).countMin ? [] : offers.map(([node]) => node)
   }
 
-  /** Whether it waits at as many nodes as it needs, as far as is known. */
+  /** Returns whether the job is believed to be queued at as many nodes as it needs. */
   isQueued(job: ControlledJob): boolean {
     return this.#at(job).length >= shortfallOf(job.view).countMin
   }
 
-  /** Whether it need not come again yet. */
+  /** Returns whether the job is queued and its entries are not due for a refresh. */
   isFresh(job: ControlledJob): boolean {
     const { joinedMs = 0, restMs = 0 } = this.#joins.get(job) ?? {}
     return this.isQueued(job) && this.#context.runtime.nowMs < joinedMs + restMs
   }
 
-  /** Its places, as the nodes say when they are asked now. */
+  /** Fetches the job's current position from each queue that it waits in. */
   async look(job: ControlledJob): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     const positions = new Map<PeerId, QueuePlace>()
     await this.#each([...this.get(job).keys()], async (node) => {
@@ -64,7 +67,7 @@ export class RemoteQueues {
     return this.#places.get(job) ?? new Map()
   }
 
-  /** A node says that it has room; false where the job does not wait there. */
+  /** Records a node's offer. Returns false if the job is not queued there. */
   offered(job: ControlledJob, node: PeerId): boolean {
     const place = this.#places.get(job)?.get(node)
     if (!place) return false
@@ -74,8 +77,8 @@ export class RemoteQueues {
   }
 
   /**
-   * A node says that it could make room by stopping others; whether it is to. As many are to as the job lacks, those that said so first, and none where all
-   * together are too few: nothing is stopped for half of a gang.
+   * Records a node's offer to preempt, and returns whether it should go ahead. Only the earliest offers that the job
+   * needs are accepted. None is accepted until there are enough, so nothing is preempted for a partial gang.
    */
   couldPreempt(job: ControlledJob, node: PeerId): boolean {
     const place = this.#places.get(job)?.get(node)
@@ -97,14 +100,17 @@ export class RemoteQueues {
     return willing.toSorted((one, other) => one.preempting!.sinceMs - other.preempting!.sinceMs).slice(0, missingCount)
   }
 
-  /** Has it wait at these nodes too, as long as it has not enough, and come again after `restMs`. Where it stands already it keeps its place. */
+  /**
+   * Refreshes the job's queue entries, which keep their positions, and joins more of these nodes' queues if it needs
+   * them. `restMs` is the time until the next refresh.
+   */
   async join(job: ControlledJob, nodes: readonly PeerId[], restMs: number): Promise<void> {
     const places = this.#places.get(job) ?? new Map<PeerId, Place>()
     this.#places.set(job, places)
     this.#joins.set(job, { joinedMs: this.#context.runtime.nowMs, restMs })
     const count = shortfallOf(job.view).countMin + SPARE_PLACES_COUNT
     const others = nodes.filter((node) => !places.has(node))
-    // For each that refuses the next is asked.
+    // Replace each node that refuses with the next candidate.
     for (let joined = [...places.keys()]; this.#places.get(job) === places; joined = []) {
       const fresh = others.splice(0, Math.max(0, count - places.size))
       if (joined.length + fresh.length === 0) break
@@ -114,17 +120,17 @@ export class RemoteQueues {
     await this.#syncGangStart(job)
   }
 
-  /** Comes to a node again that may have restarted; whether it had forgotten the job. */
+  /** Refreshes the entry at a node that may have restarted. Returns whether the node had lost it. */
   async renew(job: ControlledJob, node: PeerId): Promise<boolean> {
     return (await this.#wait(job, node))?.isNew === true
   }
 
-  /** It waits at these nodes no longer: they are gone, or had no room for it when it came to take what they offered. */
+  /** Forgets the job's entries at nodes that are down or did not honour their offer. */
   lose(job: ControlledJob, nodes: readonly PeerId[]): void {
     for (const node of nodes) this.#places.get(job)?.delete(node)
   }
 
-  /** It waits no longer. A node that does not hear so hears it when it has room. */
+  /** Leaves all queues. A node that misses the message finds out when it makes an offer. */
   leave(job: ControlledJob): void {
     const nodes = [...this.get(job).keys()]
     this.#places.delete(job)
@@ -134,7 +140,7 @@ export class RemoteQueues {
     inBackground(this.#context, job.id, leaving)
   }
 
-  /** Tells each node of a gang when the others have room, where that has changed. */
+  /** Tells each node of a gang when the others will be ready, if that estimate has changed. */
   async #syncGangStart(job: ControlledJob): Promise<void> {
     const { countMin: count } = shortfallOf(job.view)
     if (count === 1 || !this.isQueued(job)) return
@@ -146,7 +152,7 @@ export class RemoteQueues {
       .map(([, place]) => readyMs(place))
       .toSorted((one, other) => one - other)
     const changed = this.#at(job).filter(([, place]) => {
-      // Of the others as many as it needs beside this one.
+      // The time by which `count - 1` nodes other than this one are ready.
       const othersMs = ready[readyMs(place) <= ready[count - 2]! ? count - 1 : count - 2]!
       const notBeforeMs = Math.min(othersMs, nowMs + WAIT_MS_MAX)
       if (Math.abs(notBeforeMs - Math.max(nowMs, place.notBeforeMs ?? 0)) < ESTIMATE_CHANGE_MS) return false
@@ -199,7 +205,7 @@ export class RemoteQueues {
   }
 }
 
-/** As what a job's units come to a node. */
+/** Returns the properties that rank a job's units in a node's queue. */
 export function claimOf({ view }: ControlledJob, { runtime }: Pick<JobContext, 'runtime'>): Claim {
   const { owner, description } = view
   const { limits, priority = 0 } = description
@@ -215,9 +221,9 @@ export function claimOf({ view }: ControlledJob, { runtime }: Pick<JobContext, '
 
 export interface Place {
   isOffered: boolean
-  /** When the node will have room for its unit, and when it was told that enough of the others will. Monotonic time. */
+  /** When the node expects to be free. `notBeforeMs` is what it was last told about the others. Both are monotonic. */
   roomAtMs?: number
   notBeforeMs?: number
-  /** Since when the node says that it could make room by stopping others, and how long that holds. */
+  /** When the node first offered to preempt, and when that offer expires. */
   preempting?: { readonly sinceMs: number; readonly untilMs: number }
 }

@@ -18,24 +18,24 @@ import { conditionsOf, wantedOf } from '../why/index.ts'
 
 export interface ReservedNodesPorts {
   readonly nodes: NodesPort
-  /** Rejects where nobody can say at the moment. */
+  /** Looks up a reservation. Rejects if its controller is unreachable. */
   readonly reservationOf: (jobId: JobId) => Promise<ReservationView>
 }
 
-/** Nodes that one reservation asks for their calendars. In a larger grid these are those that were found first. */
+/** The most nodes whose calendars one reservation queries. In a larger grid, the first ones found are used. */
 const ASKED_COUNT_MAX = 500
 const ASKED_AT_ONCE = 32
 
-/** Times that are tried until one is found at which enough nodes are free together. */
+/** How many start times are tried in the search for one at which enough nodes are free. */
 const TIMES_COUNT_MAX = 16
 
-/** Nodes of which a refusal says why they are not free. */
+/** How many nodes' reasons a refusal includes. */
 const REASONS_COUNT_MAX = 3
 
-/** How long a job rests at the most that waits for its reservation to begin: it may be moved, or cancelled. */
+/** The longest sleep of a job that waits for its reservation, which may be moved or cancelled in the meantime. */
 const REST_MS_MAX = 300_000
 
-/** Nodes; or why there are none yet; or a refusal, where there is no use in waiting. */
+/** A search result: the nodes, a reason to keep waiting, or a final refusal. */
 export type Found<Node = PeerId> = readonly Node[] | string | Refused
 
 export interface Refused {
@@ -43,13 +43,13 @@ export interface Refused {
 }
 
 /**
- * Which nodes a reservation may have, by what their calendars say, and which of those a job may have that runs in it. Neither waits in a queue: what cannot be had is
- * refused.
+ * Chooses nodes for a reservation from their calendars, and for a job from the nodes of its reservation. Neither waits
+ * in node queues; a request that cannot be met is refused.
  */
 export class ReservedNodes {
   readonly #context: JobContext
   readonly #ports: ReservedNodesPorts
-  /** When the reservations begin that jobs wait for: monotonic time. */
+  /** When each waiting job's reservation starts, in monotonic time. */
   readonly #beginMs = new WeakMap<ControlledJob, number>()
 
   constructor(context: JobContext, ports: ReservedNodesPorts) {
@@ -57,7 +57,10 @@ export class ReservedNodes {
     this.#ports = ports
   }
 
-  /** Enough nodes that are free during its time, the best first; or why that is not known yet. A refusal names the earliest time at which there would be enough. */
+  /**
+   * Returns enough nodes that are free for the whole period, best first, or a reason to retry. A refusal names the
+   * earliest start that would work.
+   */
   async free(job: ControlledJob): Promise<Found> {
     const { description } = job.view
     const { rank } = description
@@ -81,14 +84,14 @@ export class ReservedNodes {
     return job.view.placement === 'placed' ? reason : refused(reason)
   }
 
-  /** The nodes of a reservation, if all are free at another time. */
+  /** Returns a reservation's current nodes if all of them are free in another period. */
   async stay(job: ControlledJob, span: Span): Promise<Found> {
     const nodes = runningUnits(job.view).map(({ node }) => ({ id: node! }))
     const free = await this.#freeOf(job, nodes, { span, countMin: nodes.length })
     return isFound(free) ? free.map(({ id }) => id) : free
   }
 
-  /** The nodes of the reservation that a job runs in; or why it has to wait. */
+  /** Returns suitable nodes from the job's reservation, or why it must wait. */
   async within(job: ControlledJob): Promise<Found> {
     const { description, owner } = job.view
     let reservation: ReservationView
@@ -122,7 +125,9 @@ export class ReservedNodes {
     return `${reason}; ${unarrangedText(inOrder, countMin, arrangement)}`
   }
 
-  /** How long a job rests that waits for its reservation to begin, or is one that lacks a node; undefined of every other. */
+  /**
+   * Returns the retry delay for a job whose reservation has not started, or for a reservation that is short of nodes.
+   */
   restMs(job: ControlledJob): number | undefined {
     if (job.view.reserved && job.view.placement === 'placed') return REPLACE_MS
     const leftMs = (this.#beginMs.get(job) ?? 0) - this.#context.runtime.nowMs
@@ -150,11 +155,14 @@ export class ReservedNodes {
     const earliest =
       earliestMs === undefined ? 'no available time was found' : `the earliest available time is ${utcText(earliestMs)}`
     const what = `${nodesText(countMin)} requested ${timesText(span)}, ${free.length} free then`
-    // The time comes before the reasons: these may be cut.
+    // Put the suggested time first, because the reasons may be truncated.
     return refused(`${what}; ${earliest} (${reasons.slice(0, REASONS_COUNT_MAX).join('; ')})`)
   }
 
-  /** The first time at which enough of them are free together, for as long. One is free, and not any more when the next one is: so they are asked again. */
+  /**
+   * Finds the earliest start at which enough nodes are free together. It iterates, because one node may be busy again
+   * by the time another is free.
+   */
   async #earliest(
     job: ControlledJob,
     nodes: readonly { readonly id: PeerId }[],
@@ -165,7 +173,7 @@ export class ReservedNodes {
       const times = answers.flatMap(({ atMs }) => atMs ?? []).toSorted((one, other) => one - other)
       const atMs = times[countMin - 1]
       if (atMs === undefined) return undefined
-      // A whole second, as people write it.
+      // Round up to a whole second, so that the user can type it.
       const roundMs = Math.ceil(atMs / 1_000) * 1_000
       answers = await this.#ask(job, nodes, { fromMs: roundMs, untilMs: roundMs + untilMs - fromMs })
       if (answers.filter((answer) => answer.atMs === roundMs).length >= countMin) return roundMs
@@ -204,7 +212,7 @@ export class ReservedNodes {
   }
 }
 
-/** These nodes as far as it is known what they are: beside them others are to lie. */
+/** Returns the known attributes of a job's existing nodes, for use by `spread` and `pack`. */
 export function placedAmong(nodes: Pick<NodesPort, 'get'>, ids: ReadonlySet<PeerId>): readonly Placed[] {
   return [...ids].flatMap((id) => {
     const { attributes } = nodes.get(id) ?? {}
@@ -220,7 +228,7 @@ interface Wanted {
 interface Answer {
   readonly atMs?: number
   readonly reason?: string
-  /** It may be free all the same. */
+  /** The node did not reply, so it may still be free. */
   readonly isSilent?: true
 }
 

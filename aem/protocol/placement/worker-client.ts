@@ -8,11 +8,11 @@ import type { NodeFinder } from './node-finder.ts'
 import type { Confirmed, PlacementGroup } from './placement-events.ts'
 import { claimOf } from './remote-queues.ts'
 
-/** Requests of one placing under way at once. */
+/** The most concurrent requests in one placement. */
 const ASKED_AT_ONCE = 32
-/** How often a confirmation is asked for when no answer comes; after that the attempt is given up. */
+/** How many times a confirmation is sent before the attempt is aborted. */
 const CONFIRM_TRIES = 2
-/** In place of a reason to let go: nobody was asked to confirm, and the same units may be held again. */
+/** Passed instead of a reason to release only holds. Nothing was confirmed, so the unit ids can be reused. */
 export const ONLY_HELD = Symbol('only held')
 
 /** Sends the hold, confirm and stop requests of a placement to workers, and classifies their replies. */
@@ -29,7 +29,10 @@ export class WorkerClient {
     this.#leaseMs = leaseMs
   }
 
-  /** Has a node hold room for each unit. Gives the nodes by place in the party, `missing` are the places where none does, and why. */
+  /**
+   * Takes a hold for each unit, using spare nodes if some refuse. Returns the nodes by position in the group; `missing`
+   * lists the positions without a hold.
+   */
   async holdAll(job: ControlledJob, group: PlacementGroup, found: readonly PeerId[]): Promise<Held> {
     const { count } = shortfallOf(job.view)
     const spares = found.slice(count)
@@ -66,7 +69,7 @@ export class WorkerClient {
     return this.#ask(node, { type: 'hold', unitId, ...this.holdRequestOf(job, group) })
   }
 
-  /** What a node is to hold for a unit. */
+  /** Builds the hold request for one unit. */
   holdRequestOf(job: ControlledJob, { modification }: PlacementGroup): HoldRequest {
     const { description } = job.view
     const { reservation } = description
@@ -81,7 +84,7 @@ export class WorkerClient {
     }
   }
 
-  /** Binds every node; of a gang none more once one would not be bound. */
+  /** Asks every node to confirm. For a gang, it stops asking after the first failure. */
   async confirmAll(job: ControlledJob, group: PlacementGroup, nodes: readonly PeerId[]): Promise<Confirmed> {
     const isGang = job.view.placement !== 'placed'
     const peers = job.view.units.map(({ node }) => node!)
@@ -141,7 +144,7 @@ export class WorkerClient {
     return view.description.onNodeLoss === 'rerun' ? this.#leaseMs : undefined
   }
 
-  /** Best effort: a hold ends by itself, and a node that has confirmed asks. */
+  /** Releases units in the background. This is best effort: holds expire, and confirmed nodes ask the controller. */
   release(
     job: ControlledJob,
     { attempt, first }: PlacementGroup,
@@ -158,14 +161,14 @@ export class WorkerClient {
   }
 
   /**
-   * Whether a node needs no lease, since nobody but itself could run its units anew: it controls its jobs alone. So they outlast any pause of its
-   * daemon.
+   * Returns whether the node is this controller and its log is not replicated. No other node could then rerun the
+   * units, so they need no lease and survive any pause of the daemon.
    */
   #isBound(node: PeerId): boolean {
     return node === this.#context.runtime.self && this.#leadership.delegation === undefined
   }
 
-  /** Nothing where the node does what it is asked; otherwise why not, or why nobody knows. */
+  /** Sends a request. Returns undefined on success, and otherwise the refusal or error. */
   async #ask(node: PeerId, request: JobRequest, onDone?: (reply: JobReply) => void): Promise<Refusal | undefined> {
     try {
       const reply: JobReply = await this.#context.ask(node, request)
@@ -191,20 +194,20 @@ export class WorkerClient {
   }
 }
 
-/** Why a node does not do what it is asked. */
+/** A worker's refusal, or a failed request. */
 interface Refusal {
   readonly reason: string
-  /** Whether asking again would give the same: it does not accept the signature, say. */
+  /** Whether a retry would fail too, for example because the signature is rejected. */
   readonly isPermanent: boolean
-  /** Whether the node has said so, and surely does nothing. */
+  /** Whether the worker replied, so that the request certainly had no effect. */
   readonly isAnswer: boolean
-  /** Whether it knows the unit as one that is over. */
+  /** Whether the worker knows this unit id as already ended. */
   readonly isOver: boolean
 }
 
 type HoldRequest = NonNullable<(JobRequest & { type: 'confirm' })['room']>
 
-/** Errors that may be gone the next time. */
+/** Errors that a retry may fix. */
 const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'PEER_UNREACHABLE',
   'CALL_TIMEOUT',

@@ -2,17 +2,17 @@ import { asRoostError } from '../../../overlay/index.ts'
 import { STORE_RETRY_MS } from '../base/index.ts'
 import type { JobContext } from './ports.ts'
 
-/** Whether this is only the daemon stopping: what waits then is rejected with `CANCELLED`. */
+/** Returns whether an error is the `CANCELLED` with which pending work is rejected on shutdown. */
 export function isStopping(thrown: unknown): boolean {
   return asRoostError(thrown).code === 'CANCELLED'
 }
 
-/** For what may fail, and is tried again in another way. */
+/** Swallows an error, except on shutdown. Use it for work that is retried by other means. */
 export function unlessStopping(thrown: unknown): void {
   if (isStopping(thrown)) throw thrown
 }
 
-/** Lets work go on that nobody waits for; what it fails with is told to the host. */
+/** Lets work run without awaiting it, and reports a failure to `onError`. */
 export function inBackground(context: JobContext, about: string, work: Promise<unknown>): void {
   work.catch((thrown: unknown) => {
     if (!isStopping(thrown)) context.onError(about, thrown)
@@ -20,8 +20,8 @@ export function inBackground(context: JobContext, about: string, work: Promise<u
 }
 
 /**
- * Does what must be done before anything else can go on, which is to write down what has happened: a full disk is told to the host, and
- * tried again until it has room.
+ * Retries a log write until it succeeds or the daemon stops, because nothing can proceed without it. Each failure, such
+ * as a full disk, is reported to `onError`.
  */
 export async function retryForever<Result>(
   context: JobContext,
@@ -39,7 +39,7 @@ export async function retryForever<Result>(
   }
 }
 
-/** Why something failed, in one sentence for a log. */
+/** Returns an error's message, for use as a reason in a log. */
 export function reasonOf(thrown: unknown): string {
   return asRoostError(thrown).message
 }

@@ -1,81 +1,93 @@
 import type { OutputStream, UnitExit, UnitId, UnitUsage } from '../base/index.ts'
 import type { PeerList, SavedState, UnitOrder } from '../model/index.ts'
 
-/** The seam to the acting side: what starts processes. */
+/** The interfaces through which the scheduler runs processes. */
 
 export interface RecoveredUnit {
   readonly order: UnitOrder
-  /** `never-started`: surely no process of it has run yet, so that it may be started now. It may wait for that already: `signal` keeps it from it. */
+  /**
+   * `never-started` guarantees that no process has run, so the unit may be started. It may already be queued in a batch
+   * system, from which `signal` removes it.
+   */
   readonly state: 'running' | 'exited' | 'never-started'
-  /** Stands where the state is `exited`. */
+  /** Set if the state is `exited`. */
   readonly exit?: UnitExit
 }
 
 /**
- * Runs units. Every exit is told once or more through the callback given at construction, `(unitId, exit) => void`, and stays readable
- * by `recover` until `forget`.
+ * Runs units. Each exit is reported at least once to the callback given at construction, `(unitId, exit) => void`, and
+ * `recover` returns it until `forget` is called.
  */
 export interface Launcher {
-  /** Whether it can end a unit at the end of its lease by itself. */
+  /** Whether the launcher can stop a unit by itself when its lease expires. */
   readonly holdsLeases: boolean
   /**
-   * Milliseconds since the machine began: steady, the same in every life of the daemon, and running on while daemon and machine sleep. What a
-   * lease is measured by.
+   * The clock for leases: milliseconds since boot. It is monotonic, survives daemon restarts, and advances while the
+   * machine sleeps.
    */
   readonly uptimeMs: number
-  /** Why it would not run such a unit, though the node has room; asked before anything is promised. Without it there is no reason. */
+  /** Returns a reason, other than capacity, why this unit cannot run here. Called before the unit is confirmed. */
   objectionTo?(order: UnitOrder): string | undefined
   /**
-   * Prepares the sandbox and starts the process. Resolves when it runs; rejects where no process was or ever will be started by this
-   * call. A second start of a unit id that ever ran does nothing, whatever happened between, restarts included. With `leasedUntilMs`
-   * nothing of it runs later than `LEASE_STOP_MS` after that, whether the daemon lives or not, but for what `lease` adds.
+   * Prepares the sandbox and starts the process. Resolves once it runs; a rejection guarantees that this call starts
+   * nothing. Starting a unit that has ever run does nothing, even across restarts. With `leasedUntilMs`, the unit stops
+   * within `LEASE_STOP_MS` of that time unless `lease` extends it, even if the daemon dies.
    */
   start(order: UnitOrder, leasedUntilMs?: number): Promise<void>
-  /** Lets a unit that was started under a lease run until then. One that has ended or is unknown is no error. */
+  /** Extends a unit's lease. Ignores ended and unknown units. */
   lease(unitId: UnitId, untilMs: number): Promise<void>
-  /** Tells a unit that runs which others there are now. Older word than it has changes nothing, nor is one that has ended an error. */
+  /** Updates a running unit's peer list. Ignores older lists and ended units. */
   regroup(unitId: UnitId, peerList: PeerList): Promise<void>
-  /** `TERM`, `KILL`, ... to the unit's whole process group. A unit that has ended or is unknown is no error. */
+  /** Sends a signal such as `TERM` to the unit's process group. Ignores ended and unknown units. */
   signal(unitId: UnitId, signal: string): Promise<void>
-  /** What a unit has used so far, or until its end; undefined where nobody knows it. */
+  /** Returns a unit's usage so far, or undefined if it is unknown. */
   usageOf?(unitId: UnitId): UnitUsage | undefined
-  /** The streams to which a unit that has ended wrote nothing, as far as that is known. */
+  /** Returns the streams to which an ended unit is known to have written nothing. */
   emptyStreamsOf?(unitId: UnitId): readonly OutputStream[]
-  /** Once, after construction: what an earlier life of this daemon left. Units that still run are watched from here on; those that were shelved need not be told. */
+  /**
+   * Returns the units left by the previous daemon run, and resumes watching those that are running. Call it once, after
+   * construction. Unloaded units may be omitted.
+   */
   recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]>
-  /** Nobody will ask any more how this unit ended or what it used: only what it has left on the disk is still wanted. */
+  /** Drops an ended unit's exit and usage from memory, but keeps its files. */
   unload?(unitId: UnitId): void
-  /** Deletes sandbox, output and exit record of an ended unit. */
+  /** Deletes an ended unit's sandbox, output and exit record. */
   forget(unitId: UnitId): Promise<void>
 }
 
-/** Puts the outputs of units where they are to be. */
+/** Copies the outputs of units to volumes. */
 export interface Publisher {
-  /** All of them appear, or none; what has appeared already, before a restart, is there once. */
+  /** Publishes all outputs atomically. It is idempotent, even across restarts. */
   publish(order: UnitOrder): Promise<void>
-  /** Nobody wants them any more: what is under way fails. */
+  /** Aborts a publication in progress. */
   stop(unitId: UnitId): void
 }
 
-/** What keeps the sandboxes of units where they outlast their node. */
+/** Copies sandboxes to other nodes as checkpoints. */
 export interface Saver {
-  /** Whether what saves the processes of a unit has failed since this was asked last. */
+  /** Returns whether the process checkpoint tool has failed since the last call. */
   hasToolFailed?(unitId: UnitId): Promise<boolean>
-  /** Copies the sandbox of a unit that runs, or has ended, as it is at one moment, and gives its bytes. What runs stands still meanwhile, and goes on whatever comes of it. */
+  /**
+   * Archives a running or ended unit's sandbox and returns its size in bytes. A running unit is suspended meanwhile,
+   * and resumed even on failure.
+   */
   pack(unitId: UnitId, checkpoint: number): Promise<number>
-  /** Resolves when most of the keepers have the copy on their disks. It is gone from here afterwards, or where they have not. */
+  /**
+   * Sends the archive to the checkpoint replicas, and resolves when a majority has it on disk. The local copy is
+   * deleted either way.
+   */
   give(unitId: UnitId, saving: Saving): Promise<void>
 }
 
 export interface Saving extends SavedState {
-  /** The index that the unit will have that begins with it. */
+  /** The index of the unit that will resume from this sandbox. */
   readonly place: number
 }
 
-/** What stops a unit for a while: every process of it, from outside, so that it can do nothing about it. */
+/** Suspends all processes of a unit in a way that they cannot intercept. */
 export interface Suspender {
-  /** Resolves when nothing of it runs. A unit that is suspended already, has ended or is unknown is no error. */
+  /** Resolves once no process of the unit is running. Ignores suspended, ended and unknown units. */
   suspend(unitId: UnitId): Promise<void>
-  /** Lets it go on. One that is not suspended, has ended or is unknown is no error. */
+  /** Resumes a suspended unit. Ignores all other units. */
   resume(unitId: UnitId): Promise<void>
 }

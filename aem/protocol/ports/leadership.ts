@@ -2,20 +2,20 @@ import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts
 import type { Delegation } from '../model/index.ts'
 import type { JobContext } from './ports.ts'
 
-/** By what right a node controls the jobs of a home, and until when. */
+/** A node's authority to control the jobs of one origin. */
 export interface Leadership {
   readonly origin: PeerId
-  /** Above that of everybody who controlled them before. */
+  /** Higher than the epoch of every earlier controller. */
   readonly epoch: number
-  /** The home's newest word, where its jobs are on a board. */
+  /** The origin's latest delegation, if its job log is replicated. */
   readonly delegation?: Delegation | undefined
-  /** Who controlled them before, where that was another node. */
+  /** The previous controller, if it was another node. */
   readonly predecessor?: PeerId | undefined
 }
 
 /**
- * The world of one controller. A node that obeys another is told first who controls these jobs now. Once the tenure is over, whatever the
- * controller still waits for ends as it does when the daemon stops: with `CANCELLED`.
+ * The context of one controller. If a worker does not recognise the controller, it announces its leadership and
+ * retries. Once the leadership ends, pending calls and sleeps fail with `CANCELLED`, as they do on shutdown.
  */
 export class LeaderContext implements JobContext {
   readonly #context: JobContext

@@ -12,41 +12,41 @@ import type {
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 
-/** What the deciding side of jobs needs of the world beside its `CallEnv`. */
+/** Everything that the scheduler needs from its host, apart from `CallEnv`. */
 export interface JobPorts {
   readonly nodes: NodesPort
   readonly launcher: Launcher & Suspender
   readonly saver: Saver
-  /** Absent where this node has no volumes. */
+  /** Absent if this node does not run the file plugin. */
   readonly publisher?: Publisher | undefined
-  /** The same. */
+  /** Absent if this node does not run the file plugin. */
   readonly inputs?: JobInputs | undefined
-  /** The jobs of this very node, where they are on its own disk alone: it controls them from its start. */
+  /** The store for this node's own jobs if they are not replicated. The node then controls them from start-up. */
   readonly jobs?: JobStore
   readonly archive?: JobArchive
   readonly units: UnitStore
   readonly registry: ControllerStore
   readonly ledger: LedgerStore
   readonly check: CheckStatement
-  /** Whether the log of a job is kept here, whoever controls it. */
+  /** Returns whether this node stores a job's log, regardless of which node controls it. */
   readonly keeps?: (jobId: JobId) => Promise<boolean>
-  /** Who may control the jobs of a home whose board is kept here. */
+  /** Returns the replicas of an origin's job log, if this node is one of them. */
   readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
-  /** How a job ends that another node controls, once it has; rejects where nobody can say at the moment, and is then asked again. */
+  /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
   readonly endElsewhere?: (jobId: JobId) => Promise<FinalState>
-  /** How a reservation stands that another node controls; rejects where nobody can say at the moment. */
+  /** Looks up a remote reservation. Rejects if its controller is unreachable. */
   readonly reservationElsewhere?: (jobId: JobId) => Promise<ReservationView>
-  /** What this node has to promise. */
+  /** The resources that this node offers to jobs. */
   readonly capacity: Capacity
-  /** Whether units are stopped for those of a higher priority. */
+  /** Whether this node preempts units for jobs of higher priority. */
   readonly preempts?: boolean
-  /** How long ended units keep their sandbox and output; `KEEP_MS` where it is not given. */
+  /** How long a finished unit's sandbox and output are kept. Default: `KEEP_MS`. */
   readonly keepMs?: number
-  /** When it takes no units, as its owner says at this moment; without it always. */
+  /** Returns the node's current maintenance windows. Default: none. */
   readonly maintenance?: () => readonly MaintenanceWindow[]
-  /** Told of every event once it is durable, in order within a job; a hint for watchers. Must not throw. */
+  /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
   readonly onJobEvent?: (event: JobEvent, view: JobView) => void
-  /** Told what the host should log: a store that fails, a process that nobody knows. Must not throw. */
+  /** Receives errors for the host to log, such as store failures and orphaned processes. Must not throw. */
   readonly onError?: (onError: BackgroundError) => void
 }
 
@@ -56,12 +56,12 @@ export interface Capacity {
 }
 
 export interface BackgroundError {
-  /** The job or unit. */
+  /** The id of the job, unit or node concerned. */
   readonly about: string
   readonly error: unknown
 }
 
-/** The part of the overlay's `Nodes` that placing and following use; that service fits here as it is. */
+/** The subset of the overlay's `Nodes` service that placement and monitoring use. */
 export interface NodesPort {
   find(
     query: { readonly where: string; readonly rank?: string; readonly count: number },
@@ -78,10 +78,10 @@ export interface FindAnswer {
   readonly rejections: readonly { readonly id: PeerId; readonly reason: 'static' | 'dynamic' | 'silent' }[]
 }
 
-/** What both sides, the node's and the controller's, work with while the daemon runs. */
+/** The runtime and RPC functions shared by the worker and the controllers. */
 export interface JobContext {
   readonly runtime: Runtime
-  /** Asks a node, which may be this one. Fails as `CallEnv.call` does. */
+  /** Sends a request to a node, which may be this one. Fails like `CallEnv.call`. */
   ask(to: PeerId, request: JobRequest): Promise<JobReply>
   /** Rejects with `CANCELLED` when the daemon stops. */
   sleep(delayMs: number, woken?: Promise<void>): Promise<void>
@@ -90,22 +90,22 @@ export interface JobContext {
   onError(about: string, error: unknown): void
 }
 
-/** What nodes have of the files with which a job begins, in bytes, as far as that is known. */
+/** How many bytes of a job's input each node is known to store. */
 export type InputBytes = ReadonlyMap<PeerId, number>
 
-/** Those files, by what the owner of the job has signed. */
+/** Locates the volume inputs named in a signed submission. */
 export interface JobInputs {
   find(statement: NonNullable<Plain>): Promise<InputBytes>
-  /** Has copies made at a node, where their volumes allow it. */
+  /** Copies the inputs to a node, if their volumes allow it. */
   bring(statement: NonNullable<Plain>, node: PeerId): Promise<void>
 }
 
-/** A time when a node takes no units, as its owner has said: by the node's clock, in Unix time. */
+/** A period in which the node's owner allows no new units, in Unix time by the node's clock. */
 export interface MaintenanceWindow {
   readonly fromMs: number
-  /** Without it until its owner says otherwise. */
+  /** If absent, the window lasts until the owner ends it. */
   readonly untilMs?: number
   readonly reason: string
-  /** What can go on elsewhere with a checkpoint does so. */
+  /** Whether jobs that support checkpoints migrate to other nodes. */
   readonly movesOut?: boolean
 }

@@ -2,52 +2,52 @@ import type { PeerId } from '../../../overlay/index.ts'
 import type { JobId, UnitId } from '../base/index.ts'
 import type { JobEvent, UnitEvent, UsageRecord } from '../model/index.ts'
 
-/** The seam to the acting side: what keeps logs on a disk. */
+/** The interfaces through which the scheduler stores data. */
 
 /**
- * Numbered logs by job. An append is on disk, whole, before it resolves. One that rejects may or may not have landed: what is appended next
- * from the same number on then takes the place of all of it.
+ * Stores one numbered log per job. An append is atomic, and durable when it resolves. A rejected append may still have
+ * been written; the next append from the same number replaces all of it.
  */
 export interface JobStore {
   append(jobId: JobId, events: readonly JobEvent[]): Promise<void>
-  /** Every event from this number on, in order; none where the job is unknown. */
+  /** Returns all events from `fromNumber` on, or none for an unknown job. */
   read(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]>
-  /** An event that it holds in memory anyway: who keeps that one, and not what was appended, does not keep it twice. */
+  /** Returns the store's in-memory copy of an event, so that the caller can share it instead of keeping its own. */
   held?(jobId: JobId, number: number): JobEvent | undefined
   list(): Promise<readonly JobId[]>
   /**
-   * Resolves where nobody else could write these logs when it was called; `CONTROLLER_SUPERSEDED` where somebody can. Absent: nobody else ever
-   * does.
+   * Confirms that this node was the only writer at the time of the call, or throws `CONTROLLER_SUPERSEDED`. Absent if
+   * the store can have no other writer.
    */
   requireLeader?(): Promise<void>
-  /** The log and everything kept with it. */
+  /** Removes a job's log and associated data. */
   remove(jobId: JobId): Promise<void>
 }
 
-/** The logs of jobs that have ended, and that were removed from where their controllers wrote them. */
+/** The logs of finished jobs that their controllers have evicted. */
 export interface JobArchive {
-  /** All of it; nothing where the job is unknown. */
+  /** Returns a job's whole log, which is empty for an unknown job. */
   read(jobId: JobId): Promise<readonly JobEvent[]>
-  /** The job under this key (`pastKeyOf`). */
+  /** Returns the job with this key, as built by `archiveKeyOf`. */
   keyed(key: string): Promise<JobId | undefined>
-  /** Up to so many ids that begin so. */
+  /** Returns up to `countMax` job ids with this prefix. */
   ids(prefix: string, countMax: number): Promise<readonly JobId[]>
 }
 
-/** Who controls the jobs of each home; one entry a home, on disk when `put` resolves. */
+/** Stores the current controller of each origin. An entry is durable when `put` resolves. */
 export interface ControllerStore {
   put(controllerEntry: ControllerEntry): Promise<void>
   list(): Promise<readonly ControllerEntry[]>
   remove(origin: PeerId): Promise<void>
 }
 
-/** Usage records by their units. */
+/** Stores usage records by unit. */
 export interface LedgerStore {
-  /** On disk when it resolves; one that is there already is the same. */
+  /** Stores records durably. Storing a record again has no effect. */
   put(records: readonly UsageRecord[]): Promise<void>
 }
 
-/** Numbered logs by unit, with the same promises. */
+/** Stores one numbered log per unit, with the guarantees of `JobStore`. */
 export interface UnitStore {
   append(unitId: UnitId, events: readonly UnitEvent[]): Promise<void>
   read(unitId: UnitId, fromNumber: number): Promise<readonly UnitEvent[]>
@@ -55,10 +55,10 @@ export interface UnitStore {
   remove(unitId: UnitId): Promise<void>
 }
 
-/** Who controls the jobs of a home, as far as this node was told. */
+/** The last known controller of the origin `home`. */
 export interface ControllerEntry {
   readonly home: PeerId
   readonly controller: PeerId
-  /** Grows with every takeover: the highest one counts. */
+  /** Increases with each failover. The highest epoch wins. */
   readonly epoch: number
 }

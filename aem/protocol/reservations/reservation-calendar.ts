@@ -13,43 +13,44 @@ import {
 import { spanFault, type Span } from '../spec/index.ts'
 import { inTheWayText, reservedText } from './text.ts'
 
-/** Room of one node that is kept for a member: from a time on, until another. */
+/** Resources of one node that are reserved for a member for a period. */
 export interface Reserved extends Resources {
   readonly jobId: JobId
   readonly owner: string
   readonly span: Span
 }
 
-/** A unit that is here now; `within` names the reservation whose room it has. */
+/** A unit with resources on this node. `within` is the reservation that it runs in. */
 export interface Present extends Occupied {
   readonly within?: JobId | undefined
 }
 
-/** What reserving has to know of its node. Monotonic times. */
+/** The node state that the calendar needs. Times are monotonic. */
 export interface ReservingNode {
   readonly capacity: Resources
   present(): readonly Present[]
-  /** Its maintenance. */
+  /** Returns the maintenance windows. */
   closures(): readonly Closure[]
 }
 
-/** Reservations that a node keeps at one time. */
+/** The most reservations on one node. */
 export const RESERVED_COUNT_MAX = 100
 
-/** What one member may have reserved of a node: all of its cores for so long, or fewer of them for longer. */
+/** One member's quota on a node: all cores for this long, or fewer cores for proportionally longer. */
 export const RESERVED_MS_MAX = 7 * 86_400_000
 
 /**
- * How much sooner than a reservation begins whatever runs before it has to be over. What a unit takes beside its limit fits in: its files are fetched, and
- * it has some seconds from TERM to KILL.
+ * The margin between a unit's time limit and the start of a reservation. It covers staging and the delay between TERM
+ * and KILL.
  */
 export const CLEARANCE_MS = 30_000
 
 /**
- * A node's calendar of times to come. What is reserved is never lent to a unit that may still run then: one with a time limit runs before it or beside it, one without
- * a limit beside it alone. So a reservation that is confirmed holds; and where units without a limit run already, nothing is reserved of their room.
+ * A node's advance reservations. Reserved resources are never given to a unit that could still be running when they are
+ * needed. A unit with a time limit must end in time or fit alongside; one without a limit must fit alongside. For the
+ * same reason, resources in use without a time limit cannot be reserved.
  *
- * It counts in whole milliseconds of Unix time, so that one reservation may begin when another one ends.
+ * Times are whole Unix milliseconds, so one reservation can start exactly when another ends.
  */
 export class ReservationCalendar {
   readonly #runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
@@ -61,7 +62,10 @@ export class ReservationCalendar {
     this.#node = node
   }
 
-  /** Keeps it until `heldUntilMs`, or until it is confirmed; or why not. Another unit of the same reservation makes room for this one. */
+  /**
+   * Holds a period until `heldUntilMs` or confirmation. Returns the reason if it cannot. Other units of the same
+   * reservation do not conflict.
+   */
   hold(unitId: UnitId, asked: Reserved, heldUntilMs: number): string | undefined {
     const before = this.#reserved.get(unitId)
     if (before && before.heldUntilMs === undefined) return undefined
@@ -71,7 +75,7 @@ export class ReservationCalendar {
     return reason
   }
 
-  /** Why what is held cannot be kept. */
+  /** Confirms a hold. Returns the reason if it cannot. */
   confirm(unitId: UnitId, { cores, memoryBytes, jobId, owner, span }: Reserved): string | undefined {
     const held = this.#all().find(([id]) => id === unitId)?.[1]
     if (!held) return 'the unit has no hold, or its hold has expired'
@@ -82,7 +86,7 @@ export class ReservationCalendar {
     return undefined
   }
 
-  /** What was confirmed in an earlier life counts, whatever there is by now. */
+  /** Adds a confirmed reservation without checking for conflicts, as recovery requires. */
   restore(unitId: UnitId, reserved: Reserved): void {
     this.#reserved.set(unitId, reserved)
   }
@@ -91,7 +95,10 @@ export class ReservationCalendar {
     this.#reserved.delete(unitId)
   }
 
-  /** From when on it could be reserved for so long, and why not sooner; never without a time. What is only held does not count: it may be gone in a moment. */
+  /**
+   * Returns the earliest possible start, if any, and why it is later than requested. Ignores holds, which may soon
+   * expire.
+   */
   freeFrom(asked: Reserved): { readonly atMs?: number; readonly reason?: string } {
     const others = this.#all().filter(
       ([, { jobId, heldUntilMs }]) => heldUntilMs === undefined && jobId !== asked.jobId,
@@ -100,7 +107,7 @@ export class ReservationCalendar {
     return reason === undefined ? this.#look(asked, others) : { reason }
   }
 
-  /** Confirmed, in the order of their beginnings. */
+  /** The confirmed reservations, ordered by start. */
   get list(): readonly Reserved[] {
     return this.#all()
       .filter(([, { heldUntilMs }]) => heldUntilMs === undefined)
@@ -108,7 +115,7 @@ export class ReservationCalendar {
       .toSorted((one, other) => one.span.fromMs - other.span.fromMs)
   }
 
-  /** What others must leave alone, and what is left to them meanwhile, in order. */
+  /** The reserved periods in order, with the resources that remain for other units. */
   get closures(): readonly Closure[] {
     const { nowMs, wallMs } = this.#runtime
     return this.#timeline().map(({ fromMs, untilMs, spare }) => ({
@@ -118,12 +125,15 @@ export class ReservationCalendar {
     }))
   }
 
-  /** What is neither reserved nor taken at this time, below nothing where somebody overstays; undefined where nothing is reserved. */
+  /**
+   * Returns the resources that are neither reserved nor used at a time, or undefined if nothing is reserved then. They
+   * are negative if a unit is overdue.
+   */
   spareAt(wallMs: number): Resources | undefined {
     return this.#timeline().find(({ fromMs, untilMs }) => fromMs <= wallMs && wallMs < untilMs)?.spare
   }
 
-  /** Why such a unit may not start now beside what is reserved. */
+  /** Returns why a reservation prevents this unit from starting now, if one does. */
   startBlocker(unit: Resources & { readonly limitMs?: number | undefined }): string | undefined {
     const { wallMs } = this.#runtime
     const closures = this.#timeline().map((interval) => ({ ...interval, fromMs: interval.fromMs - CLEARANCE_MS }))
@@ -135,7 +145,7 @@ export class ReservationCalendar {
       : 'the resources are being reserved by another request'
   }
 
-  /** Why a unit of this size, for a job of the same member, has no room in a reservation now. */
+  /** Returns why a unit of this size cannot start in its reservation now, if it cannot. */
   reservationBlocker(jobId: JobId, needed: Resources): string | undefined {
     const { wallMs } = this.#runtime
     const reserved = this.list.find((one) => one.jobId === jobId && wallMs < one.span.untilMs)
@@ -146,7 +156,7 @@ export class ReservationCalendar {
     return fits(needed, left) ? undefined : `${needed.cores} cores requested, ${left.cores} left in its reservation`
   }
 
-  /** The times at which something is reserved, and what is left of the node then. */
+  /** Returns the intervals that have a reservation, with the spare resources in each. */
   #timeline(): readonly Required<Closure>[] {
     const reserved = this.#all().map(takenBy)
     if (reserved.length === 0) return []
@@ -176,7 +186,7 @@ export class ReservationCalendar {
     return openMs === Infinity ? { reason } : { atMs: openMs, reason }
   }
 
-  /** What stands in the way, the longest first. */
+  /** Describes the longest-lasting obstacle to a reservation. */
   #reasonAt({ cores, memoryBytes, span }: Reserved, others: readonly (readonly [UnitId, Reserved])[]): string {
     const { capacity } = this.#node
     const endless = this.#node
@@ -191,7 +201,7 @@ export class ReservationCalendar {
       : 'units may still be running at that time, or the node is in maintenance'
   }
 
-  /** Why the node keeps no more of this, whenever it is. */
+  /** Returns the limit that a request exceeds, if any. */
   #excess({ cores, memoryBytes, span, owner, jobId }: Reserved, othersCount: number): string | undefined {
     const { capacity } = this.#node
     if (!fits({ cores, memoryBytes }, capacity)) return `${cores} cores requested, the node has ${capacity.cores}`
@@ -204,7 +214,7 @@ export class ReservationCalendar {
     return spanFault(span, this.#runtime.wallMs)
   }
 
-  /** Those that are here, but for who has the room of a reservation. */
+  /** Returns the periods occupied by current units outside reservations. */
   #present(): Taken[] {
     const { nowMs } = this.#runtime
     const present = this.#node.present().filter(({ within }) => within === undefined)

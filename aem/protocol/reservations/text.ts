@@ -2,7 +2,10 @@ import { utcText } from '../base/index.ts'
 import type { Resources } from '../scheduling/index.ts'
 import type { Span } from '../spec/index.ts'
 
-/** `4 cores reserved until 2026-11-22 10:00:00 UTC for 12D3KooWAbc123`; where that has not begun, also from when on. */
+/**
+ * Formats a reservation as `4 cores reserved until 2026-11-22 10:00:00 UTC for 12D3KooWAbc123`. Includes the start if
+ * it is in the future.
+ */
 export function reservedText(
   { cores, span, owner }: Resources & { span: Span; owner: string },
   wallMs: number,
@@ -11,7 +14,7 @@ export function reservedText(
   return `${cores} ${cores === 1 ? 'core' : 'cores'} reserved ${from}until ${utcText(span.untilMs)} for ${owner.slice(0, OWNER_CHARS_SHOWN)}`
 }
 
-/** Why a unit does not start that would be in the way of this. */
+/** Explains why a unit conflicts with a reservation. */
 export function inTheWayText(
   reserved: Parameters<typeof reservedText>[0],
   limitMs: number | undefined,
@@ -22,5 +25,5 @@ export function inTheWayText(
   return `${words}, and the unit ${limitMs === undefined ? 'has no time limit' : 'may still run then'}`
 }
 
-/** As many as the command line shows of a key id. */
+/** The length to which the CLI also shortens key ids. */
 const OWNER_CHARS_SHOWN = 14

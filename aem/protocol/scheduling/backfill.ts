@@ -3,23 +3,20 @@ import type { Order } from './queue-order.ts'
 import { fits, minus, plus, type Occupied, type Resources, type UnitRequest } from './request.ts'
 
 /**
- * Who starts now, of those that wait in this order: EASY backfill (Lifka, "The ANL/IBM SP scheduling system", JSSPP 1995; Mu'alem and
- * Feitelson, IEEE TPDS 12(6), 2001), over cores and memory.
+ * Chooses the queued units to start now, using EASY backfill over cores and memory (Lifka, "The ANL/IBM SP scheduling
+ * system", JSSPP 1995; Mu'alem and Feitelson, IEEE TPDS 12(6), 2001).
  *
- * Units start in order until one has no room. That one, the *head*, gets a reservation at the moment when enough of what runs will have
- * ended. Those behind it start out of turn if they fit now and cannot be in its way: they end by then, or take only what
- * the head leaves over. So small work fills the gaps before large work, and the head starts no later than its reservation says,
- * as long as limits are kept.
+ * Units start in order until one does not fit. That unit, the *head*, gets a reservation for the time when enough
+ * running units will have ended. A later unit may start now if it ends by then, or uses only resources that the head
+ * does not need. Small units thus fill gaps without delaying the head, as long as time limits hold.
  *
- * A unit without a limit is expected to run for as long again as it has run: half of all processes that have lived for a time live on for
- * at least that time (Harchol-Balter and Downey, ACM TOCS 15(3), 1997). So whoever is let past a head behind such a unit is over, at the
- * latest, when the unit would have run twice as long. A reservation that rests on this says that it is a guess. Behind the head a
- * unit without limit takes only what is left over.
+ * A running unit without a time limit is expected to run as long again as it has so far, which is the median for
+ * processes (Harchol-Balter and Downey, ACM TOCS 15(3), 1997). A reservation based on this is marked as a guess. It is
+ * not made more than `GUESS_MS_MAX` ahead, or a unit that has run for days would idle other cores for days. A queued
+ * unit without a limit can be backfilled only into resources that the head does not need.
  *
- * Nothing is reserved on a guess for longer than `GUESS_MS_MAX`: a core would stand idle for days because something else has run for days.
- *
- * Where the node closes, or a part of it is reserved (`closures.ts`), only what ends in time or fits beside that starts, and a head that does not is reserved room
- * from when it opens again.
+ * A unit must also end before any maintenance or advance reservation (`closures.ts`), or fit alongside it. If the head
+ * does not, its reservation starts after the closure.
  */
 export function planStarts(order: Order, node: NodeState): Plan {
   const { nowMs } = node
@@ -31,7 +28,7 @@ export function planStarts(order: Order, node: NodeState): Plan {
     openFrom(request, nowMs, closures) === nowMs &&
     fits(request, free) &&
     (!reserved || endsBefore(request, nowMs, reserved.fromMs) || fits(request, reserved.spare))
-  // With the head known, who cannot start now cannot later in this plan: room and time only shrink.
+  // Once the head is known, free resources only shrink, so units that cannot start now can be dropped from this plan.
   let isNarrowed = false
   for (let request = order.next(); request; request = order.next()) {
     if (canStart(request)) {
@@ -52,45 +49,45 @@ export function planStarts(order: Order, node: NodeState): Plan {
 
 export interface NodeState {
   readonly nowMs: number
-  /** What nobody is promised. */
+  /** The unallocated resources. */
   readonly free: Resources
   readonly running: readonly Occupied[]
-  /** In order of their beginnings. */
+  /** Maintenance windows and reservations, ordered by start. */
   readonly closures?: readonly Closure[]
 }
 
 export interface Plan {
-  /** They fit together, and start in this order. */
+  /** The units to start now, in order. They all fit together. */
   readonly starts: readonly UnitRequest[]
-  /** For the first that has to wait and whose room is in sight; none where there is no such one. */
+  /** The reservation for the first waiting unit with a foreseeable start, if any. */
   readonly reserved?: Reservation
 }
 
 export interface Reservation {
   readonly unitId: string
   readonly fromMs: number
-  /** Whether it rests on a unit that has no limit. */
+  /** Whether the time depends on a unit without a time limit. */
   readonly isGuess: boolean
-  /** What will be free beside it then. */
+  /** The resources left over when the head starts. */
   readonly spare: Resources
 }
 
-/** The shortest time that a unit without a limit is still expected to run. */
+/** The minimum remaining run time assumed for a unit without a time limit. */
 export const REMAINING_MS_MIN = 60_000
 
 /**
- * How far ahead a reservation may rest on a guess, or on what other nodes of a gang expect. Longer wastes more room, shorter lets large units
- * wait longer behind small ones without limits.
+ * How far ahead a reservation may be if it is based on a guess or on a gang's other nodes. A longer horizon idles more
+ * resources; a shorter one makes large units wait longer behind small ones without limits.
  */
 export const GUESS_MS_MAX = 3_600_000
 
-/** When room comes back. */
+/** The expected release of a unit's resources. */
 export interface End extends Resources {
   readonly atMs: number
   readonly isGuess: boolean
 }
 
-/** When what runs here ends, soonest first; who is beyond its limit is expected to end now. */
+/** Returns the expected ends of running units, soonest first. An overdue unit is expected to end now. */
 export function endsOf(running: readonly Occupied[], nowMs: number): End[] {
   const ends = running.map(({ cores, memoryBytes, startedAtMs, endsByMs }): End => {
     const isGuess = endsByMs === undefined
@@ -100,7 +97,7 @@ export function endsOf(running: readonly Occupied[], nowMs: number): End[] {
   return ends.sort((one, other) => one.atMs - other.atMs)
 }
 
-/** When a unit ends that starts at `startMs`. */
+/** Returns the expected end of a unit that starts at `startMs`. */
 export function endOf(request: UnitRequest, startMs: number): End {
   const { cores, memoryBytes, limitMs } = request
   return { cores, memoryBytes, atMs: startMs + (limitMs ?? REMAINING_MS_MIN), isGuess: limitMs === undefined }

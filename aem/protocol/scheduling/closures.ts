@@ -1,30 +1,30 @@
 import { fits, minus, type Resources } from './request.ts'
 
 /**
- * A time when a node starts nothing, and into which nothing that it starts may reach; or only what fits into the room that is left. Monotonic times; the end may be
- * `Infinity`.
+ * A period of maintenance or advance reservation. A new unit may overlap it only if it fits in `spare`. Times are
+ * monotonic, and the end may be `Infinity`.
  */
 export interface Closure {
   readonly fromMs: number
   readonly untilMs: number
-  /** What others than those whom the rest is reserved for may have meanwhile; nothing where it is not given. */
+  /** The resources that stay available to other units. Default: none. */
   readonly spare?: Resources
 }
 
-/** What is known of how long a unit may run, and of what it takes: without that all there is. */
+/** A unit's time limit and size. A missing size counts as the whole node. */
 export interface Limited extends Partial<Resources> {
   readonly limitMs?: number | undefined
 }
 
 /**
- * How long before a closure the last unit without a limit starts. Longer has fewer of them still run when it begins, shorter has the node stand
- * idle less. Room that is reserved is lent to none of them, however far ahead: it would be promised twice.
+ * The run time assumed for a unit without a time limit when maintenance is ahead. A longer one leaves fewer such units
+ * running, but idles the node more. It does not apply to reserved resources, which such a unit never gets.
  */
 export const UNLIMITED_MS = 24 * 3_600_000
 
 /**
- * The first moment from `fromMs` on at which a unit may start so that it ends before the next of these closures, which are in order of their
- * beginnings, or fits beside it; `Infinity` where there is none.
+ * Returns the earliest start from `fromMs` on at which a unit ends before, or fits alongside, each closure. Returns
+ * `Infinity` if there is none. The closures must be ordered by start.
  */
 export function openFrom(unit: Limited, fromMs: number, closures: readonly Closure[] = []): number {
   let atMs = fromMs
@@ -33,7 +33,7 @@ export function openFrom(unit: Limited, fromMs: number, closures: readonly Closu
   return atMs
 }
 
-/** The same closures once a unit has started that runs into some of them. */
+/** Subtracts a starting unit from the spare resources of the closures that it overlaps. */
 export function closuresBeside(
   unit: Limited & Resources,
   nowMs: number,

@@ -5,19 +5,19 @@ import { fits, minus, plus, type UnitRequest } from './request.ts'
 
 export interface Estimate {
   readonly unitId: string
-  /** Not before this, unless something ends before its limit; undefined where there is no end in sight that would make room. */
+  /** The expected start if all units run to their limits, or undefined if none is foreseeable. */
   readonly startMs: number | undefined
-  /** When there would be room for it here. Earlier than its start where it waits for other nodes of its gang. */
+  /** When this node will have the resources. It is before `startMs` if the unit waits for its gang's other nodes. */
   readonly roomAtMs: number | undefined
-  /** Whether it rests on units that have no limit. */
+  /** Whether the time depends on a unit without a time limit. */
   readonly isGuess: boolean
-  /** How many come before it, those that start now included. */
+  /** The number of units ahead, including those that start now. */
   readonly aheadCount: number
 }
 
 /**
- * When each would start, in order, if nobody else came and everything ran to its limit. Those that start now do; of the others none
- * overtakes another here. Backfill may start one sooner, and a new unit that comes first may make it later.
+ * Estimates each unit's start, assuming no new arrivals, no future backfill, and that every unit runs to its limit.
+ * Backfill may make a start earlier, and a higher-ranked arrival may make it later.
  */
 export function estimateStarts(order: readonly UnitRequest[], node: NodeState): Estimate[] {
   const { nowMs } = node
@@ -43,7 +43,7 @@ export function estimateStarts(order: readonly UnitRequest[], node: NodeState): 
     if (!fits(request, resources) || startMs === Infinity)
       return { unitId, startMs: undefined, roomAtMs: undefined, isGuess, aheadCount }
     const isGuessed = isGuess || waited.some((end) => end.isGuess)
-    // Nothing is kept for so long (`backfill.ts`): others have the room.
+    // Backfill reserves nothing further ahead than this, so such a gang does not delay later units.
     if ((request.notBeforeMs ?? nowMs) - nowMs <= GUESS_MS_MAX) {
       ends.splice(0, endCount)
       free = minus(resources, request)
@@ -55,7 +55,7 @@ export function estimateStarts(order: readonly UnitRequest[], node: NodeState): 
   })
 }
 
-/** Keeps them in the order of time. Each takes a core at least, so there are never many. */
+/** Inserts an end in time order. The list is short, because each unit takes at least one core. */
 function insert(ends: End[], end: End): void {
   let low = 0
   let high = ends.length

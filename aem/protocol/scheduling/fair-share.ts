@@ -1,23 +1,24 @@
 /**
- * Who has used how much of late. Usage is in core-seconds and fades: it counts half after `USAGE_HALF_LIFE_MS`, a quarter after twice that.
- * Who used more than their share comes later, who used less comes sooner, and old use is forgiven (Kay and Lauder, "A fair share
- * scheduler", CACM 1988; Jackson, Snell and Clement, "Core algorithms of the Maui scheduler", JSSPP 2001). The factor is that of Slurm's
- * multifactor plugin, `2^(-usage share / entitled share)`: 1 for who used nothing, a half for who used just their share.
+ * Tracks recent usage per user, in core-seconds that decay with the half-life `USAGE_HALF_LIFE_MS` (Kay and Lauder, "A
+ * fair share scheduler", CACM 1988; Jackson, Snell and Clement, "Core algorithms of the Maui scheduler", JSSPP 2001).
+ * The priority factor is that of Slurm's multifactor plugin, `2^(-usage share / entitled share)`: 1 for no usage, and
+ * 0.5 for exactly a fair share.
  *
- * Two deviations. Slurm divides by all that was used, so that the first second on an idle machine is the whole of it, and stays so until
- * somebody else uses some; here a quiet `QUIET_CORE_SECONDS` is used by nobody, and the factor returns to 1 by itself. And the table is
- * bounded: a new user in a full one takes the place of whoever used least, and takes over what that one used (Space-Saving: Metwally,
- * Agrawal and El Abbadi, ICDT 2005). So nobody in the table counts for less than they used, nor for more than that
- * and a `usersCountMax`th of all use; many names of one person gain nothing over a few.
+ * There are two differences from Slurm:
+ * - Slurm divides by total usage, so 1 s on an idle machine is a 100% share until another user runs something. Here the
+ *   total includes `QUIET_CORE_SECONDS`, so the factor returns to 1 by itself.
+ * - The table is bounded. When it is full, a new user replaces the lightest one and inherits that usage (Space-Saving:
+ *   Metwally, Agrawal and El Abbadi, ICDT 2005). A listed user is never undercounted, and is overcounted by at most the
+ *   total divided by `usersCountMax`. Flooding the table with identities gains nothing.
  *
- * All use fades alike, so nothing has to be touched as time goes: amounts are kept as they would be at one moment (forward decay: Cormode,
+ * Amounts are stored relative to a reference time, so decay needs no periodic updates (forward decay: Cormode,
  * Shkapenyuk, Srivastava and Xu, ICDE 2009).
  */
 export class FairShare {
   readonly #halfLifeMs: number
   readonly #usersCountMax: number
   readonly #weights: ReadonlyMap<string, number>
-  /** By user, in core-seconds of `#sinceMs`: what is charged later is worth more by then. */
+  /** Usage by user, scaled to the reference time `#sinceMs`. Later charges weigh more. */
   readonly #amounts = new Map<string, number>()
   #total = 0
   #weightTotal = 0
@@ -31,7 +32,7 @@ export class FairShare {
     this.#sinceMs = this.#latestMs = nowMs
   }
 
-  /** Adds to what a user has used. Time never runs backwards here: an earlier `nowMs` counts as the latest that was seen. */
+  /** Adds to a user's usage. A `nowMs` in the past is treated as the latest time seen. */
   charge(user: string, coreSeconds: number, nowMs: number): void {
     if (!(coreSeconds > 0)) return
     this.#advance(nowMs)
@@ -41,13 +42,13 @@ export class FairShare {
     this.#total += amount
   }
 
-  /** Core-seconds that still count, at `nowMs`. */
+  /** Returns a user's decayed usage in core-seconds. */
   usage(user: string, nowMs: number): number {
     this.#advance(nowMs)
     return (this.#amounts.get(user) ?? 0) / this.#worth()
   }
 
-  /** From 1, for who used nothing, towards 0; one half where the share used is the share entitled to. */
+  /** Returns a user's priority factor: 1 for no usage, 0.5 for a fair share, and approaching 0 beyond that. */
   factor(user: string, nowMs: number): number {
     this.#advance(nowMs)
     const amount = this.#amounts.get(user)
@@ -61,7 +62,7 @@ export class FairShare {
     return this.#amounts.size
   }
 
-  /** What a new user begins with: nothing, or in a full table what the one that it displaces had. */
+  /** Adds a user and returns the initial usage: 0, or that of the user evicted from a full table. */
   #admit(user: string): number {
     let inherited = 0
     if (this.#amounts.size >= this.#usersCountMax) {
@@ -83,7 +84,7 @@ export class FairShare {
     return this.#weights.get(user) ?? 1
   }
 
-  /** How many core-seconds of `#sinceMs` one of the latest moment is. */
+  /** Returns the weight of a core-second now, relative to one at `#sinceMs`. */
   #worth(): number {
     return 2 ** ((this.#latestMs - this.#sinceMs) / this.#halfLifeMs)
   }
@@ -94,7 +95,10 @@ export class FairShare {
     if (nowMs - this.#sinceMs > REBASE_HALF_LIVES * this.#halfLifeMs) this.#rebase()
   }
 
-  /** Counts from the latest moment on, and forgets who used next to nothing. Sums are taken anew, so that rounding does not add up. */
+  /**
+   * Moves the reference time to now and drops negligible users. Recomputes the total, so that rounding errors do not
+   * accumulate.
+   */
   #rebase(): void {
     const worth = this.#worth()
     this.#sinceMs = this.#latestMs
@@ -113,22 +117,23 @@ export class FairShare {
 export interface FairShareOptions {
   readonly halfLifeMs?: number
   readonly usersCountMax?: number
-  /** What users are entitled to in proportion to each other; 1 where nothing is said. Must be above 0. */
+  /** Each user's relative share, which must be positive. Default: 1. */
   readonly weights?: ReadonlyMap<string, number>
 }
 
 /**
- * A week, as with Slurm. Shorter forgives a burst of work sooner, but lets whoever submits on every Monday come first on every Monday.
+ * One week, as in Slurm. A shorter half-life discounts a burst sooner, but lets a user with a weekly burst go first
+ * every time.
  */
 export const USAGE_HALF_LIFE_MS = 7 * 24 * 3_600_000
 
-/** Users that a node keeps account of. */
+/** The most users that a node tracks. */
 export const USERS_COUNT_MAX = 10_000
 
-/** An hour of one core: use that is small beside this makes no difference. */
+/** A baseline of one core-hour. Usage far below it has no effect on priority. */
 export const QUIET_CORE_SECONDS = 3_600
 
 const NEGLIGIBLE_CORE_SECONDS = 1
 
-/** Amounts grow by at most 2^8 before they are counted anew. */
+/** Weights grow by about 2^8 before the amounts are rebased. */
 const REBASE_HALF_LIVES = 8

@@ -1,9 +1,9 @@
-/** A binary heap: the first by `compare` comes out first (Williams, CACM 7(6), 1964; built from the bottom up: Floyd, CACM 7(12), 1964). */
+/** A binary min-heap (Williams, CACM 7(6), 1964), built bottom-up (Floyd, CACM 7(12), 1964). */
 export class Heap<Item> {
   #items: Item[]
   readonly #compare: (one: Item, other: Item) => number
 
-  /** The items are the heap's from here on. */
+  /** Takes ownership of `items`. */
   constructor(compare: (one: Item, other: Item) => number, items: Item[] = []) {
     this.#compare = compare
     this.#items = items
@@ -33,7 +33,7 @@ export class Heap<Item> {
     return first
   }
 
-  /** Leaves out the others: as long as going through them takes. */
+  /** Removes the unwanted items in linear time. */
   keep(isWanted: (item: Item) => boolean): void {
     this.#items = this.#items.filter(isWanted)
     this.#build()
@@ -43,7 +43,7 @@ export class Heap<Item> {
     for (let place = (this.#items.length >> 1) - 1; place >= 0; place--) this.#sink(this.#items[place]!, place)
   }
 
-  /** Puts the item at this place, or as far below as it belongs. */
+  /** Sifts an item down from position `from`. */
   #sink(item: Item, from: number): void {
     const items = this.#items
     let place = from

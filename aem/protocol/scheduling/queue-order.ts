@@ -2,21 +2,21 @@ import { Heap } from './heap.ts'
 import type { UnitRequest } from './request.ts'
 
 /**
- * In which order a node takes what waits there. Priority first. Among equals the sum of two things, as in Slurm's multifactor plugin: the
- * owner's fair-share factor, from 0 to 1, and how long the unit has waited, in `AGE_MS`. Waiting is not capped, so that of its
- * priority only those come before a unit that came less than `AGE_MS` after it, however others fare. All wait at the same pace, so the
- * sum needs no clock. What is still equal is told apart by the unit's id: the order never depends on who came to the node first.
+ * Sorts a node's queue by priority, then by a score as in Slurm's multifactor plugin: the owner's fair-share factor (0
+ * to 1) plus the waiting time in units of `AGE_MS`. Age is not capped, so a unit of equal priority that arrives
+ * `AGE_MS` later can never overtake. All units age at the same rate, so no clock is needed. Ties are broken by unit id,
+ * never by arrival at the node.
  *
- * Fair share differs from node to node. Two gangs that wait at the same two nodes must stand in the same order at both, or each
- * would hold what the other waits for; so the places that units of gangs have by the above are given out among these by
- * `compareGangs`, which all nodes agree on. Units that start alone keep their places, and have as many before them.
+ * Fair share differs between nodes, but two gangs must be in the same order everywhere, or each could block the other.
+ * The positions that gangs get from the score are therefore reassigned among them by `compareGangs`. Single units keep
+ * their positions.
  */
 export function inOrder(requests: readonly UnitRequest[], factorOf: (owner: string) => number): readonly UnitRequest[] {
   const order = new QueueOrder(requests, factorOf)
   return Array.from({ length: requests.length }, () => order.next()!)
 }
 
-/** The same, taken from the front one by one: who looks only for those that can start need not have all of them sorted. */
+/** Yields requests lazily in the order of `inOrder`, so that planning need not sort the whole queue. */
 export class QueueOrder implements Order {
   readonly #places: Heap<Place>
   readonly #gangs: Heap<UnitRequest>
@@ -38,21 +38,21 @@ export class QueueOrder implements Order {
     return request?.gang ? this.#gangs.pop() : request
   }
 
-  /** Places of gangs stay, since it is not yet known who has them. */
+  /** Drops unwanted single units. Gang positions stay, because they are assigned only when they are reached. */
   keep(isWanted: (request: UnitRequest) => boolean): void {
     this.#places.keep(({ request }) => request.gang !== undefined || isWanted(request))
   }
 }
 
-/** Requests in the order in which they are to be considered. */
+/** A cursor over requests in scheduling order. */
 export interface Order {
-  /** The next, which it is rid of. */
+  /** Removes and returns the next request. */
   next(): UnitRequest | undefined
-  /** From here on, others may be left out. */
+  /** Allows the cursor to skip unwanted requests from now on. */
   keep(isWanted: (request: UnitRequest) => boolean): void
 }
 
-/** An order that is known. */
+/** Wraps a sorted list as an `Order`. */
 export function listed(requests: readonly UnitRequest[]): Order {
   let place = 0
   return { next: () => requests[place++], keep: () => {} }
@@ -71,7 +71,7 @@ function comparePlaces(one: Place, other: Place): number {
   )
 }
 
-/** Which of two units of gangs comes first, at every node: the higher priority, then the older gang, then the lower job id. */
+/** Compares gangs in a way that all nodes agree on: by priority, then age, then job id. */
 export function compareGangs(one: UnitRequest, other: UnitRequest): number {
   return (
     other.priority - one.priority ||
@@ -82,8 +82,8 @@ export function compareGangs(one: UnitRequest, other: UnitRequest): number {
 }
 
 /**
- * The wait that outweighs the difference between who used nothing and who used everything. Longer is fairer between users, and lets those
- * who used much wait longer while others keep coming.
+ * The waiting time that outweighs the whole range of the fair-share factor. A longer time is fairer between users, but
+ * makes heavy users wait longer.
  */
 export const AGE_MS = 24 * 3_600_000
 

@@ -1,40 +1,40 @@
-/** What a unit takes of its node, and what a node has. */
+/** An amount of cores and memory. */
 export interface Resources {
   readonly cores: number
   readonly memoryBytes: number
 }
 
-/** A unit that waits at a node. Values are bounded where they enter the node; cores are at least 1. */
+/** A unit in a node's queue. Its values were validated on arrival, and it needs at least 1 core. */
 export interface UnitRequest extends Resources {
   readonly unitId: string
   readonly owner: string
-  /** How long it may run; without it nobody knows. */
+  /** The unit's time limit, if it has one. */
   readonly limitMs?: number
-  /** Higher comes first, whatever fair share says. */
+  /** A higher priority goes first, regardless of fair share. */
   readonly priority: number
-  /** Since when it waits, by the node's clock. */
+  /** When the unit started to wait, by the node's clock. */
   readonly queuedAtMs: number
-  /** For a unit that starts together with others elsewhere. */
+  /** Set if the unit must start together with units on other nodes. */
   readonly gang?: Gang
-  /** The other nodes of its gang will not have room for it earlier. Its room is kept from then on, and lent to others until then. */
+  /** When the gang's other nodes will be ready. Resources are reserved from then on, and backfilled until then. */
   readonly notBeforeMs?: number
 }
 
 /**
- * A gang as every node knows it. Neither this nor the priority may differ between its units, or change while it waits: all nodes must
- * agree on which of two gangs comes first (`queue-order.ts`).
+ * A gang's identity. Like its priority, it must be equal on all nodes and constant while it waits, so that all nodes
+ * order gangs alike (`queue-order.ts`).
  */
 export interface Gang {
   readonly jobId: string
-  /** Since when the gang waits, by the clock of whoever made it. */
+  /** When the gang started to wait, by its controller's clock. */
   readonly sinceMs: number
 }
 
-/** What runs on the node, or is promised for good. */
+/** A unit that has resources allocated on the node. */
 export interface Occupied extends Resources {
   readonly unitId: string
   readonly startedAtMs: number
-  /** When its limit ends it at the latest. */
+  /** When the unit's time limit expires. */
   readonly endsByMs?: number
 }
 

@@ -1,13 +1,13 @@
 import type { Closure } from './closures.ts'
 import { minus, plus, type Resources } from './request.ts'
 
-/** Room that somebody has for a time, by whichever clock; the end may be `Infinity`. */
+/** Resources occupied for a period, on any clock. The end may be `Infinity`. */
 export interface Taken extends Resources {
   readonly fromMs: number
   readonly untilMs: number
 }
 
-/** What is left of a node while others have this: piece by piece, in the order of time, from the first of them to the last. */
+/** Returns the spare resources in each interval between the first start and the last end, in time order. */
 export function spareTimeline(taken: readonly Taken[], capacity: Resources): Required<Closure>[] {
   const changes = taken
     .flatMap((one) => [

@@ -5,12 +5,12 @@ import { fits, type Resources, type UnitRequest } from './request.ts'
 import { planPreemptions, type Preemptible, type Preemption } from './victims.ts'
 
 /**
- * What waits at one node, and what of it starts now. It knows neither what runs nor what time it is: who keeps the node's calendar says
- * both, starts what the plan names and takes it out.
+ * A node's queue of waiting units. The caller supplies the time and the running units, starts what the plan names, and
+ * removes it from the queue.
  *
- * The queue is bounded. In a full one nobody keeps others out by asking for more: a newcomer takes the last place of the user
- * who has most units waiting, unless that user would then have fewer than the newcomer's. So the places of a full queue
- * are shared evenly among those who want them, and who is turned away is one who has as many as anybody.
+ * The queue is bounded. When it is full, a new unit displaces the last unit of the user with the most entries, unless
+ * that user would then have fewer than the new unit's owner. One user therefore cannot lock others out, and only the
+ * heaviest users are refused.
  */
 export class UnitQueue {
   readonly #node: QueueNode
@@ -31,7 +31,7 @@ export class UnitQueue {
     return this.#waiting.get(unitId)
   }
 
-  /** One that waits already stays as it is. */
+  /** Adds a unit. One that is already queued is left unchanged. */
   add(request: UnitRequest): Added {
     if (this.#waiting.has(request.unitId)) return { isAccepted: true }
     const { capacity } = this.#node
@@ -46,7 +46,7 @@ export class UnitQueue {
     return full ? { isAccepted: true, displaced: full } : { isAccepted: true }
   }
 
-  /** Takes it out: it starts, or nobody wants it any more. */
+  /** Removes a unit that is starting or is no longer wanted. */
   remove(unitId: string): UnitRequest | undefined {
     const waiting = this.#waiting.get(unitId)
     if (!waiting) return undefined
@@ -55,7 +55,7 @@ export class UnitQueue {
     return waiting
   }
 
-  /** The other nodes of its gang will not have room before this; undefined: they have, or nobody knows. */
+  /** Sets when a gang's other nodes will be ready. Undefined means now or unknown. */
   expect(unitId: string, notBeforeMs: number | undefined): void {
     const waiting = this.#waiting.get(unitId)
     if (!waiting) return
@@ -63,17 +63,20 @@ export class UnitQueue {
     this.#waiting.set(unitId, notBeforeMs === undefined ? request : { ...request, notBeforeMs })
   }
 
-  /** Who comes first. */
+  /** Returns the waiting units in scheduling order. */
   order(nowMs: number): readonly UnitRequest[] {
     return inOrder([...this.#waiting.values()], (owner) => this.#node.factorOf(owner, nowMs))
   }
 
-  /** What starts now, and for whom room is kept: as it would be if the `newcomer` waited, too. Nothing is taken out. */
+  /**
+   * Plans which units start now and which gets a reservation, optionally including `newcomer`. Does not change the
+   * queue.
+   */
   plan(node: NodeState, newcomer?: UnitRequest): Plan {
     return this.#planOf(newcomer ? [...this.#waiting.values(), newcomer] : [...this.#waiting.values()], node)
   }
 
-  /** The same if the other nodes of every gang had room; nothing where no gang waits for them. */
+  /** Plans as if every gang's other nodes were ready. Returns undefined if no gang is waiting for them. */
   planIfReady(node: NodeState): Plan | undefined {
     let isWaitedFor = false
     const requests = Array.from(this.#waiting.values(), (request) => {
@@ -84,12 +87,12 @@ export class UnitQueue {
     return isWaitedFor ? this.#planOf(requests, node) : undefined
   }
 
-  /** For whom room could be made by stopping some of these units, first come first. */
+  /** Returns, in queue order, the waiting units that could start by preempting some of these units. */
   preemptions(node: NodeState, preemptible: readonly Preemptible[]): Preemption[] {
     return planPreemptions(this.#orderOf([...this.#waiting.values()], node), node, preemptible)
   }
 
-  /** When each would start, first come first. */
+  /** Estimates each unit's start, in queue order. */
   estimate(node: NodeState): Estimate[] {
     return estimateStarts(this.order(node.nowMs), node)
   }
@@ -102,7 +105,7 @@ export class UnitQueue {
     return new QueueOrder(requests, (owner) => this.#node.factorOf(owner, nowMs))
   }
 
-  /** Makes room for one of `owner`: the unit that lost its place, or why there is none. */
+  /** Frees an entry for `owner` in a full queue. Returns the displaced unit, or the reason for refusing. */
   #displace(owner: string): UnitRequest | string {
     let most: string | undefined
     let mostCount = 0
@@ -124,26 +127,26 @@ export class UnitQueue {
   }
 }
 
-/** What a queue knows of its node. */
+/** The node state that the queue needs. */
 export interface QueueNode {
-  /** All that it has; who wants more is refused at once. */
+  /** The node's total resources. Larger requests are refused at once. */
   readonly capacity: Resources
-  /** As `FairShare.factor`. */
+  /** Returns a user's fair-share factor; see `FairShare.factor`. */
   factorOf(owner: string, nowMs: number): number
 }
 
 export type Added =
   | {
       readonly isAccepted: true
-      /** Who lost its place in a full queue. */
+      /** The unit that was evicted from a full queue. */
       readonly displaced?: UnitRequest
     }
   | { readonly isAccepted: false; readonly reason: string }
 
-/** Units that wait at one node. A plan looks at each of them. */
+/** The most units in one node's queue. Each plan visits all of them. */
 export const QUEUE_COUNT_MAX = 10_000
 
-/** Of two units of one user. */
+/** Returns whether one unit ranks behind another of the same user. */
 function isBehind(one: UnitRequest, other: UnitRequest): boolean {
   if (one.priority !== other.priority) return one.priority < other.priority
   if (one.queuedAtMs !== other.queuedAtMs) return one.queuedAtMs > other.queuedAtMs

@@ -4,9 +4,10 @@ import type { Order } from './queue-order.ts'
 import { fits, minus, plus, type Occupied, type Resources, type UnitRequest } from './request.ts'
 
 /**
- * Which units would have to be stopped so that those start now who wait in this order. Each takes what is free, then the room of units that leave
- * anyway, then that of lower priorities: the lowest first, and of equals the youngest, which loses least. Of these as many are spared again as
- * can be, the most valuable first. Nobody passes one for whom no room can be made: what is freed behind him would be kept for him.
+ * Chooses the units to preempt so that waiting units can start now. Each waiting unit takes free resources first, then
+ * those of units that are already stopping, then those of lower priorities. The lowest priority goes first, and within
+ * it the youngest unit, which loses the least work. Unneeded victims are spared, the most valuable first. Planning
+ * stops at the first unit that cannot be served, since anything freed for later units would be reserved for it.
  */
 export function planPreemptions(order: Order, node: NodeState, preemptible: readonly Preemptible[]): Preemption[] {
   const preemptions: Preemption[] = []
@@ -27,20 +28,23 @@ export function planPreemptions(order: Order, node: NodeState, preemptible: read
   return preemptions
 }
 
-/** A unit that could begin anew. */
+/** A running unit that could be restarted elsewhere. */
 export interface Preemptible extends Occupied {
   readonly priority: number
-  /** It is being stopped already, or saved for that. */
+  /** Whether the unit is already stopping, or being checkpointed in order to stop. */
   readonly isLeaving: boolean
 }
 
 export interface Preemption {
   readonly request: UnitRequest
-  /** None where what is freed for those before it is enough for it, too. */
+  /** Empty if the preemptions for earlier requests free enough. */
   readonly victims: readonly Preemptible[]
 }
 
-/** The first of these units that together have what is lacking, without those that are not needed for it; nothing where all are too few. */
+/**
+ * Returns a minimal set of units that covers the shortfall, preferring earlier ones, or undefined if all are not
+ * enough.
+ */
 function fewestOf(units: readonly Preemptible[], shortfall: Resources): readonly Preemptible[] | undefined {
   let freed = units.reduce<Resources>(plus, { cores: 0, memoryBytes: 0 })
   if (!fits(shortfall, freed)) return undefined

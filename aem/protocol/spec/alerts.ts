@@ -12,11 +12,11 @@ import {
 import { cpuMsOf, eventName, isEventName, type UnitUsage } from '../base/index.ts'
 import { malformedJob, type FieldReader } from './field-reader.ts'
 
-/** What a job wants to be told of, by the names of the events that tell it: expressions over what a unit measures and uses. */
+/** Expressions over a unit's metrics and usage, by the name of the event that each one sends. */
 export type Alerts = Readonly<Record<string, string>>
 
 export const ALERTS_COUNT_MAX = 16
-/** They are looked at again and again on the node of each unit. */
+/** The maximum length of an alert, which workers evaluate repeatedly. */
 const ALERT_CHARS_MAX = 1_024
 
 const alertTexts = shape.table(shape.text(ALERT_CHARS_MAX), { countMax: ALERTS_COUNT_MAX, keyCharsMax: 63 })
@@ -37,15 +37,15 @@ export function readAlerts(job: FieldReader): Alerts | undefined {
   return Object.fromEntries(names.map((name) => [name, table.expression(name, ALERT_CHARS_MAX) ?? 'false']))
 }
 
-/** An alert whose expression has come to another value. */
+/** An alert that has fired, with its new value. */
 export interface Alarm {
   readonly name: string
   readonly value: string
 }
 
 /**
- * The alerts of one unit. One goes off when its expression becomes true; one that gives no truth value, whenever it gives another value. So `loss > 10` is a threshold,
- * and `phase` tells each change. What is false or undefined tells nothing.
+ * Evaluates one unit's alerts. A boolean alert fires when it becomes true, and any other fires when its value changes.
+ * So `loss > 10` is a threshold, and `phase` reports each change. False and undefined never fire.
  */
 export class AlertWatch {
   readonly #expressions: ReadonlyMap<string, Expression>
@@ -55,7 +55,7 @@ export class AlertWatch {
     this.#expressions = new Map(Object.entries(alerts).map(([name, text]) => [name, parseExpression(text)]))
   }
 
-  /** Those that go off now; each again the next time, until it was `told`. */
+  /** Returns the alerts that are firing. Each is returned again until `markReported` is called for it. */
   look(facts: Attributes, { wallMs, rng }: Pick<Runtime, 'wallMs' | 'rng'>): readonly Alarm[] {
     const scope = scopeOf(facts)
     const alarms: Alarm[] = []
@@ -73,7 +73,7 @@ export class AlertWatch {
   }
 }
 
-/** What alerts can speak of: what the program says of itself, and what it uses, in seconds and bytes. */
+/** Returns the attributes that alerts can use: the program's metrics, and its usage in seconds and bytes. */
 export function factsOf(metrics: Attributes, usage: UnitUsage = {}): Attributes {
   const { memoryBytes, readBytes, writtenBytes, processesCount } = usage
   const cpuMs = cpuMsOf(usage)

@@ -2,19 +2,19 @@ import { attributeOf, type Attributes, type AttributeValue } from '../../../over
 import { NODES_MAX } from '../base/index.ts'
 import type { FieldReader } from './field-reader.ts'
 
-/** How the nodes of one job lie to each other: by their *places*, which are the values that an attribute such as `Site` has on them. */
+/** A job's topology constraint. A node's *place* is its value of an attribute such as `Site`. */
 export interface Arrangement {
-  /** The attribute by which they are to have as many places as there are; or as few. */
+  /** The attribute over whose values the nodes are spread. `pack` uses as few values as possible instead. */
   readonly spread?: string
   readonly pack?: string
-  /** Fewer places, or more, are no use: then the job waits. */
+  /** A hard limit on the number of places, like `placesMax`. The job waits until it can be met. */
   readonly placesMin?: number
   readonly placesMax?: number
 }
 
 const ATTRIBUTE_CHARS_MAX = 100
 
-/** The fields `spread` and `pack`; nothing where neither is there. */
+/** Parses `spread` and `pack`. Returns undefined if neither is set. */
 export function readArrangement(fields: FieldReader): Arrangement | undefined {
   const spread = readPlaces(fields, 'spread', 'min')
   const pack = readPlaces(fields, 'pack', 'max')
@@ -23,7 +23,7 @@ export function readArrangement(fields: FieldReader): Arrangement | undefined {
   return pack && { pack: pack.by, ...(pack.count !== undefined && { placesMax: pack.count }) }
 }
 
-/** `Site`, or `{ by: Site, min: 3 }`. */
+/** Parses `Site` or `{ by: Site, min: 3 }`. */
 function readPlaces(
   fields: FieldReader,
   name: string,
@@ -43,10 +43,10 @@ function readPlaces(
 }
 
 /**
- * Nodes in the order in which they are to be taken, where `count` more are wanted beside those that the job has. Otherwise who came first stays first.
+ * Orders candidates for a job that needs `count` nodes in addition to `beside`. The sort is stable.
  *
- * A bound is kept whichever `count` of them are taken; where that cannot be there are fewer. A node without the attribute has a place of its own kind, and where there is a bound
- * none.
+ * Any `count` nodes of the result satisfy the limit on places; if that is impossible, fewer are returned. Nodes without
+ * the attribute form one place of their own, and are excluded if there is a limit.
  */
 export function arranged<Node extends Placed>(
   nodes: readonly Node[],
@@ -73,7 +73,10 @@ export function arranged<Node extends Placed>(
 
 type Place = AttributeValue | undefined
 
-/** Where the job is already, then the smallest place that is large enough: it leaves the large ones to others. */
+/**
+ * Prefers the job's current places, then the smallest place that is large enough, which leaves large ones to other
+ * jobs.
+ */
 function packed<Node>(
   places: readonly (readonly [Place, readonly Node[]])[],
   {
@@ -95,7 +98,7 @@ function packed<Node>(
   return open.flatMap(([, there]) => there)
 }
 
-/** Why `count` cannot be taken of these nodes, though they are enough: `no 3 of them have the same Site (2 in oslo, 2 in rome)`. */
+/** Explains why the nodes cannot be arranged: `no 3 of them have the same Site (2 in oslo, 2 in rome)`. */
 export function unarrangedText(nodes: readonly Placed[], count: number, how: Arrangement): string {
   const { spread, pack, placesMin, placesMax } = how
   const name = (spread ?? pack)!

@@ -1,17 +1,19 @@
-/** The most elements of one array. */
+/** The most elements in one array. */
 export const ELEMENTS_COUNT_MAX = 10_000
-/** Of the text that names them. */
+/** The maximum length of an index expression. */
 export const INDEXES_CHARS_MAX = 8_192
 
-/** Which elements a job has, as its description says. */
+/** The elements of a job array. */
 export interface ArrayDescription {
-  /** `1-100`, `0-99:2`, `1,5,9-12`: ascending, each index once. */
+  /** Ascending, unique indexes, such as `1-100`, `0-99:2` or `1,5,9-12`. */
   readonly indexes: string
-  /** The most elements that have nodes, or look for them, at one time; no bound where it is not given. */
+  /** The most elements that may be running or being placed at once. Default: no limit. */
   readonly atOnce?: number
 }
 
-/** What `array` says: a text, `%` and a bound behind it, or a list. A string in place of a result says what is wrong. */
+/**
+ * Parses `array`: a list, or an index expression with an optional `%limit`. Returns an error message if it is invalid.
+ */
 export function readArray(value: unknown): ArrayDescription | string {
   if (typeof value === 'number')
     return `write \`1-${value}\` for ${value} elements, or \`[${value}]\` for this one index`
@@ -26,7 +28,7 @@ export function readArray(value: unknown): ArrayDescription | string {
   return { indexes, ...(bound !== undefined && { atOnce: Number(bound) }) }
 }
 
-/** The indexes that a description names, from the lowest to the highest. */
+/** Expands an array's indexes in ascending order. */
 export function indexesOf(array: ArrayDescription): Uint32Array {
   const ranges = rangesOf(array)
   const indexes = new Uint32Array(countIn(ranges))
@@ -36,7 +38,7 @@ export function indexesOf(array: ArrayDescription): Uint32Array {
   return indexes
 }
 
-/** How many elements there are. */
+/** Returns the number of elements. */
 export function elementCountOf(array: ArrayDescription): number {
   return countIn(rangesOf(array))
 }
@@ -47,7 +49,7 @@ export function hasElement(array: ArrayDescription, index: number): boolean {
   )
 }
 
-/** Sorted indexes as people write them: `1-80,95`. */
+/** Formats sorted indexes as ranges: `1-80,95`. */
 export function indexesText(sorted: Iterable<number>): string {
   const ranges: { first: number; last: number }[] = []
   for (const index of sorted) {

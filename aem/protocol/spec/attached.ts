@@ -3,8 +3,8 @@ import { malformedJob, type FieldReader } from './field-reader.ts'
 import type { RetryCounts } from './retry.ts'
 
 /**
- * A process that ran before it was a job's: by its id, and by when it began as its machine says, since an id alone comes round again. The job's unit is that process, on the
- * node that the job was submitted at. Nobody but its parent hears how it ends, and it cannot be begun anew.
+ * An existing process on the job's origin that becomes its only unit. It is identified by pid and start time, because
+ * pids are reused. It cannot be restarted, and only its parent sees its exit status.
  */
 export interface AttachedProcess {
   readonly pid: number
@@ -21,13 +21,13 @@ export const attachedProcess: Shape<AttachedProcess> = shape.record({
 
 export const ATTACHED_RETRIES: RetryCounts = { nodeLoss: 0, exit: 0 }
 
-/** Fields that say how a program is begun, and where. */
+/** The fields that say how and where to start a program. */
 const LAUNCH_FIELDS = [
   ...['run', 'reserve', 'where', 'rank', 'nodes', 'spread', 'pack', 'array', 'env', 'limits', 'isolate', 'container'],
   ...['stage', 'workdir', 'retry', 'on-node-loss', 'checkpoint', 'reservation'],
 ]
 
-/** The field `attach` of a description; nothing of a job that begins a program, or reserves nodes. */
+/** Parses `attach`. Returns undefined if it is not set. */
 export function readAttached(job: FieldReader): AttachedProcess | undefined {
   const table = job.table('attach')
   if (!table) return undefined

@@ -2,16 +2,16 @@ import { parseDurationMs, shape, type Shape } from '../../../overlay/index.ts'
 import { isJobId, jobId, SIGNAL_NUMBERS, signalName } from '../base/index.ts'
 import { malformedJob, type FieldReader } from './field-reader.ts'
 
-/** How a job is checkpointed whose program can go on in a sandbox that it has left (docs/jobs.md, "Checkpoints"). */
+/** How to checkpoint a job whose program can resume from its sandbox (docs/guides/failures.md). */
 export interface CheckpointPlan {
-  /** Between checkpoints. Absent: only when somebody wants one, or the program ends with `CHECKPOINTED_CODE`. */
+  /** The checkpoint interval. Without it, checkpoints happen only on request or on an exit with `CHECKPOINTED_CODE`. */
   readonly everyMs?: number
-  /** What tells its program that it is about to be saved, and how long it then has to write its state. */
+  /** The signal that announces a checkpoint. The program then has `withinMs` to write its state. */
   readonly signal?: string
   readonly withinMs?: number
-  /** A program of the node's that saves its processes, since it cannot save itself. */
+  /** A tool on the node that saves the processes of a program that cannot save itself. */
   readonly tool?: string
-  /** It goes on where another job of its owner was saved, which has ended. */
+  /** A checkpoint to resume from, taken by a finished job of the same owner. */
   readonly from?: PastCheckpoint
 }
 
@@ -21,17 +21,17 @@ export interface PastCheckpoint {
   readonly checkpoint: number
 }
 
-/** With this a program says that it has written its state and is to be started again: the convention of HTCondor. */
+/** The exit code with which a program asks to be restarted after saving its state. It follows HTCondor's convention. */
 export const CHECKPOINTED_CODE = 85
 
-/** A job that is saved more often does little else. */
+/** The shortest interval. More frequent checkpoints would leave little time for work. */
 export const EVERY_MS_MIN = 1_000
 const EVERY_MS_MAX = 366 * 86_400_000
 export const WITHIN_MS_MAX = 3_600_000
-/** Ends nobody who does not know it (signal(7)): it is for what runs the program. */
+/** The signal for the checkpoint tool's wrapper. Other processes ignore it by default (signal(7)). */
 const TOOL_SIGNAL = 'URG'
 const TOOL_CHARS_MAX = 32
-/** Enough to write some gigabytes. */
+/** The default time to write state, enough for a few gigabytes. */
 export const WITHIN_MS_DEFAULT = 10_000
 
 export const checkpointPlan: Shape<CheckpointPlan> = shape.record({
@@ -42,7 +42,7 @@ export const checkpointPlan: Shape<CheckpointPlan> = shape.record({
   from: shape.optional(shape.record({ job: jobId, checkpoint: shape.integer(1) })),
 })
 
-/** `checkpoint` of a description: true, or a table. */
+/** Parses `checkpoint`, which is a boolean or a mapping. */
 export function readCheckpointPlan(job: FieldReader): CheckpointPlan | undefined {
   const value = job.take('checkpoint')
   if (value === undefined || value === false) return undefined

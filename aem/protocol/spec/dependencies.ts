@@ -1,16 +1,16 @@
 import { FieldReader, malformedJob } from './field-reader.ts'
 
-/** A job that another one comes after: by its id, in a job file also by its name there. */
+/** A job that must end first, given by id or by its name in the same job file. */
 export interface Dependency {
   readonly job: string
-  /** How it must have ended: `done`, `failed` (in any other way), or `any`. */
+  /** The required outcome. `failed` means any final state except `done`. */
   readonly on: 'done' | 'failed' | 'any'
 }
 
 export const AFTER_COUNT_MAX = 100
 const JOB_CHARS_MAX = 200
 
-/** What `after` says: a job, or a list of jobs, each a text or a table `{ job, on }`. */
+/** Parses `after`: one dependency or a list, each a string or `{ job, on }`. */
 export function readAfter(description: FieldReader): readonly Dependency[] | undefined {
   const value = description.take('after')
   if (value === undefined) return undefined

@@ -13,72 +13,74 @@ import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
 import { readNodeLossChoice, readRetries, type NodeLossChoice, type Retries } from './retry.ts'
 import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
 
-/** What a user asks for, whichever front end it came through (docs/jobs.md, "What a description says"). */
+/** A validated job description, independent of its source format (docs/reference/job-file.md). */
 export interface JobDescription {
-  /** For people; the first word of `run` where it is not given. */
+  /** The display name. Default: the first word of `run`. */
   readonly name: string
-  /** Text for `/bin/sh -c`, or a program with its arguments; empty of a reservation and of a process that is attached, which begin none. */
+  /** A command for `/bin/sh -c`, or a program with its arguments. Empty for reservations and attached processes. */
   readonly run: string | readonly string[]
-  /** Its one unit is a process that runs already. Absent of every other job. */
+  /** Set if the job's only unit is an existing process. */
   readonly attached?: AttachedProcess
-  /** Its units are room for jobs that come later. Absent of every other job. */
+  /** Set if this is a reservation of resources for later jobs. */
   readonly reserve?: Reserve
-  /** The reservation in whose room it runs: by its id, in a job file also by the beginning of that. Absent: in nobody's. */
+  /** The id of the reservation to run in. A job file may use a prefix. */
   readonly reservation?: string
-  /** Only nodes for which this expression is true; `true` where it is not given. */
+  /** An expression that nodes must satisfy. Default: `true`. */
   readonly where: string
-  /** A number for each node, higher first. */
+  /** An expression that scores nodes. Higher scores are preferred. */
   readonly rank?: string
-  /** Units, one a node, that start together or not at all: 1 to `NODES_MAX`. */
+  /** The number of units, from 1 to `NODES_MAX`. They start together, each on its own node. */
   readonly nodes: number
-  /** How their nodes lie to each other. Absent: in any way. */
+  /** The `spread` or `pack` constraint, if any. */
   readonly arrangement?: Arrangement
-  /** The job is run once for each of these indexes, with `nodes` units each time. Absent: once. */
+  /** If set, the job runs once per index, with `nodes` units each time. */
   readonly array?: ArrayDescription
-  /** It runs once these have ended so. */
+  /** The dependencies that must be met before the job starts. */
   readonly after?: readonly Dependency[]
-  /** Higher comes first where units wait: from `-PRIORITY_MAX` to `PRIORITY_MAX`; 0 where it is not given. */
+  /** The queue priority, from `-PRIORITY_MAX` to `PRIORITY_MAX`. Higher goes first. Default: 0. */
   readonly priority?: number
-  /** Cores promised to each unit, from 1. */
+  /** The cores allocated to each unit, at least 1. */
   readonly cores: number
-  /** Memory promised to each unit; `limits.memoryBytes` where it is not given. */
+  /** The memory allocated to each unit. Default: `limits.memoryBytes`. */
   readonly memoryBytes?: number
   readonly env: Readonly<Record<string, string>>
-  /** For people and programs to find it by: nothing is decided by them. */
+  /** Tags for finding the job. They do not affect scheduling. */
   readonly labels: Readonly<Record<string, string>>
   readonly limits: UnitLimits
-  /** Its units see only the system, read-only, and their sandbox; the network only where `network` is true. Absent: not isolated. */
+  /** If set, units see only a read-only system and their sandbox, and have network access only with `network`. */
   readonly isolate?: Isolation
-  /** Its units see this file system instead of the system's: a file that `stage` names, else an image that nodes offer under this name. */
+  /** The container image: a file listed in `stage`, or else the name of an image that nodes offer. */
   readonly container?: string
   readonly stage: {
-    /** Relative paths of files that every unit finds in its sandbox. */
+    /** The relative paths of files that are copied into every sandbox. */
     readonly in: readonly string[]
-    /** Files that each node fetches there itself. Absent: none. */
+    /** Files that each node fetches into the sandbox itself. */
     readonly from?: readonly RemoteFile[]
     /** Patterns of files in each sandbox that can be fetched afterwards. */
     readonly out: readonly string[]
-    /** The directory of a volume in which they appear, for each unit (`destinationOf`). Absent: they stay where they are. */
+    /**
+     * The volume directory that receives each unit's outputs (`destinationOf`). Without it, they stay in the sandbox.
+     */
     readonly to?: string
   }
-  /** A directory of the sandbox to start in. */
+  /** The working directory, relative to the sandbox. */
   readonly workdir?: string
-  /** How often it may begin anew. */
+  /** How many times the job may be retried. */
   readonly retries: Retries
-  /** Its program goes on in a sandbox that it has left. Absent: it begins anew with an empty one. */
+  /** Set if the program can resume from a saved sandbox. Otherwise each attempt starts with an empty one. */
   readonly checkpoint?: CheckpointPlan
   readonly onNodeLoss: NodeLossChoice
-  /** How long it may wait for nodes, each time that it does; without end where absent. */
+  /** The limit on each wait for nodes. Default: none. */
   readonly queueTimeoutMs?: number
-  /** How often its log is told what its units use, while they run. Absent: at their ends alone. */
+  /** The interval between logged usage samples. Without it, usage is logged only when a unit ends. */
   readonly sampleMs?: number
-  /** Events that its units send when something comes to be so. */
+  /** Conditions on which the units send events. */
   readonly alerts?: Alerts
-  /** Whom it tells of itself. */
+  /** Where to send notifications about the job. */
   readonly notify?: Notify
 }
 
-/** Bounds of a description; what is beyond them is `JOB_MALFORMED`. */
+/** Size limits of a description. Exceeding one fails with `JOB_MALFORMED`. */
 export const NAME_CHARS_MAX = 200
 export const RUN_CHARS_MAX = 64 * 1024
 export const ARGUMENTS_COUNT_MAX = 4_096
@@ -91,22 +93,22 @@ export const STAGE_COUNT_MAX = 1_000
 export const PATH_CHARS_MAX = 1_024
 export const CORES_MAX = 65_536
 export const PRIORITY_MAX = 1_000
-/** As many as Linux has ids for (`PID_MAX_LIMIT`). */
+/** Linux's `PID_MAX_LIMIT`. */
 export const PROCESSES_MAX = 4_194_304
 export const TIME_LIMIT_MS_MAX = 366 * 86_400_000
-/** Each sample is written down by all who keep the job. */
+/** The shortest sampling interval. Each sample is written to every job log replica. */
 export const SAMPLE_MS_MIN = 5_000
 
-/** Fields that the design knows and this version does not do: refused by name rather than ignored. */
+/** Planned fields that this version does not support. They get a specific error. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
   queue: 'queues',
   gpus: 'GPU allocation (use `where: Gpus >= 1` to select nodes with GPUs)',
 }
 
 /**
- * Reads a description from plain data, as YAML or JSON gives it. Fails with `JOB_MALFORMED`, or `JOB_FIELD_UNSUPPORTED` for what only a
- * later version does; `data.path` then leads to the fault (`['limits', 'time']`), `[]` being the whole. A syntax error in `where` or
- * `rank` is an `EXPRESSION_MALFORMED` with that path and with line and column inside the expression.
+ * Validates a description parsed from YAML or JSON. Throws `JOB_MALFORMED`, or `JOB_FIELD_UNSUPPORTED` for a planned
+ * field. `data.path` locates the error, as in `['limits', 'time']`, and is empty for the whole description. A syntax
+ * error in `where` or `rank` is `EXPRESSION_MALFORMED`, with the line and column inside the expression.
  */
 export function readDescription(value: unknown): JobDescription {
   const job = FieldReader.of(value, [], 'a job description must be a mapping with at least `run: ...`')
@@ -143,7 +145,7 @@ export function readDescription(value: unknown): JobDescription {
     limits: readLimits(job),
     stage,
     retries: attached ? ATTACHED_RETRIES : readRetries(job),
-    // What is reserved outlasts who controls it, and so does what was there before.
+    // Reservations and attached processes must survive the loss of their controller.
     onNodeLoss: reserve || attached ? 'wait' : readNodeLossChoice(job),
     ...(attached !== undefined && { attached }),
     ...(reserve !== undefined && { reserve }),
@@ -164,7 +166,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(notify !== undefined && { notify }),
   }
   job.refuseOthers(UNSUPPORTED)
-  // After the fields that nobody knows: one of them may be a misspelt `run`.
+  // Check this after unknown fields, since one of them may be a misspelt `run`.
   if (run === '' && !reserve && !attached)
     throw malformedJob([], 'a job needs `run`: a shell command, or a list of a program and its arguments')
   checkVolumes(description)
@@ -172,12 +174,12 @@ export function readDescription(value: unknown): JobDescription {
   return description
 }
 
-/** The memory that a node promises to one unit. */
+/** Returns the memory that a node allocates to one unit. */
 export function allocatedBytes(description: Pick<JobDescription, 'memoryBytes' | 'limits'>): number {
   return description.memoryBytes ?? description.limits.memoryBytes ?? 0
 }
 
-/** What a node must be to be given the job, beside having the room: the user's `where`, and what the description needs. */
+/** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
 export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where'>): string {
   return needsOf(description).reduce(
     (requirement, { expression }) => `(${requirement}\n) && ${expression}`,
@@ -187,7 +189,7 @@ export function requirementOf(description: RequirementFields & Pick<JobDescripti
 
 type RequirementFields = Pick<JobDescription, 'isolate' | 'container' | 'stage' | 'reserve' | 'checkpoint'>
 
-/** What a field other than `where` asks of a node: in the words of the description, and of its attributes. */
+/** A requirement implied by a field other than `where`: the field as written, and the equivalent node expression. */
 export interface Need {
   readonly text: string
   readonly expression: string
@@ -211,20 +213,20 @@ export function needsOf(description: RequirementFields): Need[] {
   }
   const [volume] = volumesOf(description)
   if (volume !== undefined) needs.push({ text: `stage: ${volume}:/`, expression: `${VOLUMES_ATTRIBUTE} == true` })
-  // What a cluster has is given out by its batch system, also to others.
+  // A batch system gives its cluster to other users too, so roost cannot reserve it.
   if (reserve !== undefined) needs.push({ text: 'reserve', expression: 'BatchSystem =?= undefined' })
   return needs
 }
 
-/** What a node that can isolate units says of itself; one that can run them in containers; and which images it has for them. */
+/** The node attributes for isolation support, container support and available images. */
 export const ISOLATION_ATTRIBUTE = 'Isolation'
 export const CONTAINERS_ATTRIBUTE = 'Containers'
 export const IMAGES_ATTRIBUTE = 'Images'
-/** What a node says of itself whose units may use files of volumes. */
+/** The node attribute that says that units can use volumes. */
 export const VOLUMES_ATTRIBUTE = 'Volumes'
-/** Programs of a node that save the processes of units. */
+/** The node attribute that lists the available process checkpoint tools. */
 export const CHECKPOINTERS_ATTRIBUTE = 'Checkpointers'
-/** What a node says of itself whose daemon is root, and which runs the units of each other member as another user. */
+/** The node attribute that says that the daemon is root and gives each member's units a separate user id. */
 export const USER_IDS_ATTRIBUTE = 'UserIds'
 
 function readRun(job: FieldReader): string | readonly string[] | undefined {
@@ -249,7 +251,7 @@ function arrayOf(job: FieldReader): ArrayDescription | undefined {
   return array
 }
 
-/** What most jobs leave out is kept once, however many of them wait. */
+/** A shared empty value, which saves memory when many jobs are queued. */
 const NOTHING = Object.freeze({})
 const NO_STAGE: JobDescription['stage'] = Object.freeze({ in: [], out: [] })
 
@@ -341,7 +343,7 @@ function isStaged(name: string, stage: JobDescription['stage']): boolean {
   return stage.in.includes(name) || (stage.from ?? []).some((file) => file.name === name)
 }
 
-/** Whether a node may offer an image under this name. */
+/** Returns whether this is a valid name for a node's image. */
 export function isImageName(name: string): boolean {
   return /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(name)
 }
@@ -367,18 +369,18 @@ function readStage(job: FieldReader): JobDescription['stage'] {
 function nameOf(run: string | readonly string[]): string {
   const word = (typeof run === 'string' ? run.trim().split(/\s+/, 1)[0] : run[0]) ?? ''
   const name = word.slice(word.lastIndexOf('/') + 1)
-  // The classes of Unicode take a command a millisecond to make.
+  // Avoid Unicode classes if possible: compiling them adds 1 ms to a command.
   const plain = /^[\w.-]*$/.test(name) ? name : name.replaceAll(/[^\p{L}\p{N}._-]/gu, '')
   return plain.slice(0, NAME_CHARS_MAX) || 'job'
 }
 
 export interface UnitLimits {
-  /** Counts from the start of the unit's process, without the time that it is suspended. */
+  /** The run time from the start of the process, excluding time spent suspended. */
   readonly timeMs?: number
   readonly memoryBytes?: number
-  /** Processes at one time, threads counted each. */
+  /** The number of concurrent processes, including threads. */
   readonly processesCount?: number
-  /** What its sandbox and its `tmp` take on the disk. */
+  /** The disk space for the sandbox and `tmp` together. */
   readonly diskBytes?: number
 }
 

@@ -1,6 +1,6 @@
 import { asRoostError, nearest, parseExpression, RoostError } from '../../../overlay/index.ts'
 
-/** Keys and list positions from the top of a description to a place in it. */
+/** The keys and list indexes that lead to a value in a description. */
 export type FieldPath = readonly (string | number)[]
 
 export function malformedJob(path: FieldPath, message: string): RoostError {
@@ -15,9 +15,8 @@ interface ListBounds {
 }
 
 /**
- * Reads one table of a description, field by field, and remembers which fields it was asked for: what is left over at the end is a
- * mistake of who wrote it, and is refused with the nearest name that would have been right. A field that is `null` (YAML: nothing behind
- * the colon) counts as absent.
+ * Reads one mapping of a description and tracks which fields were requested. `refuseOthers` rejects the rest, and
+ * suggests the closest valid name. A `null` field, which is an empty value in YAML, counts as absent.
  */
 export class FieldReader {
   readonly #fields: Readonly<Record<string, unknown>>
@@ -54,7 +53,7 @@ export class FieldReader {
     return value === undefined ? undefined : this.#text(value, [name], charsMax)
   }
 
-  /** Text, or a number or truth value as it is written. */
+  /** Reads a string, number or boolean as text. */
   scalar(name: string, charsMax: number): string {
     const value = this.take(name)
     const isScalar = typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))
@@ -69,7 +68,7 @@ export class FieldReader {
     return value.map((item: unknown, index) => this.#text(item, [name, index], bounds.charsMax))
   }
 
-  /** Relative paths that stay inside the sandbox. */
+  /** Reads a list of relative paths that stay inside the sandbox. */
   paths(name: string, bounds: ListBounds): string[] {
     return this.texts(name, bounds).map((path, index) => this.#insidePath(path, [name, index]))
   }
@@ -79,7 +78,7 @@ export class FieldReader {
     return path === undefined ? undefined : this.#insidePath(path, [name])
   }
 
-  /** The name of a field, where that is such a path itself. */
+  /** Validates a field's name as a path inside the sandbox. */
   ownPath(name: string, charsMax: number): string {
     return this.#insidePath(this.#text(name, [name], charsMax), [name])
   }
@@ -100,12 +99,12 @@ export class FieldReader {
     return quantity
   }
 
-  /** A ClassAd expression, as text; a syntax error keeps its line and column inside the text. */
+  /** Reads a ClassAd expression as text. A syntax error keeps its line and column within that text. */
   expression(name: string, charsMax: number): string | undefined {
     const text = this.text(name, charsMax)
     if (text === undefined) return undefined
     try {
-      // That something is missing at the end is told where the text ends, not on an empty line below it.
+      // Trim, so that an unexpected end is reported after the last token and not on an empty line.
       parseExpression(text.trimEnd())
     } catch (thrown) {
       const error = asRoostError(thrown)
@@ -120,7 +119,7 @@ export class FieldReader {
     return text
   }
 
-  /** Refuses every field that nobody asked for. */
+  /** Throws for the first field that was never read. */
   refuseOthers(unsupported: Readonly<Record<string, string>>): void {
     for (const name of this.names()) {
       if (this.#known.has(name) || this.#fields[name] === undefined) continue
@@ -142,7 +141,7 @@ export class FieldReader {
   #text(value: unknown, path: FieldPath, charsMax: number): string {
     if (typeof value !== 'string') throw this.fault(path, 'expected text')
     if (value.length > charsMax) throw this.fault(path, `expected text of at most ${charsMax} characters`)
-    // Neither a program's arguments nor a path can hold a zero byte.
+    // Program arguments and paths cannot contain NUL.
     if (value.includes('\0')) throw this.fault(path, 'expected text without NUL bytes')
     return value
   }
@@ -154,7 +153,7 @@ export class FieldReader {
     return parts.join('/')
   }
 
-  /** A mistake in this table, at this place below it. */
+  /** Builds an error for a path relative to this mapping. */
   fault(path: FieldPath, message: string): RoostError {
     return malformedJob([...this.#path, ...path], message)
   }

@@ -2,20 +2,20 @@ import { isEventName } from '../base/index.ts'
 import { malformedJob, type FieldReader } from './field-reader.ts'
 import { URL_CHARS_MAX, WEB_URL } from './remote-files.ts'
 
-/** Whom a job tells of itself, and what of: they need not follow it. */
+/** Where to send notifications about a job, and for which events. */
 export interface Notify {
-  /** An address of mail. */
+  /** An email address. */
   readonly mail?: string
-  /** A URL that gets it by `POST`. */
+  /** A webhook URL, which receives a `POST`. */
   readonly web?: string
-  /** `begin`, `end`, `fail`, and names of events that are sent, as by its alerts. */
+  /** `begin`, `end`, `fail`, or the names of user events and alerts. */
   readonly on: readonly string[]
 }
 
 export const ON_COUNT_MAX = 32
 const ADDRESS_CHARS_MAX = 254
 
-/** The part before the `@` may be all of it: a user of the machine that sends the mail. No word of a command line begins with it, nor does a header end in it. */
+/** Matches an email address or a local user name. It cannot start a command-line option or end a mail header. */
 const ADDRESS = /^[\w.+%=~][\w.+%=~-]*(@[A-Za-z0-9][A-Za-z0-9.-]*)?$/
 
 export function readNotify(job: FieldReader): Notify | undefined {

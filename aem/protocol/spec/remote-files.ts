@@ -1,38 +1,38 @@
 import { malformedJob, type FieldReader } from './field-reader.ts'
 import { volumePathOf } from './volume-files.ts'
 
-/** A file that each node fetches itself before a unit starts: `name` is a relative path, `sha256` 64 hexadecimal digits. */
+/** A file that each node fetches before a unit starts. `name` is a relative path. */
 export interface RemoteFile {
   readonly name: string
-  /** On the web, in a volume (`volumePathOf`), or in the sandbox of a unit (`sandboxFileOf`). */
+  /** A web URL, a volume path (`volumePathOf`) or a sandbox file (`sandboxFileOf`). */
   readonly url: string
-  /** Absent: whatever is there is taken. */
+  /** The expected checksum as 64 hexadecimal digits. Without it, any content is accepted. */
   readonly sha256?: string
 }
 
 export const URL_CHARS_MAX = 2_048
 
 /**
- * Without a user and a password: the URL of a file that cannot be fetched is told to everybody. The protocol reads no more of it than that, and the
- * node that fetches it the rest.
+ * Matches a web URL without credentials, since every member can see the URL of a failed download. The node that fetches
+ * it does the full parsing.
  */
 export const WEB_URL = /^https?:\/\/[^\s/?#@\\]+([/?#]\S*)?$/i
 
-/** A file in the sandbox of another job: `job:ID/path`, with `job:ID.2/path` of its unit 2. */
+/** A file in another job's sandbox: `job:ID/path`, or `job:ID.2/path` for unit 2. */
 export interface SandboxFile {
-  /** By its id, in a job file also by its name there, or the beginning of its id. */
+  /** The job id. A job file may also use a prefix, or the name of another job in the file. */
   readonly job: string
   readonly unit: number
   readonly path: string
 }
 
-/** Undefined of a URL that is for the web. */
+/** Parses a `job:` URL. Returns undefined for any other URL. */
 export function sandboxFileOf(url: string): SandboxFile | undefined {
   const [, job, unit = '0', path] = /^job:([^/]+?)(?:\.(\d{1,3}))?\/(.+)$/s.exec(url) ?? []
   return job === undefined ? undefined : { job, unit: Number(unit), path: path! }
 }
 
-/** The same file, of the job with this id. */
+/** Formats a `job:` URL with a resolved job id. */
 export function sandboxUrl({ unit, path }: SandboxFile, jobId: string): string {
   return `job:${jobId}${unit === 0 ? '' : `.${unit}`}/${path}`
 }
@@ -42,7 +42,7 @@ interface Bounds {
   readonly charsMax: number
 }
 
-/** `stage.from`: each name with its URL, or with `{ url, sha256 }`. */
+/** Parses `stage.from`, which maps each file name to a URL or `{ url, sha256 }`. */
 export function readRemoteFiles(stage: FieldReader, { countMax, charsMax }: Bounds): RemoteFile[] {
   const table = stage.table('from')
   const names = table?.names() ?? []

@@ -4,19 +4,21 @@ import { readArrangement, type Arrangement } from './arrangement.ts'
 import { malformedJob, type FieldReader } from './field-reader.ts'
 import { RESERVE_FOR_MS_MAX, type Span } from './span.ts'
 
-/** What is asked for in place of a program: nodes for a time, for jobs that come later. */
+/** A request to reserve nodes for a period, instead of running a program. */
 export interface Reserve extends Span, Arrangement {}
 
-/** How long a reservation looks for nodes that others are asking for at the same moment. Where there are none it is refused at once. */
+/**
+ * How long a reservation retries when it races with other requests. If no nodes are available, it is refused at once.
+ */
 export const RESERVE_TRY_MS = 15_000
 
-/** Fields that a reservation has no use for: it runs nothing. */
+/** The fields that do not apply to a reservation. */
 const PROGRAM_FIELDS = [
   ...['run', 'array', 'after', 'env', 'limits', 'isolate', 'stage', 'workdir', 'retry', 'on-node-loss'],
   ...['priority', 'queue-timeout', 'reservation', 'spread', 'pack'],
 ]
 
-/** The field `reserve` of a description; nothing of a job that runs something. */
+/** Parses `reserve`. Returns undefined if it is not set. */
 export function readPassiveView(job: FieldReader): Reserve | undefined {
   const table = job.table('reserve')
   if (!table) return undefined

@@ -1,25 +1,29 @@
 import { malformedJob, type FieldReader } from './field-reader.ts'
 
-/** How often a job may begin anew, by what ended the attempt before. */
+/** Numbers of retries, by the cause of the failure. */
 export interface RetryCounts {
   readonly nodeLoss: number
   readonly exit: number
 }
 
 export interface Retries extends RetryCounts {
-  /** The exit codes after which it may, as the job would end with them. Absent: all but 0. */
+  /** The exit codes that trigger a retry, as the job would report them. Default: all except 0. */
   readonly codes?: readonly number[]
 }
 
-/** A lost node is nobody's fault, and the same job does well elsewhere; a program that fails mostly fails again. */
+/**
+ * The default retries. A job that lost its node usually succeeds elsewhere, but a failed program usually fails again.
+ */
 export const RETRIES_DEFAULT: RetryCounts = { nodeLoss: 3, exit: 0 }
 
-/** A job that needs more has another trouble. */
+/** The most retries for each cause. */
 export const RETRIES_COUNT_MAX = 1_000
 
 export const EXIT_CODE_MAX = 255
 
-/** The units of a node that is away: ended, so that the job can begin anew elsewhere, or left alone until it is back. */
+/**
+ * The policy for an unreachable node: `rerun` stops its units and retries elsewhere, and `wait` leaves them running.
+ */
 export const NODE_LOSS_CHOICES = ['rerun', 'wait'] as const
 export type NodeLossChoice = (typeof NODE_LOSS_CHOICES)[number]
 

@@ -2,7 +2,7 @@ import { parseUnitId, submittedIdOf, type UnitId } from '../base/index.ts'
 import type { ArrayDescription } from './array-indexes.ts'
 import { malformedJob, type FieldReader } from './field-reader.ts'
 
-/** A file of a volume, or a directory with all that is below it: `home:/data/words.txt`. */
+/** A file or directory tree in a volume, such as `home:/data/words.txt`. */
 export interface VolumePath {
   readonly volume: string
   readonly path: string
@@ -17,26 +17,26 @@ interface Staging {
   }
 }
 
-/** Volumes of one job. */
+/** The most volumes that one job may use. */
 export const VOLUMES_COUNT_MAX = 16
 
-/** As catalogs name volumes. */
+/** Matches `VOLUME:/path`, using the catalog's rules for volume names. */
 const VOLUME_PATH = /^([a-z0-9](?:[a-z0-9-]{0,22}[a-z0-9])?):(\/(?!\/).*)$/s
 
-/** Undefined of what lies elsewhere. */
+/** Parses `VOLUME:/path`. Returns undefined for any other text. */
 export function volumePathOf(text: string): VolumePath | undefined {
   const [, volume, path] = VOLUME_PATH.exec(text) ?? []
   return volume === undefined ? undefined : { volume, path: path! }
 }
 
-/** What stands for itself in `stage.to`, and what it is of a unit. */
+/** The placeholders of `stage.to`, and their values for a unit. */
 const PLACES: Readonly<Record<string, (unitId: UnitId) => string>> = {
   '{job}': (unitId) => submittedIdOf(unitId),
   '{element}': (unitId) => /_(\d+)/.exec(unitId)?.[1] ?? '0',
   '{unit}': (unitId) => String(parseUnitId(unitId)!.index),
 }
 
-/** `stage.to`: the directory of a volume in which what `stage.out` names appears when a unit has done well. */
+/** Parses `stage.to`, the volume directory that receives a successful unit's `stage.out` files. */
 export function readDestination(stage: FieldReader, charsMax: number): string | undefined {
   const to = stage.text('to', charsMax)
   if (to === undefined) return undefined
@@ -49,7 +49,7 @@ export function readDestination(stage: FieldReader, charsMax: number): string | 
   return to
 }
 
-/** What a job says of volumes must fit the rest of it: each unit needs a directory of its own for what it leaves. */
+/** Checks the number of volumes, and that each unit gets its own output directory. */
 export function checkVolumes({
   stage,
   nodes,
@@ -71,12 +71,12 @@ export function destinationOf(to: string, unitId: UnitId): string {
   return Object.entries(PLACES).reduce((path, [place, of]) => path.replaceAll(place, of(unitId)), to)
 }
 
-/** What of volumes a job begins with. */
+/** Returns the volume paths that a job stages in. */
 export function volumeInputsOf({ stage }: Staging): readonly VolumePath[] {
   return (stage.from ?? []).flatMap(({ url }) => volumePathOf(url) ?? [])
 }
 
-/** Volumes that a job reads or writes, each once. */
+/** Returns the distinct volumes that a job reads or writes. */
 export function volumesOf({ stage }: Staging): readonly string[] {
   const to = stage.to === undefined ? undefined : volumePathOf(stage.to)
   const named = [...volumeInputsOf({ stage }), ...(to ? [to] : [])]

@@ -2,23 +2,30 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobContext } from '../ports/index.ts'
 
-/** Nodes that are asked for one answer. A grid of no more is asked as a whole, which costs a tenth of a look into the directory. */
+/**
+ * The most nodes queried for one request. In a grid up to this size all nodes are asked, at 10% of the cost of a
+ * directory lookup.
+ */
 export const CONTROLLERS_ASKED_MAX = 64
 
-/** How long a job that is there is looked for while nobody controls it. On a busy machine an election alone may take 13 s. */
+/** How long to wait for an existing job to get a controller. On a busy machine, an election alone can take 13 s. */
 export const TAKEOVER_MS = 20_000
 const LOOK_AGAIN_MS = 250
 
 export interface SearchPorts {
-  /** The others that this node takes for alive. */
+  /** Returns the other nodes that are believed to be alive. */
   living(): readonly PeerId[]
-  /** Who may control a job as the directory has it; nobody where that does not know. Any member may have put it there. */
+  /**
+   * Returns the job's possible controllers from the directory. They are untrusted, since any member can publish an
+   * entry.
+   */
   pointers(jobId: JobId): Promise<readonly PeerId[]>
 }
 
 /**
- * The node that says of itself that it controls a job. That may be this one, which may have taken it over since it began to look. A job that somebody keeps, or that
- * the directory knows, is waited for: `GROUP_UNREACHABLE` where nobody takes it over in time, `JOB_NOT_FOUND` where there is no sign of it.
+ * Finds the node that claims to control a job. It may be this node, after a failover during the search. The search
+ * continues while a replica or the directory knows the job. Throws `GROUP_UNREACHABLE` if no replica takes over in
+ * time, or `JOB_NOT_FOUND` if no node has the job.
  */
 export async function findController(jobId: JobId, context: JobContext, ports: SearchPorts): Promise<PeerId> {
   const { runtime } = context
@@ -44,13 +51,13 @@ export async function findController(jobId: JobId, context: JobContext, ports: S
   })
 }
 
-/** What has been heard of one job. */
+/** The state of one search for a controller. */
 class Search {
   readonly #jobId: JobId
   readonly #context: JobContext
   readonly #unknowing = new Set<PeerId>()
   isKept = false
-  /** Whether the directory names somebody who has not denied it. */
+  /** Whether the directory names a node that has not denied having the job. */
   isPointedTo = false
 
   constructor(jobId: JobId, context: JobContext) {

@@ -3,31 +3,33 @@ import { Backoff, Waker } from '../base/index.ts'
 import { parseJobEvent, type JobEvent } from '../model/index.ts'
 import { isStopping } from '../ports/index.ts'
 
-/** Events heard ahead of their turn that are kept; the furthest ahead go first, and are read later. */
+/** The most out-of-order events to buffer. The furthest ahead are dropped, and read from the log later. */
 export const FEED_BUFFER_COUNT_MAX = 256
 
-/** How long a feed hears nothing before it reads: a lost hint that no other follows is noticed after this. */
+/** How long a feed waits without hints before it polls the log, in case the last hint was lost. */
 export const FEED_READ_MS = 5_000
 
 /**
- * A feed that goes on hearing nothing reads half as often each time, down to once in so many times `FEED_READ_MS`. Hundreds of jobs that
- * run for hours are followed at the cost of hints alone, and the end of one, should its hint be lost, is known 40 s later.
+ * The limit of the polling backoff, in multiples of `FEED_READ_MS`. Hundreds of long jobs can then be followed cheaply,
+ * and a lost final hint delays the end by at most 40 s.
  */
 const QUIET_COUNT_MAX = 8
 
-/** Between two reads for the word of others: whoever they are, they cost no more than this. */
+/**
+ * The minimum interval between reads triggered by hints from other nodes, which limits the load that they can cause.
+ */
 const NUDGED_MS = 1_000
 
-/** Times in a row that a job which was there is not found any more until that is believed: some two minutes. */
+/** How many `JOB_NOT_FOUND` errors in a row end the feed of a known job. This takes about 2 minutes. */
 const MISSING_COUNT_MAX = 16
 
-/** Between attempts to read from a controller that does not answer. */
+/** The backoff after a failed read from the controller. */
 const READ_BACKOFF = { firstMs: 250, lastMs: 10_000 } as const
 
 /**
- * Gives a watcher each event of a job once, in order. Hints come by pub/sub and may be lost, doubled, late, out of order or forged; the
- * controller's log is the truth. A hint from the controller that is next in turn is taken as it is; one that leaves a gap, one from
- * somebody else, and silence, make the feed read the log from its cursor.
+ * Delivers each event of a job once, in order. Pub/sub hints may be lost, duplicated, reordered or forged, so the
+ * controller's log is the source of truth. A hint is used directly only if it comes from the controller and is next in
+ * sequence. A gap, a hint from another node, or silence triggers a read from the cursor.
  */
 export class JobFeed {
   readonly #env: Pick<CallEnv<never, never>, 'rng' | 'sleep'>
@@ -53,12 +55,12 @@ export class JobFeed {
     this.#next = from
   }
 
-  /** The number of the event that is given next: where a later feed would go on. */
+  /** The number of the next event, from which a later feed can resume. */
   get next(): number {
     return this.#next
   }
 
-  /** Takes what pub/sub brought, whatever it is. */
+  /** Handles an untrusted pub/sub message. */
   hint(from: PeerId, value: unknown): void {
     if (from !== this.#source.controller) return this.#nudge()
     let event: JobEvent
@@ -73,8 +75,8 @@ export class JobFeed {
   }
 
   /**
-   * Reads and gives until the job's last event has been given or the feed is stopped. Rejects with what `read` says about a job that is
-   * not there or not to be read; anything else is tried again.
+   * Delivers events until the job ends or the feed is stopped. Rejects if the job does not exist or access is denied,
+   * and retries other errors.
    */
   async run(): Promise<void> {
     let quietCount = 1
@@ -89,7 +91,10 @@ export class JobFeed {
     this.#waker.wake()
   }
 
-  /** For so many times `FEED_READ_MS`, and once more after what was heard; less where the log must be read. Whether nothing was heard. */
+  /**
+   * Waits for hints for `count` polling intervals, or one more after each hint. Returns early if the log must be read.
+   * Resolves to true if no event arrived.
+   */
   async #listen(count: number): Promise<boolean> {
     const before = this.#next
     for (let leftCount = count; leftCount > 0; leftCount--) {
@@ -103,16 +108,16 @@ export class JobFeed {
     return this.#next === before
   }
 
-  /** Somebody else speaks of the job: nothing to believe, but who controls it may have changed. */
+  /** Triggers a read after a hint from another node. The hint is untrusted, but may indicate a failover. */
   #nudge(): void {
     this.#isNudged = true
     this.#waker.wake()
   }
 
-  /** Whether there may be more to read at once. */
+  /** Reads from the log, and returns whether to read again at once. */
   async #read(): Promise<boolean> {
     try {
-      // One before the cursor: who comes back after the last event learns that it was the last.
+      // Start one event early, so that a feed resumed after the final event sees that the job has ended.
       const events = await this.#source.read(Math.max(1, this.#next - 1))
       const before = this.#next
       for (const event of events) {
@@ -129,7 +134,7 @@ export class JobFeed {
     }
   }
 
-  /** A job that was there may be unknown to a controller that is just being taken over, or takes over. */
+  /** Returns whether a read error is final. A known job may be briefly missing during a failover. */
   #isLasting(code: string): boolean {
     if (code === 'JOB_NOT_FOUND') return this.#next === 1 || ++this.#missingCount >= MISSING_COUNT_MAX
     return PERMANENT_CODES.has(code)
@@ -156,13 +161,13 @@ export class JobFeed {
 }
 
 export interface FeedSource {
-  /** Whose hints count at the moment. */
+  /** The node whose hints are currently trusted. */
   readonly controller: PeerId
-  /** Durable events from this number on, in order; perhaps not all. It ends, one way or the other. */
+  /** Returns a page of durable events from `fromNumber` on. It must eventually resolve or reject. */
   read(fromNumber: number): Promise<readonly JobEvent[]>
-  /** Must not throw. */
+  /** Receives the next event. Must not throw. */
   deliver(event: JobEvent): void
 }
 
-/** Errors of a read that do not go away. */
+/** Read errors that a retry cannot fix. */
 const PERMANENT_CODES: ReadonlySet<string> = new Set(['DENIED', 'NOT_MEMBER'])

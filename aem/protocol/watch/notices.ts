@@ -1,26 +1,26 @@
 import type { FinalState, JobEvent } from '../model/index.ts'
 import type { Notify } from '../spec/index.ts'
 
-/** Something that has happened to a job, as whoever is to be told of it hears it. */
+/** A notification about a job. */
 export interface Notice {
-  /** As what it is asked for: `begin`, `end`, `fail`, or the name of an event. */
+  /** The matching entry of `notify.on`: `begin`, `end`, `fail` or an event name. */
   readonly event: string
-  /** That of the event in the job's log. */
+  /** The event's number in the job log. */
   readonly number: number
   readonly atMs: number
-  /** With its end. */
+  /** The final state, for `end` and `fail`. */
   readonly state?: FinalState
   readonly exitCode?: number
   readonly reason?: string
-  /** With an event that was sent, by which unit and element if by one. */
+  /** The data of a user event. `unit` and `element` identify the sender, if it was a program. */
   readonly data?: string
   readonly unit?: number
   readonly element?: number
 }
 
-/** How far a job has told of itself. */
+/** The progress of a job's notifications. */
 export interface NoticeCursor {
-  /** The last event of its log that was looked at. */
+  /** The number of the last event processed. */
   readonly number: number
   readonly hasBegun: boolean
   readonly count: number
@@ -28,10 +28,10 @@ export interface NoticeCursor {
 
 export const INITIAL_CURSOR: NoticeCursor = { number: 0, hasBegun: false, count: 0 }
 
-/** What one job may tell: an alert that goes off again and again fills nobody's mailbox. Its end is told in any case. */
+/** The most notifications per job, so that a flapping alert cannot fill a mailbox. The job's end is exempt. */
 export const NOTICES_COUNT_MAX = 100
 
-/** What is to be told of the next event of a log, and how far it is told then. */
+/** Returns the notifications for the next log event, and the advanced cursor. */
 export function noticesIn(
   event: JobEvent,
   { on }: Notify,

@@ -5,19 +5,19 @@ import type { Capacity } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX } from '../reservations/index.ts'
 import type { Span } from '../spec/index.ts'
 
-/** What a node promises to units, what of it is free, and until when the rest is taken. */
+/** A node's total and free resources, and when its allocations end. */
 export interface CapacityReport {
   readonly capacity: Capacity
   readonly free: Capacity
-  /** Of units that are confirmed or run; at most `ROOM_PROMISES_MAX`. What is held for a moment is not among them. */
+  /** The allocations of confirmed and running units, up to `REPORTED_ALLOCATIONS_MAX`. Excludes holds. */
   readonly promises: readonly ReportedAllocation[]
-  /** What is reserved now or later, soonest first; absent where nothing is. */
+  /** Current and future reservations, soonest first. Absent if there are none. */
   readonly reserved?: readonly ReportedReservation[]
-  /** Absent where no room is kept for the next in its queue. */
+  /** The backfill reservation for the head of the queue, if any. */
   readonly next?: BackfillWindow
 }
 
-/** Who comes behind the next in a queue starts only where it is over by the time that that one does, or fits beside it. */
+/** The limits on backfill: a unit must end within `startInMs` or fit in `spare`. */
 export interface BackfillWindow {
   readonly startInMs: number
   readonly spare: Capacity
@@ -29,11 +29,11 @@ export interface ReportedReservation extends Capacity, Span {
 }
 
 export interface ReportedAllocation extends Capacity {
-  /** Unix time in milliseconds by the node's clock at which it surely ends: where its unit runs under a time limit. */
+  /** When the unit's time limit expires, in Unix milliseconds by the node's clock. */
   readonly untilMs?: number
 }
 
-/** A node of more units tells of these: those of the others count as taken for nobody knows how long. */
+/** The most allocations in a report. Any others count as having no known end. */
 export const REPORTED_ALLOCATIONS_MAX = 1_000
 
 const capacity = { cores: shape.integer(), memoryBytes: shape.integer() }
@@ -47,12 +47,12 @@ const report = shape.record({
   next: shape.optional(shape.record({ startInMs: shape.integer(), spare: shape.record(capacity) })),
 })
 
-/** The only way in for what another node says of itself: the room, or `MESSAGE_MALFORMED`. */
+/** Validates another node's capacity report, or throws `MESSAGE_MALFORMED`. */
 export function parseCapacityReport(value: unknown): CapacityReport {
   return report(value, 'room')
 }
 
-/** What is promised to one unit; `startedAtMs` is when its process began, where one has. */
+/** Describes a unit's allocation. `startedAtMs` is when its process started, if it has. */
 export function allocationOf(
   order: Pick<UnitOrder, 'cores' | 'memoryBytes' | 'limits'>,
   startedAtMs?: number,
@@ -62,12 +62,14 @@ export function allocationOf(
   return { cores, memoryBytes, ...(isKnown && { untilMs: startedAtMs + limits.timeMs! }) }
 }
 
-/** Whether a node that is empty has room for one unit. */
+/** Returns whether a unit would fit on the node if it were idle. */
 export function isLargeEnough({ capacity: all }: CapacityReport, needed: Capacity): boolean {
   return all.cores >= needed.cores && all.memoryBytes >= needed.memoryBytes
 }
 
-/** When there is room for one unit at the latest, by what is promised now; undefined where time limits do not tell. */
+/**
+ * Returns the time by which a unit will fit, given current allocations, or undefined if their time limits do not say.
+ */
 export function availableAtMs({ free, promises: allocations }: CapacityReport, needed: Capacity): number | undefined {
   let { cores, memoryBytes } = free
   const ends = allocations.filter((promise) => promise.untilMs !== undefined)

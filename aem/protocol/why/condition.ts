@@ -21,39 +21,39 @@ import {
 import type { Arrangement, Need, Placed } from '../spec/index.ts'
 import { comparisonText, expressionText, numberText, type Comparison } from './text.ts'
 
-/** One thing that a job asks of a node: a part of `where` that must hold beside the others, or what its units take of the machine. */
+/** One requirement of a job: a conjunct of `where`, or a feature or size that its units need. */
 export interface Condition {
   readonly text: string
-  /** The attributes that it reads, in the spelling of the table or as they are written; `gpu.driver` is one of them. */
+  /** The attributes that the condition reads, such as `gpu.driver`. Built-in ones use their canonical spelling. */
   readonly names: readonly string[]
-  /** Whether it may have another value a moment later: it names something that is measured, or the time. */
+  /** Whether the condition depends on a dynamic attribute or on the time. */
   readonly isLive: boolean
-  /** Where it compares one attribute with a constant. */
+  /** Set if the condition compares one attribute with a constant. */
   readonly comparison?: Comparison
   holds(attributes: Attributes, runtime: Pick<Runtime, 'wallMs' | 'rng'>): boolean
 }
 
-/** What a job asks for. */
+/** A job's requirements. */
 export interface Wanted {
   readonly where: string
-  /** What other fields of the description need of a node. */
+  /** The requirements implied by fields other than `where`. */
   readonly needs?: readonly Need[]
-  /** Units, one a node. */
+  /** The number of nodes needed. */
   readonly nodes: number
   readonly arrangement?: Arrangement | undefined
-  /** Nodes that the job has already. */
+  /** The nodes that the job already has. */
   readonly beside?: readonly Placed[]
-  /** Of each node; no memory is 0 bytes. */
+  /** The cores per node. `memoryBytes` is 0 if no memory was requested. */
   readonly cores: number
   readonly memoryBytes: number
-  /** How long a unit may run. */
+  /** The unit's time limit, if it has one. */
   readonly limitMs?: number | undefined
 }
 
-/** Conditions that are told one by one; what is beyond them is one condition more. No file of a person has as many. */
+/** The most conditions that are reported separately. The rest are merged into one. */
 export const CONDITION_COUNT_MAX = 64
 
-/** The conditions of a job, those of `where` in the order in which they are written. */
+/** Splits a job's requirements into conditions, keeping the order of `where`. */
 export function conditionsOf({ where, needs = [], cores, memoryBytes }: Wanted): Condition[] {
   const written = conjunctsOf(parseExpression(where))
     .map(expressionCondition)
@@ -68,7 +68,7 @@ export function conditionsOf({ where, needs = [], cores, memoryBytes }: Wanted):
   ]
 }
 
-/** What a node has of each attribute that a condition reads; nothing of one that it does not have. */
+/** Returns a node's value, if it has one, for each attribute that a condition reads. */
 export function valuesFor(condition: Condition, attributes: Attributes): { name: string; value?: AttributeValue }[] {
   return condition.names.slice(0, NAMES_SHOWN_MAX).map((name) => {
     const value = attributeOf(attributes, name)
@@ -76,7 +76,7 @@ export function valuesFor(condition: Condition, attributes: Attributes): { name:
   })
 }
 
-/** Attributes of one condition whose values are told. */
+/** The most attribute values shown for one condition. */
 export const NAMES_SHOWN_MAX = 8
 
 function together(conditions: readonly Condition[]): Condition {
@@ -103,14 +103,14 @@ function expressionCondition({ written, condition }: Conjunct): Condition {
   }
 }
 
-/** Told in the words of the description, which name no attribute. */
+/** Builds a condition that is shown as the job field it came from, not as an expression. */
 function needCondition({ text, expression }: Need): Condition {
   const [conjunct] = conjunctsOf(parseExpression(expression))
   const { names, isLive, holds } = expressionCondition(conjunct!)
   return { text, names, isLive, holds }
 }
 
-/** What a unit takes of a machine, that the machine must have at all. One that does not say how large it is may be large enough. */
+/** Builds the condition that a machine is large enough for a unit. A node that does not report its size passes. */
 function sizeConditions(name: string, field: string, least: number): Condition[] {
   if (least <= (field === 'cores' ? 1 : 0)) return []
   const comparison = { name, operator: '>=', constant: least } as const
@@ -132,7 +132,7 @@ function isMeasured(name: string): boolean {
   return knownAttribute(resolvedName(name))?.dynamic === true
 }
 
-/** Each name once, in the order in which they are read. */
+/** Returns the distinct attribute names in an expression, in reading order. */
 function namesIn(expression: Expression): string[] {
   const names = new Map<string, string>()
   const open = [expression]
@@ -144,7 +144,7 @@ function namesIn(expression: Expression): string[] {
   return [...names.values()]
 }
 
-/** `Cores`, `MY.Cores` and `gpu.driver` are names; anything else is none. */
+/** Returns the name for a reference such as `Cores`, `MY.Cores` or `gpu.driver`, and otherwise undefined. */
 function nameOf(expression: Expression): string | undefined {
   const parts: string[] = []
   let at = expression

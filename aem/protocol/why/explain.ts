@@ -14,15 +14,15 @@ import {
 } from './headline.ts'
 import { verdictOf, type NodeFacts, type VerdictKind } from './verdict.ts'
 
-/** Why a job does not run, for every node that was looked at. */
+/** An explanation of why a job is not running, covering every node that was checked. */
 export interface Explained {
-  /** In one sentence, and what would change it. */
+  /** A one-sentence summary, with a suggested change if there is one. */
   readonly headline: string
   readonly wantedCount: number
-  /** Nodes that are what the job asks for, with room or without. */
+  /** The number of nodes that meet the requirements, whether busy or free. */
   readonly matchingCount: number
   readonly groups: readonly Group[]
-  /** How each condition sorts the nodes, in the order in which they are written. */
+  /** The failure counts of each condition, in the order written. */
   readonly conditions: readonly Tally[]
   readonly relaxation?: Relaxation
   readonly nodes: readonly ExplainedNode[]
@@ -34,15 +34,15 @@ export interface ExplainedNode {
   readonly name: string
   readonly kind: VerdictKind
   readonly reason: string
-  /** All conditions that it does not fulfil. */
+  /** All conditions that the node fails. */
   readonly failed: readonly string[]
   readonly roomAtMs?: number
 }
 
 /**
- * Sorts nodes by what keeps a job from running there. The idea is that of HTCondor's `condor_q -better-analyze`: a job's requirements are
- * a conjunction, and which part of it fails where tells a user more than that the whole does. Beyond that the sentence on top says
- * what would change it, and what a node lacks comes with its own value.
+ * Classifies nodes by what prevents a job from running on them. Like HTCondor's `condor_q -better-analyze`, it splits
+ * the requirements into conditions and reports which fail where. It also suggests a change, and shows each node's
+ * actual values.
  */
 export function explain(
   description: JobDescription,
@@ -54,7 +54,7 @@ export function explain(
   }: {
     readonly coverage: Coverage
     readonly runtime: Pick<Runtime, 'wallMs' | 'rng'>
-    /** Of a job that runs and is to have more units. */
+    /** The nodes that the job still needs, which matters for a growing job. */
     readonly shortfall?: Pick<Shortfall, 'count' | 'taken'> | undefined
   },
 ): Explained {

@@ -4,17 +4,17 @@ import { NAMES_SHOWN_MAX, type Condition } from './condition.ts'
 import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
 
-/** Nodes with one reason. */
+/** The nodes that share one reason. */
 export interface Group {
   readonly kind: VerdictKind
-  /** The reason for all of them: `Cores >= 64: 4 to 16 here`. */
+  /** The shared reason, such as `Cores >= 64: found 4 to 16`. */
   readonly text: string
   readonly count: number
-  /** All of them. */
+  /** Every node in the group. */
   readonly nodes: readonly PeerId[]
 }
 
-/** By reason, the most frequent first; what a node lacks of several things is told by the first of them. */
+/** Groups nodes by reason, largest group first. A node that fails several conditions is grouped by the first. */
 export function groupVerdicts(verdicts: readonly Verdict[], conditions: readonly Condition[]): Group[] {
   const groups = new Map<string, Verdict[]>()
   for (const verdict of verdicts) {
@@ -33,7 +33,7 @@ export function groupVerdicts(verdicts: readonly Verdict[], conditions: readonly
     .toSorted((one, other) => other.count - one.count)
 }
 
-/** Nodes of one condition stand together whatever they have; so do those that are busy, whatever of. */
+/** Returns a verdict's group key. Nodes that fail the same condition share one, and so do all busy nodes. */
 function keyOf({ kind, failed, text, node }: Verdict): string {
   if (kind === 'condition') return `condition ${failed[0]}`
   if (kind === 'refused') return `refused ${node.refusal?.reason}`
@@ -58,7 +58,7 @@ function conditionText(members: readonly Verdict[], condition: Condition): strin
   return here.length === 0 ? condition.text : `${condition.text}: ${here.join(', ')}`
 }
 
-/** What several nodes have of one attribute. */
+/** Summarises one attribute's values across a group. */
 function spreadText(members: readonly Verdict[], name: string, isNamed: boolean): string {
   const values = members.map(({ node }) => attributeOf(node.attributes, name)).filter((value) => value !== undefined)
   if (values.length === 0) return `${name} is not set`
@@ -75,7 +75,7 @@ function spreadText(members: readonly Verdict[], name: string, isNamed: boolean)
   return `found ${prefix}${shown}${texts.length > VALUES_SHOWN_MAX ? ` and ${texts.length - VALUES_SHOWN_MAX} others` : ''}${rest}`
 }
 
-/** Different values of one attribute that are told of a group. */
+/** The most distinct values shown for a group. */
 const VALUES_SHOWN_MAX = 3
 
 export function extremes(numbers: readonly number[]): [low: number, high: number] {

@@ -6,24 +6,24 @@ import { extremes } from './group.ts'
 import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
 
-/** How far the nodes looked at stand for the grid. */
+/** How much of the grid was checked. */
 export interface Coverage {
   readonly nodesCount: number
-  /** False where the grid has more nodes than were asked. */
+  /** False if only a sample of the nodes was checked. */
   readonly isWhole: boolean
 }
 
-/** One condition without which a job would find nodes. */
+/** A condition whose removal would let enough nodes match. */
 export interface Relaxation {
   readonly condition: string
-  /** Nodes that would match then. */
+  /** How many nodes would match without the condition. */
   readonly matchCount: number
 }
 
-/** How the conditions of a job sort the nodes. */
+/** The failure counts of one condition. */
 export interface Tally {
   readonly condition: string
-  /** Nodes that do not fulfil it; and those that fulfil all others. */
+  /** How many nodes fail the condition. `failedAloneCount` counts those that fail no other. */
   readonly failedCount: number
   readonly failedAloneCount: number
 }
@@ -39,7 +39,7 @@ export function talliesOf(verdicts: readonly Verdict[], conditions: readonly Con
   })
 }
 
-/** The one condition to give up that lets the most nodes match; undefined where no single one would be enough. */
+/** Returns the condition whose removal gains the most nodes, or undefined if no single one is enough. */
 export function relaxationOf(
   verdicts: readonly Verdict[],
   tallies: readonly Tally[],
@@ -53,7 +53,7 @@ export function relaxationOf(
   return matchCount < wanted.nodes ? undefined : { condition: best.condition, matchCount }
 }
 
-/** In one sentence why a job does not run, and what would change it. */
+/** Summarises why a job is not running, and what would change that. */
 export function headlineOf(
   verdicts: readonly Verdict[],
   conditions: readonly Condition[],
@@ -89,14 +89,14 @@ export function headlineOf(
   return `${asked}, ${countText(matching.length, 'node matches', 'nodes match')}, ${free.length} of them free: ${waitText(matching, wanted.nodes - free.length, wallMs)}`
 }
 
-/** Nodes that are what the job asks for, whether or not they have room just now. */
+/** Returns whether a node meets the job's requirements, even if it is unavailable now. */
 export function isMatching({ kind }: Verdict): boolean {
   return MATCHING_KINDS.has(kind)
 }
 
 const MATCHING_KINDS: ReadonlySet<VerdictKind> = new Set(['free', 'reserved', 'busy', 'refused', 'draining', 'avoided'])
 
-/** Why these nodes are no use though they are enough: they do not lie to each other as is asked. */
+/** Explains why these nodes cannot satisfy `spread` or `pack`, if they cannot. */
 function scatteredText(
   verdicts: readonly Verdict[],
   { nodes: count, arrangement, beside }: Wanted,
@@ -108,7 +108,7 @@ function scatteredText(
     : undefined
 }
 
-/** Why too few nodes are such nodes. */
+/** Explains why too few nodes match. */
 function shortfallOf(
   verdicts: readonly Verdict[],
   conditions: readonly Condition[],
@@ -130,10 +130,10 @@ function shortfallOf(
   return parts.join('; ')
 }
 
-/** Conditions without hope that one sentence tells of. */
+/** The most unsatisfiable conditions named in the headline. */
 const UNMET_SHOWN_MAX = 3
 
-/** `no node has Memory >= 512GiB; the largest has 64GiB` */
+/** Describes a condition that every node fails: `no node has Memory >= 512GiB; the largest has 64GiB`. */
 function unmetText(verdicts: readonly Verdict[], { text, names, comparison }: Condition, coverage: Coverage): string {
   const subject = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} sampled nodes`
   const unheard = names.filter((name) => verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined))
@@ -146,7 +146,7 @@ function unmetText(verdicts: readonly Verdict[], { text, names, comparison }: Co
   return `${subject} has ${text}${offerText(verdicts, comparison)}`
 }
 
-/** What comes nearest to a comparison. */
+/** Describes the values that come closest to satisfying a comparison. */
 function offerText(verdicts: readonly Verdict[], { name, operator }: NonNullable<Condition['comparison']>): string {
   const values = verdicts.map(({ node }) => attributeOf(node.attributes, name)).filter((value) => value !== undefined)
   if (values.length === 0) return `, and none reports ${name}`
@@ -162,7 +162,7 @@ function offerText(verdicts: readonly Verdict[], { name, operator }: NonNullable
 
 const OFFERS_SHOWN_MAX = 4
 
-/** Labels of some of the nodes: enough to guess what was meant. */
+/** Returns the attribute names of a sample of nodes, for spelling suggestions. */
 function labelsOf(verdicts: readonly Verdict[]): string[] {
   const names = verdicts.slice(0, LABELLED_COUNT_MAX).flatMap(({ node }) => Object.keys(node.attributes))
   return [...new Set(names)]
@@ -170,7 +170,7 @@ function labelsOf(verdicts: readonly Verdict[]): string[] {
 
 const LABELLED_COUNT_MAX = 100
 
-/** What the missing ones are waiting for. */
+/** Explains why the matching nodes are not available yet. */
 function waitText(matching: readonly Verdict[], missingCount: number, wallMs: number): string {
   const of = (kind: VerdictKind): Verdict[] => matching.filter((verdict) => verdict.kind === kind)
   const parts: string[] = []

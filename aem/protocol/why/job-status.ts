@@ -1,12 +1,12 @@
 import { countText, listText, parseElementId, utcText } from '../base/index.ts'
 import { countOf, isFinal, openConditions, runningCountOf, type JobView } from '../model/index.ts'
 
-/** Nodes that a sentence names. */
+/** The most nodes named in one sentence. */
 const NODES_NAMED_MAX = 4
 
 /**
- * In one sentence what has become of a job that does not wait for nodes: where it runs and since when, or how it ended. Undefined of one
- * that waits, or of which an element does.
+ * Describes in one sentence where a job is running or how it ended. Returns undefined if the job, or one of its
+ * elements, is waiting for nodes.
  */
 export function describeStatus(view: JobView, nameOf: (node: string) => string): string | undefined {
   const nodes = [...new Set(view.units.flatMap(({ node }) => (node === undefined ? [] : [node])))]
@@ -26,7 +26,7 @@ export function describeStatus(view: JobView, nameOf: (node: string) => string):
   if (view.description.reservation !== undefined && view.state === 'queued')
     return `it is waiting to run in a reservation: ${view.reason}`
   if (openConditions(view).length > 0) return `it is waiting for other jobs: ${view.reason}`
-  // Nothing but its submission, which is that of its array.
+  // This element has not had its turn: its only event is the array's submission.
   if (parseElementId(view.id) && view.state === 'queued' && view.lastNumber === 1) return `it is ${view.reason}`
   if (view.array && countOf(view.array, 'queued') > 0) {
     const { atOnce = Infinity } = view.description.array!

@@ -2,24 +2,24 @@ import { asRoostError, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, submittedIdOf, type JobId } from '../base/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
 
-/** Jobs whose refusals are remembered; beyond it those of the job that was refused longest ago are forgotten. */
+/** How many jobs' refusals are kept. The least recently refused job is evicted first. */
 export const REFUSED_JOBS_MAX = 1_000
-/** Nodes that one job remembers; beyond it the first one is forgotten. */
+/** How many refusals are kept per job. The oldest is evicted first. */
 export const REFUSED_NODES_MAX = 100
-/** How long a refusal says anything about a node: many attempts to place a job lie within. */
+/** How long a refusal is reported. It spans many placement attempts. */
 export const REFUSAL_KEPT_MS = 600_000
 
 export interface Refusal {
   readonly reason: string
-  /** Monotonic. */
+  /** The time of the refusal, by the monotonic clock. */
   readonly atMs: number
 }
 
 type Ask = (to: PeerId, request: JobRequest) => Promise<JobReply>
 
 /**
- * Which nodes would not take a unit of a job when they were last asked, and why; the elements of an array count as one. For people only:
- * nothing is decided by it.
+ * Remembers each node's latest refusal of a job for `roost why`. It does not affect scheduling. An array's elements
+ * count as one job.
  */
 export class Refusals {
   readonly #nowMs: () => number
@@ -29,7 +29,7 @@ export class Refusals {
     this.#nowMs = nowMs
   }
 
-  /** The same as `ask`, and listens to what is answered. */
+  /** Wraps `ask` to record refusals. */
   watching(ask: Ask): Ask {
     return async (to, request) => {
       const jobId = jobAskedFor(request)
@@ -63,7 +63,7 @@ export class Refusals {
   }
 }
 
-/** Only these two may be refused in a way that says something about the node. */
+/** Returns the job of a hold or confirm request. Only their refusals say something about the node. */
 function jobAskedFor(request: JobRequest): JobId | undefined {
   const jobId = request.type === 'hold' ? parseUnitId(request.unitId)!.jobId : undefined
   const placed = request.type === 'confirm' ? request.jobId : jobId

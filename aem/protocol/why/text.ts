@@ -8,23 +8,23 @@ import {
 } from '../../../overlay/index.ts'
 import { bytesText, spanText } from '../base/index.ts'
 
-/** The longest text of one value or condition; what is longer is cut. */
+/** The length at which a value or condition is truncated. */
 const TEXT_CHARS_MAX = 120
 
-/** A value as people write it in a query: bytes with a suffix, the members of a set as far as there is room. */
+/** Formats a value as in a query. Sizes get a unit, and long sets are truncated. */
 export function valueText(name: string, value: AttributeValue): string {
   if (typeof value === 'number') return numberText(name, value)
   if (typeof value === 'string' || typeof value === 'boolean') return cut(formatValue(value))
   return setText(value)
 }
 
-/** `64GiB` of an attribute that is measured in bytes, the plain number of any other. */
+/** Formats a number, as a size such as `64GiB` if the attribute is in bytes. */
 export function numberText(name: string, value: number): string {
   if (knownAttribute(resolvedName(name))?.unit !== 'bytes' || !Number.isSafeInteger(value)) return String(value)
   return bytesText(value)
 }
 
-/** A condition for people: a comparison with its sizes as they were written, anything else as an expression. */
+/** Formats a comparison, with units on sizes. */
 export function comparisonText({ name, operator, constant }: Comparison): string {
   return cut(`${name} ${operator} ${typeof constant === 'number' ? numberText(name, constant) : formatValue(constant)}`)
 }
@@ -33,7 +33,7 @@ export function expressionText(expression: Parameters<typeof formatExpression>[0
   return cut(formatExpression(expression))
 }
 
-/** Why a unit does not start before maintenance that is so far away. */
+/** Explains why upcoming maintenance prevents a unit from starting. */
 export function closingText(leftMs: number, limitMs: number | undefined): string {
   const length = limitMs === undefined ? 'has no time limit' : `may take ${spanText(limitMs)}`
   return `maintenance starts in ${spanText(leftMs)}, and the unit ${length}`

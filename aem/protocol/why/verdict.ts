@@ -6,28 +6,35 @@ import { isLargeEnough, availableAtMs, type CapacityReport } from './capacity-re
 import { valuesFor, type Condition, type Wanted } from './condition.ts'
 import { closingText, valueText } from './text.ts'
 
-/** What is known of a node when it is asked why it does not run a job. */
+/** The information about one node from which its verdict is derived. */
 export interface NodeFacts {
   readonly id: PeerId
   readonly name: string
   readonly state: 'alive' | 'suspect' | 'dead'
-  /** With the live ones where it has just answered, else as its descriptor has them. */
+  /** Includes dynamic attributes if the node replied, and otherwise only those in its descriptor. */
   readonly attributes: Attributes
   readonly hasAnswered: boolean
-  /** What it has promised to others, where it was asked. */
+  /** The node's capacity report, if it was fetched. */
   readonly report?: CapacityReport
-  /** Where this very job waits in its queue: how many come before it, and when it would start if all went as is known now. */
+  /** The job's position and estimated start, if it is in this node's queue. */
   readonly queued?: { readonly aheadCount: number; readonly startInMs?: number | undefined }
-  /** What it last said to this very job, where it would not take a unit. */
+  /** The node's latest refusal of this job. */
   readonly refusal?: { readonly reason: string; readonly agoMs: number }
-  /** Where jobs have failed there one after another: how many, and how long it still gets none. */
+  /** If the node is blocklisted: the number of failed jobs and the time remaining. */
   readonly avoided?: { readonly jobsCount: number; readonly leftMs: number }
 }
 
 /**
- * Why a node does not run a job: `condition` (it is no such node), `unreachable`, `draining` (it takes nothing new, or nothing so long), `too-small` (not even
- * when it is empty), `avoided` (jobs have failed there one after another), `reserved` (for others, now or before the unit would end), `busy` (not now), `refused` (it said no), or `free`,
- * when nothing speaks against it.
+ * Why a node is not running a job:
+ * - `condition`: it fails a requirement.
+ * - `unreachable`: it did not reply.
+ * - `draining`: it is in maintenance, or will be before the unit ends.
+ * - `too-small`: a unit would not fit even if it were idle.
+ * - `avoided`: it is blocklisted.
+ * - `reserved`: its resources are reserved now, or before the unit ends.
+ * - `busy`: its resources are in use.
+ * - `refused`: it rejected the job.
+ * - `free`: nothing prevents it.
  */
 export const VERDICT_KINDS = [
   'condition',
@@ -45,15 +52,15 @@ export type VerdictKind = (typeof VERDICT_KINDS)[number]
 export interface Verdict {
   readonly node: NodeFacts
   readonly kind: VerdictKind
-  /** For people: `Cores >= 64: 8 here`. */
+  /** A human-readable reason, such as `Cores >= 64: found 8`. */
   readonly text: string
-  /** The conditions that it does not fulfil, by index; of a node that does not answer those of its descriptor. */
+  /** The indexes of the failed conditions. For an unreachable node, only static ones are checked. */
   readonly failed: readonly number[]
-  /** When there is room at the latest, where that is known: Unix time in milliseconds. */
+  /** The Unix time in milliseconds by which the unit will fit, if known. */
   readonly roomAtMs?: number
 }
 
-/** What stands in the way at one node: what lasts longest comes first. */
+/** Returns the longest-lasting obstacle to running the job on one node. */
 export function verdictOf(
   node: NodeFacts,
   { conditions, wanted }: { readonly conditions: readonly Condition[]; readonly wanted: Wanted },
@@ -100,7 +107,7 @@ const UNREACHABLE: Readonly<Record<NodeFacts['state'], string>> = {
   dead: 'dead',
 }
 
-/** What is measured at this moment is known only of nodes that have answered. */
+/** Returns whether a condition can be evaluated. Dynamic values are known only for nodes that replied. */
 function isKnowable(condition: Condition, { hasAnswered, attributes }: NodeFacts): boolean {
   if (hasAnswered) return true
   if (condition.isLive) return false
@@ -118,7 +125,7 @@ function conditionText(condition: Condition, { attributes }: NodeFacts): string 
   return here.length === 0 ? condition.text : `${condition.text}: ${here.join(', ')}`
 }
 
-/** Undefined where there is none, or it is far enough away. */
+/** Describes the maintenance that blocks the unit, if any. */
 function maintenanceText(attributes: Attributes, { limitMs }: Wanted): string | undefined {
   if (attributeOf(attributes, 'Production') === false)
     return `draining: ${String(attributeOf(attributes, 'Maintenance') ?? 'not accepting new jobs')}`
@@ -127,7 +134,7 @@ function maintenanceText(attributes: Attributes, { limitMs }: Wanted): string | 
   return closingText(freeSeconds * 1_000, limitMs)
 }
 
-/** What of a unit's share is not free; undefined where all is. A node that does not say has room, as far as anybody knows. */
+/** Describes the resource that is short, if any. A node that does not report a resource is assumed to have enough. */
 function shortfallOf(attributes: Attributes, { cores, memoryBytes }: Wanted): string | undefined {
   const freeCores = attributeOf(attributes, 'FreeCores')
   const freeBytes = attributeOf(attributes, 'FreeMemory')
@@ -138,7 +145,7 @@ function shortfallOf(attributes: Attributes, { cores, memoryBytes }: Wanted): st
   return undefined
 }
 
-/** What is reserved, where a unit would have no room beside it even if nothing else ran there. */
+/** Describes a reservation that would block the unit even on an otherwise idle node. */
 function reservedInTheWay(
   { capacity, reserved = [] }: CapacityReport,
   wanted: Wanted,
@@ -153,7 +160,7 @@ function reservedInTheWay(
   return one && inTheWayText({ ...one, span: one }, wanted.limitMs, wallMs)
 }
 
-/** Where a unit would be in the way of the next in the node's queue. */
+/** Explains why the unit cannot be backfilled ahead of the node's next job, if it cannot. */
 function keptForNext({ next }: CapacityReport, wanted: Wanted): string | undefined {
   if (!next || fits(wanted, next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs) return undefined
   const start = `free resources are reserved for the next job in its queue, which starts in about ${spanText(next.startInMs)}`
@@ -165,7 +172,7 @@ function queueText({ aheadCount, startInMs }: NonNullable<NodeFacts['queued']>, 
   return startInMs === undefined ? withForecast(ahead, attributes) : `${ahead}; starts in about ${spanText(startInMs)}`
 }
 
-/** Of a cluster its batch system may know more than the node, which has promised nothing to others who use it. */
+/** Appends the batch system's wait estimate, which includes users outside roost. */
 function withForecast(text: string, attributes: Attributes): string {
   const waitSeconds = attributeOf(attributes, 'WaitTime')
   if (typeof waitSeconds !== 'number' || waitSeconds === 0) return text

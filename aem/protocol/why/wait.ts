@@ -1,21 +1,21 @@
 import { bytesText, utcText } from '../base/index.ts'
 
-/** Why a unit has not begun at its node. */
+/** Why a placed unit has not started. */
 export type UnitWait = BatchWait | InputWait
 
-/** The input file that is on its way, with what is there of it, and how many came before. */
+/** The input file being fetched, the bytes received, and the number of files already fetched. */
 export interface InputWait {
   readonly file: string
   readonly bytes: number
   readonly fetchedCount: number
 }
 
-/** What a batch system says of a unit that it has and that has not begun. */
+/** The status of a unit that is pending in a batch system. */
 export interface BatchWait {
   readonly system: string
-  /** In its own words; absent where it gives none. */
+  /** The batch system's own reason, if it gives one. */
   readonly reason?: string
-  /** Unix time in milliseconds at which it expects to begin it. */
+  /** The expected start, in Unix milliseconds. */
   readonly startsAtMs?: number
 }
 
@@ -28,7 +28,7 @@ export function waitText(wait: UnitWait): string {
   return `it is queued in ${system}${why}${until}`
 }
 
-/** Of several units of one job, the one that begins last: a job is there when all of it is. */
+/** Returns the wait of the unit that will start last, which determines when the job is fully running. */
 export function longestOf(waits: readonly UnitWait[]): UnitWait | undefined {
   const startOf = (wait: UnitWait): number => ('system' in wait ? wait.startsAtMs : undefined) ?? Infinity
   return waits.toSorted((one, other) => startOf(other) - startOf(one))[0]

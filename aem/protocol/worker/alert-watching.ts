@@ -4,12 +4,12 @@ import { unlessStopping, type JobContext, type Launcher } from '../ports/index.t
 import { AlertWatch, factsOf } from '../spec/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
-/** How often alerts are looked at, and so how often one can go off. Shorter tells sooner, and more of what is over again. */
+/** The interval between alert evaluations. A shorter one reports sooner, and catches briefer conditions. */
 export const ALERT_LOOK_MS = 2_000
 
 /**
- * Sends an event to the job of a unit whenever an alert of it goes off, until the unit has ended. What did not arrive is sent again as long as it is so, under one wish, and
- * so is one event. A daemon that has restarted tells once more what is still so: it does not know who has heard it.
+ * Sends an event to the job whenever one of the unit's alerts fires, until the unit ends. An unacknowledged event is
+ * resent with the same request id while the alert still holds. After a daemon restart, active alerts fire again.
  */
 export async function watchAlerts(
   context: JobContext,
@@ -21,7 +21,7 @@ export async function watchAlerts(
   unit.isWatched = true
   const { runtime } = context
   const watch = new AlertWatch(alerts)
-  /** What was sent and not answered yet, by name. */
+  /** Unacknowledged events by alert name. */
   const sent = new Map<string, { readonly value: string; readonly wish: JobId }>()
   for (; !unit.hasEnded; await context.sleep(ALERT_LOOK_MS))
     for (const alarm of watch.look(factsOf(unit.metrics, launcher.usageOf?.(unit.id)), runtime)) {

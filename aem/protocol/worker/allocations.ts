@@ -3,9 +3,9 @@ import type { Claim } from '../model/index.ts'
 import type { Capacity } from '../ports/index.ts'
 
 /**
- * A node's resource manager: what it has promised to whom. A hold is a promise with an end, a confirmed unit one without. The sum of all
- * promises never exceeds what the node has, so that two controllers never get the same core. Every promise takes at least one core, which
- * bounds their number. Who gets room that is free is the queue's business (`node-queue.ts`).
+ * Tracks the resources allocated to each unit. A hold expires; a confirmed allocation does not. The total never exceeds
+ * the node's capacity, so two controllers never get the same core. Each allocation takes at least one core, which
+ * bounds their number. `node-queue.ts` decides which unit gets free resources.
  */
 export class Allocations {
   readonly #capacity: Capacity
@@ -15,7 +15,9 @@ export class Allocations {
     this.#capacity = capacity
   }
 
-  /** Holds room until `untilMs`, or begins the unit's hold anew; a reason where there is no room. A confirmed unit stays confirmed. */
+  /**
+   * Takes or restarts a hold until `untilMs`. Returns the reason if it does not fit. A confirmed unit stays confirmed.
+   */
   hold(
     unitId: UnitId,
     needed: Capacity,
@@ -37,24 +39,24 @@ export class Allocations {
     return undefined
   }
 
-  /** Whether something is promised to it at this moment. */
+  /** Returns whether a unit has a hold or an allocation. */
   has(unitId: UnitId, nowMs: number): boolean {
     this.#expire(nowMs)
     return this.#allocations.has(unitId)
   }
 
-  /** As what the unit came to its hold; nothing where it was not said. */
+  /** Returns the queue claim that came with a unit's hold, if any. */
   claimOf(unitId: UnitId): Claim | undefined {
     return this.#allocations.get(unitId)?.claim
   }
 
-  /** To whom what is promised. */
+  /** Returns all current holds and allocations. */
   allocated(nowMs: number): readonly (readonly [UnitId, Allocation])[] {
     this.#expire(nowMs)
     return [...this.#allocations]
   }
 
-  /** Makes a hold of at least this much last until `release`; a reason where there is none, or not any more. */
+  /** Makes a hold last until `release`. Returns the reason if the hold is missing, expired or does not match. */
   confirm(unitId: UnitId, needed: Capacity, nowMs: number, within?: JobId): string | undefined {
     this.#expire(nowMs)
     const held = this.#allocations.get(unitId)
@@ -67,7 +69,7 @@ export class Allocations {
     return undefined
   }
 
-  /** Takes up the promise to a unit that was confirmed in an earlier life, even where the node has shrunk since. */
+  /** Restores an allocation after a restart, even if the node's capacity has since been reduced. */
   restore(unitId: UnitId, { cores, memoryBytes }: Capacity, within?: JobId): void {
     this.#allocations.set(unitId, { cores, memoryBytes, within })
   }
@@ -76,7 +78,7 @@ export class Allocations {
     this.#allocations.delete(unitId)
   }
 
-  /** What may still be promised. */
+  /** Returns the unallocated resources. */
   free(nowMs: number): Capacity {
     this.#expire(nowMs)
     let { cores, memoryBytes } = this.#capacity
@@ -94,10 +96,10 @@ export class Allocations {
 }
 
 interface AllocationTerms {
-  /** Monotonic time at which a hold ends; a confirmed promise has none. */
+  /** When a hold expires, in monotonic time. Absent once confirmed. */
   readonly untilMs?: number
   readonly claim?: Claim | undefined
-  /** The reservation whose room it has. */
+  /** The reservation that the resources come from. */
   readonly within?: JobId | undefined
 }
 

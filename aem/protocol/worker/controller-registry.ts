@@ -2,13 +2,13 @@ import { RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
 import { allows, type Delegation } from '../model/index.ts'
 import type { ControllerEntry, ControllerStore } from '../ports/index.ts'
 
-/** Homes with a controller that is not, or not any more, the home itself; beyond it one that no unit here belongs to is forgotten. */
+/** The most origins in the registry. Beyond this, one with no units on this node is evicted. */
 export const REGISTRY_COUNT_MAX = 4_096
 
 /**
- * Whom this node obeys about the units of each home: the home itself, until somebody who has its mandate says that he controls its jobs,
- * with an epoch above all that were heard before. What was heard is on the disk before it is obeyed, so that a controller that was taken
- * over finds nobody who listens to it, after a restart neither.
+ * Fences stale controllers. A worker accepts commands from a unit's origin until a delegated node announces a higher
+ * epoch. The announcement is stored before it takes effect, so a replaced controller is rejected even after the worker
+ * restarts.
  */
 export class ControllerRegistry {
   readonly #store: ControllerStore
@@ -16,7 +16,7 @@ export class ControllerRegistry {
   readonly #isNeeded: (origin: PeerId) => boolean
   readonly #known = new Map<PeerId, ControllerEntry>()
 
-  /** `isNeeded`: whether units of this home are here. */
+  /** `isNeeded` returns whether this node has units of an origin. */
   constructor(store: ControllerStore, crypto: Crypto, isNeeded: (origin: PeerId) => boolean) {
     this.#store = store
     this.#crypto = crypto
@@ -31,7 +31,7 @@ export class ControllerRegistry {
     return this.#known.get(origin)?.controller ?? origin
   }
 
-  /** Refuses who does not control the jobs of this home, as far as this node knows: `CONTROLLER_UNKNOWN`. */
+  /** Throws `CONTROLLER_UNKNOWN` unless `from` is the registered controller of this origin. */
   require(origin: PeerId, from: PeerId): void {
     if (this.of(origin) === from) return
     throw new RoostError(
@@ -40,7 +40,10 @@ export class ControllerRegistry {
     )
   }
 
-  /** Takes somebody's word that he controls a home's jobs from now on: `DENIED` without a mandate, `CONTROLLER_SUPERSEDED` when late. */
+  /**
+   * Registers a new controller. Throws `DENIED` without a valid delegation, or `CONTROLLER_SUPERSEDED` for a stale
+   * epoch.
+   */
   async register(
     from: PeerId,
     { home: origin, epoch, mandate: delegation }: { home: PeerId; epoch: number; mandate?: Delegation | undefined },
@@ -52,7 +55,7 @@ export class ControllerRegistry {
       throw new RoostError('CONTROLLER_SUPERSEDED', `${known.controller} has taken over the jobs of ${origin}`)
     const controllerEntry = { home: origin, controller: from, epoch }
     await this.#store.put(controllerEntry)
-    // Another may have been heard while the disk was written; the highest counts, there and here.
+    // A higher epoch may have been registered during the write. It must win both on disk and in memory.
     if ((this.#known.get(origin)?.epoch ?? 0) > epoch) {
       await this.#store.put(this.#known.get(origin)!)
       return

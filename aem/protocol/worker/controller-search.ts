@@ -2,26 +2,26 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { REPLICAS_COUNT_MAX, type Delegation, type UnitOrder } from '../model/index.ts'
 import { isStopping, type JobContext } from '../ports/index.ts'
 
-/** Somebody says that he controls the jobs of this home; rejects where that is not so. */
+/** Registers a node's claim to control an origin's jobs. Rejects if the claim is invalid. */
 export type RegisterController = (
   from: PeerId,
   origin: PeerId,
   right: { readonly epoch: number; readonly mandate?: Delegation },
 ) => Promise<void>
 
-/** What a node has heard of controllers, and how it hears more. */
+/** Reads and updates the controller registry. */
 export interface ControllerLookup {
-  /** Who controls the jobs of a home, as far as this node knows at the moment. */
+  /** Returns the last known controller of an origin's jobs. */
   controllerOf(origin: PeerId): PeerId
   readonly registerController: RegisterController
 }
 
-/** Nodes that are asked in one search: those that a unit was told of, and as many as they can name. */
+/** The most nodes asked in one search: the replicas in the unit's order, plus those that they name. */
 const ASKED_COUNT_MAX = 3 * REPLICAS_COUNT_MAX
 
 /**
- * Asks everybody who may control a unit's job by now; whoever does is obeyed from then on. The board may have other members than when the unit was placed, or
- * have been made later: who keeps it names them.
+ * Finds and registers the current controller of a unit's job. The job log group may have changed, or been created,
+ * since the unit was placed, so the search also follows referrals from replicas.
  */
 export async function discoverController(
   context: JobContext,

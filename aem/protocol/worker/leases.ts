@@ -6,24 +6,25 @@ import { discoverController, type ControllerLookup } from './controller-search.t
 import type { UnitRecord } from './unit-record.ts'
 
 /**
- * A unit runs only while its controller renews its lease (Gray and Cheriton, "Leases", 1989), so that a job whose node is away can begin anew
- * elsewhere and surely runs once.
+ * Renews the leases of units (Gray and Cheriton, "Leases", 1989). A unit runs only while its lease is valid, so a job
+ * on an unreachable node can be retried elsewhere without running twice at once.
  *
- * The node asks, for all its units of one home at once, and the controller grants. Each counts by its own steady clock: the node from before it
- * asked, the controller from when it granted (`JobRecord.leaseEndsMs`), which is never earlier, however long a message takes. A controller that others
- * may take over from asks its board first whether it still holds it: who takes over counts from then on, and every lease began before.
- * The unit's own shim ends it, so that a daemon that is dead or stands still changes nothing.
+ * The worker renews all units of one origin in one request. It counts the lease from before it sent the request. The
+ * controller counts from when it granted it (`ControlledJob.leaseEndsMs`), which is never earlier. A replicated
+ * controller first confirms its leadership, so every lease starts before a successor begins to count. The unit's shim
+ * enforces the lease, even if the daemon is dead or stalled.
  *
- * Assumed is that steady clocks differ by less than `LEASE_DRIFT_SHARE`, and that the node's runs on while the machine sleeps. A virtual machine that
- * is stopped together with its clock breaks that: when it goes on, so do its units, until their lease is over or its daemon has asked.
+ * This assumes that monotonic clocks drift by less than `LEASE_DRIFT_SHARE`, and that the worker's clock advances
+ * during sleep. Pausing a virtual machine together with its clock breaks this: after it resumes, its units run until
+ * the lease expires or the daemon tries to renew it.
  */
 export class UnitLeases {
   readonly #context: JobContext
   readonly #launcher: Launcher
   readonly #actions: LeaseActions
-  /** Homes whose leases are looked after. */
+  /** The waker of each origin's renewal loop. */
   readonly #origins = new Map<PeerId, Waker>()
-  /** Of those, the ones whose leases are due and not yet renewed. */
+  /** The loops whose renewal is due and has not succeeded yet. */
   readonly #overdue = new Set<Waker>()
 
   constructor(context: JobContext, launcher: Launcher, actions: LeaseActions) {
@@ -32,14 +33,17 @@ export class UnitLeases {
     this.#actions = actions
   }
 
-  /** Resolves when the unit may start, or was told to end. Its confirmation came with a first lease, which a restart forgets. */
+  /**
+   * Waits until the unit has a valid lease or is told to stop. Confirmation grants a first lease, which a restart
+   * loses.
+   */
   async ready(unit: UnitRecord): Promise<void> {
     const backoff = new Backoff(this.#context.runtime.rng, LEASE_BACKOFF)
     while (unit.status.stopping === undefined && this.#leftMs(unit) <= 0)
       if (!(await this.#renew([unit]))) await this.#context.sleep(backoff.next())
   }
 
-  /** Renews a unit's lease until it ends. */
+  /** Keeps renewing a unit's lease until the unit ends. */
   keep({ order }: UnitRecord): void {
     const origin = order.controller
     if (order.leaseMs === undefined) return
@@ -54,7 +58,7 @@ export class UnitLeases {
     )
   }
 
-  /** The node of a controller is back, or another controls the jobs now: what is overdue is asked for at once. */
+  /** Retries overdue renewals at once, after a controller has returned or failed over. */
   wake(): void {
     for (const waker of this.#overdue) waker.wake()
   }
@@ -76,7 +80,7 @@ export class UnitLeases {
     }
   }
 
-  /** Whether the controller answered; those that it does not want any more are ended. */
+  /** Renews leases and stops unwanted units. Returns whether the controller replied. */
   async #renew(all: readonly UnitRecord[]): Promise<boolean> {
     const units = all.toSorted((one, other) => this.#leftMs(one) - this.#leftMs(other)).slice(0, RENEWED_COUNT_MAX)
     const { order } = units[0]!
@@ -106,7 +110,7 @@ export class UnitLeases {
     inBackground(this.#context, unit.id, this.#launcher.lease(unit.id, unit.leasedUntilMs))
   }
 
-  /** Where that cannot be written down their leases run out all the same. */
+  /** Stops unwanted units. If that cannot be logged, their leases still expire. */
   async #giveUp(units: readonly UnitRecord[]): Promise<void> {
     for (const unit of units)
       await retryForever(this.#context, unit.id, () =>
@@ -119,14 +123,14 @@ export class UnitLeases {
   }
 }
 
-/** By `Launcher.uptimeMs`. */
+/** Returns when the next renewal is due, by `Launcher.uptimeMs`. */
 function renewalDueMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number {
   return leasedUntilMs - order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
 }
 
 export interface LeaseActions extends ControllerLookup {
-  /** Units of this home that are started, or about to be, and are to go on. */
+  /** Returns an origin's starting and running units that need their leases renewed. */
   leasedOf(origin: PeerId): readonly UnitRecord[]
-  /** Ends a unit that its controller does not want any more. */
+  /** Stops a unit that its controller no longer wants. */
   giveUp(unit: UnitRecord, reason: string): Promise<void>
 }

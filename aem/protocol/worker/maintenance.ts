@@ -5,8 +5,9 @@ import type { Span } from '../spec/index.ts'
 import { closingText } from '../why/index.ts'
 
 /**
- * What maintenance means for units. While it is on, the node *drains*: it starts nothing, nobody waits there, and what runs goes on. Before that it
- * starts only what ends in time: by its limit, or, where it has none, as `UNLIMITED_MS` says.
+ * Applies maintenance windows to scheduling. During a window the node *drains*: it starts and queues nothing, but
+ * running units continue. Before a window it starts only units that will end in time, assuming `UNLIMITED_MS` for those
+ * without a limit.
  */
 export class Maintenance {
   readonly #runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
@@ -22,38 +23,38 @@ export class Maintenance {
     return isOn(ahead[0], nowMs)
   }
 
-  /** Why units are to leave the node, where they are. */
+  /** The reason why units must migrate away, if they must. */
   get movesOut(): string | undefined {
     const { nowMs, ahead } = this.#look()
     const window = ahead.find((one) => isOn(one, nowMs) && one.movesOut)
     return window && `its node is draining: ${window.reason}`
   }
 
-  /** How long what starts now may run. */
+  /** The time until the next maintenance window. */
   get freeMs(): number {
     const { nowMs, ahead } = this.#look()
     return Math.max(0, (ahead[0]?.fromMs ?? Infinity) - nowMs)
   }
 
-  /** In order of their beginnings. */
+  /** Current and future windows, ordered by start. */
   get closures(): readonly Closure[] {
     return this.#look().ahead
   }
 
-  /** Why such a unit may not start now. */
+  /** Returns why maintenance prevents this unit from starting now, if it does. */
   startBlocker(unit: Limited): string | undefined {
     const { nowMs, ahead } = this.#look()
     return openFrom(unit, nowMs, ahead) > nowMs ? describeClosure(unit, ahead[0]!, nowMs) : undefined
   }
 
-  /** Why such a unit may not even wait: it had better look elsewhere. */
+  /** Returns why this unit should not even queue here, if it should not. */
   queueBlocker(unit: Limited): string | undefined {
     const { nowMs, ahead } = this.#look()
     const isVain = isOn(ahead[0], nowMs) || openFrom(unit, nowMs, ahead) === Infinity
     return isVain ? describeClosure(unit, ahead[0]!, nowMs) : undefined
   }
 
-  /** Why the node is not there for all of that time. */
+  /** Returns the reason for a window that overlaps this period, if any. */
   closedDuring({ fromMs, untilMs }: Span): string | undefined {
     const { wallMs } = this.#runtime
     const isSelected = (window: MaintenanceWindow): boolean =>
@@ -62,7 +63,7 @@ export class Maintenance {
     return window && `draining: ${window.reason}`
   }
 
-  /** What is not over, by one look at clocks that go on. */
+  /** Returns the unfinished windows in monotonic time, from a single reading of the clocks. */
   #look(): { readonly nowMs: number; readonly ahead: readonly Ahead[] } {
     const { nowMs, wallMs } = this.#runtime
     const ahead = this.#windows().map(({ fromMs, untilMs = Infinity, reason, movesOut = false }) => ({
@@ -87,7 +88,7 @@ function isOn(first: Closure | undefined, nowMs: number): boolean {
   return first !== undefined && first.fromMs <= nowMs
 }
 
-/** What keeps a unit from starting now is always the first that is ahead. */
+/** Describes the next window, which is always the one that blocks a unit. */
 function describeClosure({ limitMs }: Limited, first: Ahead, nowMs: number): string {
   if (isOn(first, nowMs)) return `draining: ${first.reason}`
   return closingText(first.fromMs - nowMs, limitMs)

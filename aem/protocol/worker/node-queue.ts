@@ -25,22 +25,26 @@ import { PRIORITY_MAX } from '../spec/index.ts'
 import type { BackfillWindow } from '../why/index.ts'
 
 /**
- * Whose turn it is at a node. Jobs for which there was no room wait here, and in the queues of a few other nodes; the controller takes whichever has room first, as
- * Sparrow binds tasks late (Ousterhout, Wendell, Zaharia and Stoica, SOSP 2013).
+ * A worker's queue of waiting jobs. A job waits at several nodes, and its controller takes whichever is free first.
+ * This is Sparrow's late binding (Ousterhout, Wendell, Zaharia and Stoica, SOSP 2013).
  *
- * At every change the plan is made anew (`unit-queue.ts`), and the controllers of those that could start now are told so. Such an *offer*
- * promises nothing: it is a controller's hold that takes the room, and only what the latest plan gives is held. So of two gangs that wait for each
- * other's nodes the one that comes first takes the other's offer away (wound-wait: Rosenkrantz, Stearns and Lewis, ACM TODS 3(2), 1978). All
- * nodes agree on which one that is (`queue-order.ts`), so gangs only ever wait for those before them, and the first of all for nothing but what runs.
+ * After each change the node replans (`scheduling/unit-queue.ts`) and sends an *offer* for each job that could start.
+ * An offer is not binding: only a hold takes resources, and only if the latest plan allows it. If two gangs wait for
+ * each other's nodes, the higher-ranked one therefore takes over the other's offer (wound-wait: Rosenkrantz, Stearns
+ * and Lewis, ACM TODS 3(2), 1978). All nodes rank gangs alike (`scheduling/queue-order.ts`), so the first gang waits
+ * only for running units.
  *
- * The queue is in memory alone: who waits here comes again after a while, in the place that he had.
+ * The queue is not persisted. After a restart, controllers refresh their entries, which regain their positions.
  */
 export class NodeQueue {
   readonly #context: JobContext
   readonly #node: QueuedNode
   readonly #queue: UnitQueue
   readonly #entries = new Map<string, Entry>()
-  /** Those that could start now: gangs if their other nodes have room, and until then others in their place. */
+  /**
+   * The entries with an open offer. Those also in `#lent` are gangs whose resources are backfilled until their other
+   * nodes are ready.
+   */
   #offered: ReadonlySet<Entry> = new Set()
   #lent: ReadonlySet<Entry> = new Set()
   #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Estimate> } | undefined
@@ -53,7 +57,7 @@ export class NodeQueue {
     this.#queue = new UnitQueue(node)
   }
 
-  /** What is free and nobody here could take. */
+  /** Subtracts the resources offered to queued jobs from the given free resources. */
   beside({ cores, memoryBytes }: Capacity): Capacity {
     for (const entry of this.#offered) {
       const request = this.#lent.has(entry) ? undefined : this.#queue.get(entry.id)
@@ -64,7 +68,7 @@ export class NodeQueue {
     return { cores: Math.max(0, cores), memoryBytes: Math.max(0, memoryBytes) }
   }
 
-  /** What is kept for the first that cannot start yet. */
+  /** The backfill reservation for the first job that cannot start yet. */
   get next(): BackfillWindow | undefined {
     const node = this.#node.state()
     const { reserved } = this.#queue.plan(node)
@@ -97,7 +101,10 @@ export class NodeQueue {
     this.#settleSoon()
   }
 
-  /** Takes a unit out that is given room now; or why it is not its turn. Of a gang this is asked when all other nodes have room. */
+  /**
+   * Lets a unit take a hold and removes it from the queue, or returns why others go first. A gang asks only when its
+   * other nodes are ready.
+   */
   admit(from: PeerId, asked: Wanted, claim: Claim = lastOf(from)): string | undefined {
     const count = this.#queue.count
     if (count === 0) return undefined
@@ -112,7 +119,7 @@ export class NodeQueue {
     return undefined
   }
 
-  /** To be called whenever room has come or gone. */
+  /** Replans and sends offers. Call it whenever free resources change. */
   settle(): void {
     const before = this.#offered
     if (before.size === 0 && this.#queue.count === 0) return
@@ -132,7 +139,7 @@ export class NodeQueue {
     this.#node.onWaiting()
   }
 
-  /** For whom room could be made by stopping some of these units, first come first. */
+  /** Returns, in queue order, the waiting units that could start by preempting some of these units. */
   preemptions(preemptible: readonly Preemptible[]): PlannedPreemption[] {
     return this.#queue.preemptions(this.#node.state(), preemptible).map((preemption) => {
       const { jobId, controller } = this.#entries.get(preemption.request.unitId)!
@@ -140,7 +147,7 @@ export class NodeQueue {
     })
   }
 
-  /** At once where few wait, else for all who come and go within a moment: a plan goes through the whole queue. */
+  /** Replans at once if the queue is short. Otherwise batches changes, because a plan scans the whole queue. */
   #settleSoon(): void {
     if (this.#node.state().free.cores === 0 || this.#isToSettle) return
     if (this.#queue.count < SETTLED_AT_ONCE_MAX) return this.settle()
@@ -152,12 +159,12 @@ export class NodeQueue {
     inBackground(this.#context, this.#context.runtime.self, settling)
   }
 
-  /** Nobody waits here any more. */
+  /** Empties the queue. */
   clear(): void {
     for (const id of this.#entries.keys()) this.#forget(id)
   }
 
-  /** Offers its room to a controller until that takes it, does not want it, or is silent: then the others come first. */
+  /** Repeats an offer until the controller takes it, declines it or stays silent for too long. */
   async #send(entry: Entry): Promise<void> {
     const { runtime } = this.#context
     const backoff = new Backoff(runtime.rng, OFFER_BACKOFF)
@@ -179,7 +186,7 @@ export class NodeQueue {
     entry.isOffering = false
   }
 
-  /** Has all that a silent controller has here wait outside of the queue, until it answers or they go. */
+  /** Takes a silent controller's entries out of the plan until it replies or they expire. */
   async #skipSilentController(entry: Entry): Promise<void> {
     const { controller } = entry
     const ownEntries = (): Entry[] => [...this.#entries.values()].filter((each) => each.controller === controller)
@@ -199,7 +206,7 @@ export class NodeQueue {
     this.settle()
   }
 
-  /** Why it may not wait here. */
+  /** Adds a request to the queue. Returns the reason if it is refused. */
   #add(request: UnitRequest): string | undefined {
     const added = this.#queue.add(request)
     if (!added.isAccepted) return added.reason
@@ -219,7 +226,7 @@ export class NodeQueue {
     entry.waker.wake()
   }
 
-  /** Time alone makes room too: a hold ends, and the other nodes of a gang are ready. */
+  /** Replans periodically, because holds expire and gangs become ready without any message. */
   #look(): void {
     if (this.#isPolling) return
     this.#isPolling = true
@@ -237,8 +244,8 @@ export class NodeQueue {
   }
 
   /**
-   * Who can start here no more has to wait elsewhere. An offer says so: its controller comes for the room, is refused with the reason, and leaves the
-   * node out.
+   * Evicts the jobs that can no longer start here. Each gets an offer, so that its controller tries a hold, learns the
+   * reason from the refusal, and drops this node.
    */
   #evictUnstartable(): void {
     const semaphore = new Semaphore(SENT_AWAY_AT_ONCE)
@@ -250,7 +257,7 @@ export class NodeQueue {
     }
   }
 
-  /** The whole queue is gone through for it, so the longer it is the older may an answer be. */
+  /** Returns an entry's position. Estimates scan the whole queue, so a longer queue caches them for longer. */
   #placeOf(id: string): QueuePlace | undefined {
     const { nowMs } = this.#context.runtime
     if (!this.#estimates || nowMs - this.#estimates.madeMs >= Math.min(this.#queue.count, ESTIMATE_REUSED_MS_MAX)) {
@@ -288,12 +295,12 @@ interface Wanted extends Capacity {
   readonly jobId: JobId
 }
 
-/** What a queue knows of its node. */
+/** The node state that the queue needs. */
 export interface QueuedNode extends QueueNode {
   state(): NodeState
-  /** Why such a unit would wait here in vain. */
+  /** Returns why this unit should not queue here, if it should not. */
   queueBlocker(request: UnitRequest): string | undefined
-  /** Some wait, and it may be others than before, or beside others that run. */
+  /** Called when the waiting or running units may have changed. */
   onWaiting(): void
 }
 
@@ -302,7 +309,7 @@ const SETTLE_MS = 50
 const ESTIMATE_REUSED_MS_MAX = 1_000
 const SENT_AWAY_AT_ONCE = 32
 
-/** Who does not say as what it comes. */
+/** Returns the lowest-ranking claim, for a request that came without one. */
 function lastOf(controller: PeerId): Claim {
   return { owner: controller, priority: -PRIORITY_MAX, waitedMs: 0 }
 }
@@ -312,16 +319,18 @@ interface Entry {
   readonly request: UnitRequest
   readonly jobId: JobId
   readonly controller: PeerId
-  /** Wakes who tells its controller. */
+  /** Wakes the loop that sends this entry's offers. */
   readonly waker: Waker
-  /** It goes then, unless its controller comes again. */
+  /** When the entry expires unless its controller refreshes it. */
   untilMs: number
   isOffering: boolean
-  /** Since when room is kept for it that it could take. */
+  /** When resources were first set aside for this entry's offer. */
   keptSinceMs?: number
 }
 
-/** A job has one unit a node; and nobody takes the place of another's. */
+/**
+ * Returns an entry's key. A job has one unit per node, and the controller's id stops other nodes from using its entry.
+ */
 function idOf(controller: PeerId, jobId: JobId): string {
   return `${jobId} ${controller}`
 }

@@ -29,10 +29,10 @@ export class NodeResources {
   readonly #units: ReadonlyMap<UnitId, UnitRecord>
   readonly #allocations: Allocations
   readonly maintenance: Maintenance
-  /** What is promised for times to come. */
+  /** The advance reservations. */
   readonly reserved: ReservedUnits
   readonly #queue: NodeQueue
-  /** Only where the node's owner wants that. */
+  /** Present only if the node's owner has enabled preemption. */
   readonly #preemptor: Preemptor | undefined
   #usage: RecentUsage
   #isDraining = false
@@ -71,7 +71,7 @@ export class NodeResources {
       })
   }
 
-  /** What a newcomer may have: neither promised, nor reserved, nor somebody's whose turn it is. Nothing while the node drains. */
+  /** The resources available to a new job: not allocated, reserved or offered. Zero while the node drains. */
   get free(): Capacity {
     if (this.maintenance.isOn) return { cores: 0, memoryBytes: 0 }
     const { cores, memoryBytes } = this.#queue.beside(this.#allocations.free(this.#context.runtime.nowMs))
@@ -82,17 +82,17 @@ export class NodeResources {
     }
   }
 
-  /** How long a unit may run that starts now. */
+  /** The time until the next maintenance window. */
   get freeMs(): number {
     return this.maintenance.freeMs
   }
 
-  /** Units of a higher priority than this can have room made here. */
+  /** The priority above which this node will preempt for a job. */
   get preemptsAbove(): number | undefined {
     return this.#preemptor?.lowestPriority
   }
 
-  /** What is promised to whom, and until when. */
+  /** The node's capacity, allocations and reservations. */
   get capacityReport(): CapacityReport {
     const isAllocated = ({ hasEnded, order }: UnitRecord): boolean => !hasEnded && order.reserved === undefined
     const allocations = [...this.#units.values()].filter(isAllocated).slice(0, REPORTED_ALLOCATIONS_MAX)
@@ -109,18 +109,18 @@ export class NodeResources {
     }
   }
 
-  /** What runs here, or is being started; not what is only reserved. */
+  /** The starting and running units, excluding reservations. */
   get running(): readonly UnitRecord[] {
     return this.allocated().filter(({ status }) => status.phase === 'starting' || status.phase === 'running')
   }
 
-  /** Holds nothing more: this node is about to go down. Gangs that it is held for still start. */
+  /** Refuses new holds and empties the queue before shutdown. Existing holds can still be confirmed. */
   drain(): void {
     this.#isDraining = true
     this.#queue.clear()
   }
 
-  /** Who waits has the room before who comes. CapacityReport that is reserved is for its owner alone, who waits for nobody there. */
+  /** Takes a hold. Queued jobs go before new ones, but a job in its own reservation bypasses the queue. */
   hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
     const { unitId, cores, memoryBytes, holdMs, claim, reservation } = asked
     const need = { cores, memoryBytes }
@@ -191,14 +191,14 @@ export class NodeResources {
     else this.#allocations.restore(order.unitId, needOf(order), order.reservation)
   }
 
-  /** Room has come, and somebody may wait for it. */
+  /** Frees a unit's resources and offers them to the queue. */
   release(unitId: UnitId): void {
     this.#allocations.release(unitId)
     this.reserved.calendar.release(unitId)
     this.#queue.settle()
   }
 
-  /** To be called before what is used changes; `ending` still counts. */
+  /** Charges fair-share usage up to now, including `ending`. Call it before the set of units changes. */
   countUse(ending?: UnitRecord): void {
     const used = this.allocated().filter((unit) => !unit.hasEnded || unit === ending)
     this.#usage.count(
@@ -207,14 +207,14 @@ export class NodeResources {
     )
   }
 
-  /** Confirmed units that have room now: a few, among a thousand that have ended. */
+  /** Returns the confirmed units that have resources, without scanning the many finished ones. */
   allocated(): UnitRecord[] {
     return this.#allocations.allocated(this.#context.runtime.nowMs).flatMap(([unitId]) => this.#units.get(unitId) ?? [])
   }
 
-  /** Why such a unit may not start now, wherever it is in the queue. */
+  /** Returns why maintenance or a reservation prevents this unit from starting now, if it does. */
   #startBlocker({ reservation, ...unit }: Starting): string | undefined {
-    // Its time is that of the reservation, with which it ends.
+    // The unit ends with its reservation, so only current maintenance matters.
     if (reservation !== undefined)
       return (
         this.maintenance.startBlocker({ limitMs: 0 }) ?? this.reserved.calendar.reservationBlocker(reservation, unit)
@@ -222,7 +222,7 @@ export class NodeResources {
     return this.maintenance.startBlocker(unit) ?? this.reserved.calendar.startBlocker(unit)
   }
 
-  /** The same once room is held for it, and it is known whose it is. */
+  /** Repeats the start checks at confirmation, when the unit's owner has been verified. */
   #confirmBlocker({ owner, limits, reservation }: UnitOrder): string | undefined {
     if (reservation === undefined) return this.maintenance.startBlocker({ limitMs: limits.timeMs })
     const reserved = this.reserved.calendar.list.find(({ jobId }) => jobId === reservation)
@@ -245,7 +245,7 @@ export class NodeResources {
     }
   }
 
-  /** Whoever has room now, and until when at the latest. */
+  /** Returns the units that have resources now, with their latest end times. */
   #present(): readonly Present[] {
     const { nowMs } = this.#context.runtime
     return this.#allocations.allocated(nowMs).map(([unitId, { cores, memoryBytes, claim, within }]) => {
@@ -253,7 +253,7 @@ export class NodeResources {
       const startedAtMs = steadyMs(this.#context.runtime, unit && startOf(unit))
       const limitMs = unit ? unit.order.limits.timeMs : claim?.limitMs
       const limitedMs = limitMs === undefined ? undefined : startedAtMs + limitMs
-      // So that nobody slips into the room that is being made.
+      // Treat a preempted unit as ending now, so that nothing is backfilled into its resources.
       const endsByMs = unit && this.#preemptor?.isLeaving(unit) ? nowMs : limitedMs
       return { unitId, cores, memoryBytes, startedAtMs, within, ...(endsByMs !== undefined && { endsByMs }) }
     })
@@ -275,7 +275,7 @@ export class NodeResources {
   }
 }
 
-/** What a unit is that may start. */
+/** The properties of a unit that determine whether it may start. */
 interface Starting extends Capacity {
   readonly limitMs?: number | undefined
   readonly reservation?: JobId | undefined

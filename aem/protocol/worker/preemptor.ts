@@ -7,17 +7,17 @@ import type { PlannedPreemption } from './node-queue.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
- * Makes room for units that wait at a node, by having some of a lower priority stopped (`scheduling/victims.ts`). A job waits at several nodes and
- * needs only some of them, so its controller is asked first whether it wants the room here (`queue-places.ts`). Then the controllers of the victims are
- * asked to take them away (`preemption.ts`). The node stops nothing by itself, and the room is taken as any other: so nothing that goes wrong here can
- * run a unit twice or promise a core twice.
+ * Frees resources for queued units by preempting units of lower priority (`scheduling/victims.ts`). A job waits at more
+ * nodes than it needs, so its controller is first asked whether it wants this one (`placement/remote-queues.ts`). The
+ * victims' controllers are then asked to stop them (`controller/preemption.ts`). The worker stops nothing itself, and
+ * freed resources are allocated as usual, so a fault here cannot run a unit twice or allocate a core twice.
  *
- * All of it is said again while it is wanted, and forgotten when it is not said any more.
+ * All requests are soft state: they are repeated while needed, and otherwise expire.
  */
 export class Preemptor {
   readonly #context: JobContext
   readonly #ports: PreemptorPorts
-  /** When the controller of a unit was last asked to take it away, and whether it would not. */
+  /** When each unit's preemption was last requested, and whether the request failed. */
   readonly #asked = new WeakMap<UnitRecord, { readonly atMs: number; readonly isRefused: boolean }>()
   #isBusy = false
   #isDue = false
@@ -27,18 +27,18 @@ export class Preemptor {
     this.#ports = ports
   }
 
-  /** Units of a higher priority than this can have room made; undefined where nothing runs that could be stopped. */
+  /** The lowest priority among preemptible units, or undefined if there are none. */
   get lowestPriority(): number | undefined {
     const staying = this.#preemptible().filter(({ isLeaving }) => !isLeaving)
     return staying.length === 0 ? undefined : Math.min(...staying.map(({ priority }) => priority))
   }
 
-  /** Whether its room is about to be free. */
+  /** Returns whether a unit is about to free its resources. */
   isLeaving(unit: UnitRecord): boolean {
     return unit.status.stopping !== undefined || this.#lastRequestFor(unit)?.isRefused === false
   }
 
-  /** To be called whenever the queue has changed, or what runs. */
+  /** Schedules a preemption check. Call it whenever the queue or the running units change. */
   look(): void {
     this.#isDue = true
     if (this.#isBusy) return
@@ -68,7 +68,7 @@ export class Preemptor {
     }
   }
 
-  /** Whether it leaves. */
+  /** Asks a unit's controller to preempt it, and returns whether the unit will stop. */
   async #preempt(unit: UnitRecord, reason: string): Promise<boolean> {
     const { nowMs } = this.#context.runtime
     const isJustAsked = nowMs - (this.#lastRequestFor(unit)?.atMs ?? -Infinity) < QUEUE_LOOK_MS
@@ -86,7 +86,7 @@ export class Preemptor {
     return reply?.type === 'noted'
   }
 
-  /** One whose controller would not take it away is left out for a while, so that others make the room. */
+  /** Returns the preemptible units. Skips those whose controller recently refused, so that others are chosen. */
   #preemptible(): Preemptible[] {
     return this.#ports.present().flatMap((present) => {
       const unit = this.#ports.unit(present.unitId)
@@ -105,14 +105,17 @@ export class Preemptor {
 }
 
 export interface PreemptorPorts {
-  /** Whoever has room now. */
+  /** Returns the units that have resources now, with their latest end times. */
   present(): readonly Occupied[]
   unit(unitId: string): UnitRecord | undefined
   plan(preemptible: readonly Preemptible[]): readonly PlannedPreemption[]
   controllerOf(origin: PeerId): PeerId
 }
 
-/** A process that was attached cannot, the room of a reservation is promised, and what only publishes its outputs has done its work. */
+/**
+ * Returns whether a unit may be preempted. Attached processes cannot restart, reservations are guaranteed, and a unit
+ * that is publishing its outputs has finished its work.
+ */
 function isRestartable({ order, status, isEnding }: UnitRecord): boolean {
   return status.phase === 'running' && !isEnding && !order.attached && order.reservation === undefined
 }

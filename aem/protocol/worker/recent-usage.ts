@@ -1,17 +1,18 @@
 import type { UnitOrder } from '../model/index.ts'
 import { FairShare } from '../scheduling/index.ts'
 
-/** A unit that ended, as its log tells it. */
+/** A unit's past use of the node, taken from its log. */
 export interface PastUse {
   readonly order: Pick<UnitOrder, 'owner' | 'cores'>
-  /** Monotonic times of this life; what was before it is negative. */
+  /** Monotonic time in this daemon run. Earlier times are negative. */
   readonly fromMs: number
   readonly untilMs: number
 }
 
 /**
- * What each user has used of this node of late. It is counted while it is used, so that whoever fills a node for days is behind the others after
- * hours; to be called before what is used changes. After a restart it is taken from the logs that the node still has.
+ * Tracks each user's recent usage of this node for fair share. Units are charged while they run, so a job that lasts
+ * days lowers its owner's rank within hours. Call `count` before the set of units changes. After a restart, usage is
+ * rebuilt from the remaining unit logs.
  */
 export class RecentUsage {
   readonly #shares: FairShare
@@ -29,7 +30,7 @@ export class RecentUsage {
     this.#countedMs = nowMs
   }
 
-  /** As `FairShare.factor`. */
+  /** Returns a user's fair-share factor; see `FairShare.factor`. */
   factorOf(owner: string, nowMs: number): number {
     return this.#shares.factor(owner, nowMs)
   }

@@ -6,10 +6,10 @@ import type { Span } from '../spec/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
- * Units that run nothing: each keeps a part of its node for its owner, for a time. To its controller it is a unit like any other, which runs from its confirmation on
- * and exits with 0 when that time is over; so all that holds of units and their logs holds of reservations, over restarts and takeovers.
+ * Runs reservations as units without a process. To the controller, such a unit runs from its confirmation and exits
+ * with 0 at the end of its period. Reservations therefore survive restarts and failovers like any other unit.
  *
- * A process ends one day, and its lease sooner. What is kept for a time in weeks does neither, so its node asks now and then whether it is still wanted.
+ * A reservation may last for weeks and has no lease, so the worker periodically asks whether it is still wanted.
  */
 export class ReservedUnits {
   readonly calendar: ReservationCalendar
@@ -23,7 +23,7 @@ export class ReservedUnits {
     this.calendar = new ReservationCalendar(context.runtime, node)
   }
 
-  /** Until its time is over, or it was ended. */
+  /** Maintains a reservation until its period ends or it is stopped. */
   async keep(unit: UnitRecord): Promise<void> {
     const span = unit.order.reserved!
     const waker = new Waker(this.#context.sleep)
@@ -47,12 +47,15 @@ export class ReservedUnits {
     }
   }
 
-  /** Whoever is asked whether they are wanted may have come back. */
+  /** Checks all reservations now, because a controller may have returned. */
   wake(): void {
     for (const waker of this.#wakers) waker.wake()
   }
 
-  /** What runs in a reservation ends with it. To be called when one is over, and when a unit begins: one that was only confirmed still does, with its gang. */
+  /**
+   * Stops the running units whose reservation has ended. Call it when a reservation ends and when a unit starts, since
+   * a confirmed unit still starts with its gang.
+   */
   stopOrphanedUnits(): void {
     const reservations = new Set(this.calendar.list.map(({ jobId }) => jobId))
     for (const unit of this.#node.units()) {
@@ -62,7 +65,10 @@ export class ReservedUnits {
     }
   }
 
-  /** Ends who should be gone by his limit, and waited for files or stood still, where he has room that is reserved at this time. */
+  /**
+   * Stops overdue units that occupy resources reserved at `atMs`. A unit can be overdue after slow staging or a
+   * suspension.
+   */
   #clear(atMs: number): void {
     const { wallMs } = this.#context.runtime
     let { cores, memoryBytes } = this.calendar.spareAt(atMs) ?? { cores: 0, memoryBytes: 0 }
@@ -82,10 +88,10 @@ export class ReservedUnits {
   }
 }
 
-/** What they need of their node. */
+/** The node operations that reservations need. */
 export interface ReservedUnitsNode extends ReservingNode {
   units(): Iterable<UnitRecord>
-  /** Why the node is not there during this time after all: its owner has other plans. */
+  /** Returns the reason for a maintenance window that overlaps this period, if any. */
   closedDuring(span: Span): string | undefined
   /** Asks the controller of a unit whether it is still wanted. */
   ask(unit: UnitRecord): Promise<unknown>
@@ -93,7 +99,7 @@ export interface ReservedUnitsNode extends ReservingNode {
   exited(unit: UnitRecord, exit: UnitExit): Promise<void>
 }
 
-/** What such a unit keeps. */
+/** Returns the calendar entry for a reservation's unit. */
 export function reservedBy({ jobId, owner, cores, memoryBytes = 0, reserved }: UnitOrder): Reserved {
   return { jobId, owner, cores, memoryBytes, span: reserved! }
 }

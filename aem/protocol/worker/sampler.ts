@@ -3,8 +3,8 @@ import { unlessStopping, type JobContext, type Launcher } from '../ports/index.t
 import type { UnitRecord } from './unit-record.ts'
 
 /**
- * Tells the controller of a unit every so often what that uses, for the job's log, where the job asks for it. What does not arrive is not told again:
- * sums only grow, and the next sample has them.
+ * Sends periodic usage samples to the controller, if the job requested them. Lost samples are not resent, because the
+ * values are cumulative.
  */
 export async function sampleUnit(
   context: JobContext,

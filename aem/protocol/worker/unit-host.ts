@@ -10,19 +10,22 @@ import { UnitRetention } from './unit-retention.ts'
 import { UnitRunner } from './unit-runner.ts'
 import { matchesClaim, verifyOrder } from './verify-order.ts'
 
-/** The most units that a node has in memory at once, those that ended last included; beyond it none is confirmed. */
+/** The most units in memory, including recently finished ones. At the limit, no more are confirmed. */
 export const UNITS_COUNT_MAX = 10_000
 
 /**
- * The node's side of jobs. A unit lives here in the steps of its log (`unit-log.ts`), each on disk before anything is done about it:
+ * The worker: it handles controllers' requests for the units on this node. A unit goes through these phases. All but
+ * the first are logged (`model/unit-log.ts`) before they take effect.
  *
- * - *held*, in memory and for a time, while its controller gathers the gang. Where there is no room its job waits for its turn (`node-queue.ts`);
- * - *confirmed*: its cores are promised until the controller says start or stop. The node may not go back on that by itself, which is what
- *   lets a gang start whole. Here the user's signature is checked, and the order made from what was signed;
- * - *starting*: from here on it counts as run. A start that comes again, before or after a restart, finds this in the log;
- * - *exited*, or *released* if it never started: reported to the controller until that has it on disk, and then kept for a time (`kept-units.ts`).
+ * - *held*: resources are set aside in memory, with a timeout, while the controller assembles the gang. If none are
+ *   free, the job can queue (`node-queue.ts`).
+ * - *confirmed*: the worker has verified the user's signature and built the order. It keeps the resources until the
+ *   controller starts or stops the unit, so that a gang can start in full.
+ * - *starting*: the unit counts as having run. A repeated start does nothing, even after a restart.
+ * - *exited*, or *released* if it never started: the end is reported until the controller has stored it. The unit's
+ *   files are then kept for a while (`unit-retention.ts`).
  *
- * Only who controls the jobs of the unit's home may confirm, start, stop or read it (`governors.ts`).
+ * Only the registered controller of a unit's origin may confirm, start, stop or read it (`controller-registry.ts`).
  */
 export class UnitHost {
   readonly #context: JobContext
@@ -32,7 +35,7 @@ export class UnitHost {
   readonly #registry: ControllerRegistry
   readonly #units = new Map<UnitId, UnitRecord>()
   readonly #kept: UnitRetention
-  /** Confirmations whose log is being written; all else about these units waits for it. */
+  /** Confirmations that are being written. Other requests for these units wait for them. */
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
 
   constructor(context: JobContext, ports: JobPorts) {
@@ -62,7 +65,7 @@ export class UnitHost {
     return this.#units.get(unitId)
   }
 
-  /** Takes up the units of an earlier life, before anything is answered. */
+  /** Recovers the units of the previous daemon run. Call it before serving requests. */
   async recover(): Promise<void> {
     const { runtime, sleep } = this.#context
     await this.#registry.recover()
@@ -110,7 +113,7 @@ export class UnitHost {
     try {
       return (reply = await this.#confirm(from, unitId, assignment))
     } finally {
-      // What is confirmed already keeps its room, whoever asks for it once more.
+      // A failed duplicate must not release the resources of a unit that is already confirmed.
       if (reply?.type !== 'confirmed' && !this.#units.has(unitId)) this.resources.release(unitId)
     }
   }
@@ -152,7 +155,7 @@ export class UnitHost {
   }
 
   async stop(from: PeerId, { unitId, reason, isOnlyHeld }: RequestOf<'stop'>): Promise<JobReply> {
-    // Not even a moment where there is nothing to wait for: a confirmation could begin in it, and would lose its room.
+    // Do not yield unless a confirmation is pending: one could start in the gap and then lose its resources.
     while (this.#confirming.has(unitId)) await this.#confirming.get(unitId)!.catch(() => undefined)
     const unit = this.#units.get(unitId)
     if (!unit) {
@@ -211,13 +214,13 @@ export class UnitHost {
     return unit
   }
 
-  /** The launcher says that a unit's process is over; it may say so twice. */
+  /** Handles an exit reported by the launcher, which may report it twice. */
   exited(unitId: UnitId, exit: UnitExit): void {
     const unit = this.#units.get(unitId)
     if (unit) inBackground(this.#context, unitId, this.#runner.finish(unit, exit))
   }
 
-  /** A node is back: what it has not been told yet, it is told now. */
+  /** Retries pending reports and renewals when a node becomes reachable. */
   nodeIsBack(node: PeerId): void {
     for (const unit of this.#units.values())
       if (this.controllerOf(unit.order.controller) === node) unit.reporting.wake()
@@ -225,7 +228,7 @@ export class UnitHost {
     this.resources.reserved.wake()
   }
 
-  /** Who controls the jobs of a home, as far as this node was told. */
+  /** Returns the last known controller of an origin's jobs. */
   controllerOf(origin: PeerId): PeerId {
     return this.#registry.of(origin)
   }
@@ -242,7 +245,7 @@ export class UnitHost {
     try {
       await this.#ports.units.append(order.unitId, [event])
     } catch (thrown) {
-      // It may be on the disk all the same, and would claim its cores after a restart: they are free once it surely is not.
+      // The write may have succeeded and would claim the cores after a restart, so remove it before releasing them.
       await retryForever(this.#context, order.unitId, () => this.#ports.units.remove(order.unitId))
       this.resources.release(order.unitId)
       throw thrown
@@ -277,5 +280,5 @@ function lastEventMs({ unitEvents }: UnitRecord): number {
   return unitEvents.at(-1)!.atMs
 }
 
-/** Logs that are read together at a start: there may be 20,000, and no lease is renewed meanwhile. */
+/** How many logs recovery reads in parallel. There may be 20,000, and no lease is renewed until it finishes. */
 const READ_AT_ONCE_COUNT = 64

@@ -3,7 +3,7 @@ import { Backoff, PUBLISH_MS_MAX, REPEAT_BACKOFF, shorten, type UnitExit } from 
 import { isStopping, reasonOf, type JobPorts, type JobContext } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
-/** Failures that pass: who has the volume is away, or has too much to do. */
+/** Errors that mean that a volume is temporarily unavailable or overloaded. */
 const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
   'BUSY',
   'CALL_TIMEOUT',
@@ -21,8 +21,8 @@ export function isTransient(thrown: unknown): boolean {
 }
 
 /**
- * How a unit ends whose process has: where it did well, with its outputs published. That comes before its end is written down. So a node that is
- * restarted in between finds a unit that has not ended, and does it again.
+ * Publishes a successful unit's outputs, and returns its final exit. This happens before the exit is logged, so a
+ * restart in between publishes again.
  */
 export async function publishOutputs(
   { runtime, sleep }: JobContext,
@@ -34,7 +34,7 @@ export async function publishOutputs(
   if (publishTo === undefined || exit.kind !== 'exited' || exit.code !== 0) return exit
   const backoff = new Backoff(runtime.rng, REPEAT_BACKOFF)
   for (const untilMs = runtime.nowMs + PUBLISH_MS_MAX; unit.status.stopping === undefined;) {
-    // Its job may have begun anew elsewhere.
+    // After the lease has expired, the job may be running elsewhere.
     if (unit.order.leaseMs !== undefined && launcher.uptimeMs > (unit.leasedUntilMs ?? Infinity))
       return { kind: 'unleased' }
     try {

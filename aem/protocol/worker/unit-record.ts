@@ -14,38 +14,38 @@ import {
 } from '../model/index.ts'
 import type { UnitStore } from '../ports/index.ts'
 
-/** One unit on its node: its log as far as it is durable, and what is under way for it. */
+/** One unit on a worker: its durable log, and the state of the tasks that work on it. */
 export class UnitRecord {
   readonly id: UnitId
   readonly #store: UnitStore
   readonly #runtime: Runtime
   readonly #mutex = new Mutex()
   #status: UnitStatus
-  /** The log without its order: a handful of small events. */
+  /** The unit's log without the order, which leaves a few small events. */
   readonly unitEvents: ReportedEvent[]
-  /** The number of the last event that the controller has taken. */
+  /** The number of the last event that the controller has acknowledged. */
   reportedNumber = 0
-  /** Wakes who reports its news. */
+  /** Wakes the reporting loop. */
   readonly reporting: Waker
   isReporting = false
-  /** Signed once, and kept from its end until that is told. */
+  /** The signed usage record, cached until the controller has acknowledged it. */
   usageRecord: UsageRecord | undefined
-  /** Until when it may run, by `Launcher.uptimeMs`; unknown after a restart, until its lease is renewed. */
+  /** When the lease expires, by `Launcher.uptimeMs`. Unknown after a restart, until the next renewal. */
   leasedUntilMs: number | undefined
   isKilling = false
   isSampled = false
   isWatched = false
-  /** Its process is over, and what follows from that has begun. */
+  /** Whether the process has exited and the exit is being handled. */
   isEnding = false
-  /** What its programs say of themselves, in this life of the daemon. */
+  /** The metrics that the unit's programs have reported in this daemon run. */
   metrics: Attributes = {}
-  /** Signals that were passed on, by what asked for them. */
+  /** Deduplicates signal requests. */
   readonly signalled = new RecentRequests()
-  /** The last checkpoint that its controller asked for, and what came of it. */
+  /** The last requested checkpoint and its outcome. */
   saving: { readonly checkpoint: number; outcome: JobReply | undefined } | undefined
-  /** It stands still for that, and nobody else may stop it or let it go on. */
+  /** Whether the unit is suspended for a checkpoint. Other suspend and resume requests are refused meanwhile. */
   isBeingPacked = false
-  /** When its controller was asked to have it go on elsewhere, and did not refuse. */
+  /** When the controller last accepted a request to migrate the unit. */
   moveAskedMs: number | undefined
 
   constructor(events: readonly UnitEvent[], store: UnitStore, runtime: Runtime, sleep: Sleep) {
@@ -70,8 +70,8 @@ export class UnitRecord {
   }
 
   /**
-   * Appends what `decide` says about the unit as it stands then, or nothing; one decision at a time. Resolves when it is durable. Where the
-   * store fails nothing has happened as far as anybody here knows, and the next event takes the number.
+   * Appends the event that `decide` returns, if any, and resolves once it is durable. Calls are serialised. If the
+   * write fails, the state is unchanged, and the next event reuses the number.
    */
   append(decide: (status: UnitStatus) => UnitEventPayload | undefined): Promise<boolean> {
     return this.#mutex.run(async () => {
@@ -91,12 +91,12 @@ export class UnitRecord {
   }
 }
 
-/** When its process began, in Unix time. */
+/** Returns when the unit's process started, in Unix time. */
 export function startOf({ unitEvents }: UnitRecord): number | undefined {
   return unitEvents.find(({ type }) => type === 'started')?.atMs
 }
 
-/** When something was that a log has in Unix time; now, where it has not been yet. */
+/** Converts a logged Unix time to monotonic time. A missing or future time becomes now. */
 export function steadyMs({ nowMs, wallMs }: Pick<Runtime, 'nowMs' | 'wallMs'>, atMs = Infinity): number {
   return nowMs - Math.max(0, wallMs - atMs)
 }

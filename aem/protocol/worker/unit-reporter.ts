@@ -5,8 +5,8 @@ import { discoverController, type ControllerLookup } from './controller-search.t
 import type { UnitRecord } from './unit-record.ts'
 
 /**
- * Tells a unit's controller what became of it, again and again until it is taken: the controller may be away for a day. While a unit is
- * only confirmed, the same message asks whether it is still wanted, so that a placing that was given up leaves nothing behind.
+ * Reports unit events until the controller acknowledges them, however long it is down. For a confirmed unit that has
+ * not started, the report also asks whether it is still wanted, which cleans up after aborted placements.
  */
 export class UnitReporter {
   readonly #context: JobContext
@@ -17,7 +17,10 @@ export class UnitReporter {
     this.#actions = actions
   }
 
-  /** Until all that is known has been taken, and written down once the unit is over. One at a time for a unit; a second one leaves at once. */
+  /**
+   * Reports until all events are acknowledged, then marks an ended unit as settled. A concurrent call for the same unit
+   * returns at once.
+   */
   async report(unit: UnitRecord): Promise<void> {
     if (unit.isReporting) return
     unit.isReporting = true
@@ -42,30 +45,30 @@ export class UnitReporter {
       unit.isReporting = false
     }
     if (!unit.hasEnded) return
-    // Here too, since those who may control the job may all be gone one day.
+    // Keep a local copy, in case all job log replicas are lost.
     const record = this.#recordOf(unit)
     if (record) await retryForever(this.#context, unit.id, () => this.#actions.ledger.put([record]))
-    // Its time to be kept counts from here: without this it would stay until the daemon starts anew.
+    // Retention starts with this event. Without it, the unit would stay until the next restart.
     await retryForever(this.#context, unit.id, () =>
       unit.append(({ isSettled }) => (isSettled ? undefined : { type: 'settled' })),
     )
     unit.usageRecord = undefined
   }
 
-  /** Tells all of it once more, to hear whether it is still wanted. */
+  /** Resends all events to learn whether the unit is still wanted. */
   async ask(unit: UnitRecord): Promise<void> {
     unit.reportedNumber = 0
     await this.#send(unit)
   }
 
-  /** A moment, or until it has ended. */
+  /** Waits briefly, so that a short unit's start and exit go into one report. */
   async #linger(unit: UnitRecord): Promise<void> {
     const { runtime } = this.#context
     const untilMs = runtime.nowMs + START_REPORT_DELAY_MS
     while (!unit.hasEnded && runtime.nowMs < untilMs) await unit.reporting.wait(untilMs - runtime.nowMs)
   }
 
-  /** Whether the controller answered. */
+  /** Sends one report, and returns whether the controller replied. */
   async #send(unit: UnitRecord): Promise<boolean> {
     const events = unit.unitEvents.filter((event) => event.number > unit.reportedNumber)
     const { controller: origin } = unit.order
@@ -92,11 +95,14 @@ export class UnitReporter {
 
 export interface ReporterActions extends ControllerLookup {
   readonly ledger: LedgerStore
-  /** Ends a unit that its controller does not want any more. */
+  /** Stops a unit that its controller no longer wants. */
   giveUp(unit: UnitRecord, reason: string): Promise<void>
 }
 
-/** A confirmed unit has always something to ask, one that is being started nothing to tell yet. */
+/**
+ * Returns whether there is nothing to send. A confirmed unit keeps polling, and a starting one has nothing to report
+ * yet.
+ */
 function isFullyReported(unit: UnitRecord): boolean {
   const { phase, lastNumber } = unit.status
   return phase === 'starting' || (phase !== 'confirmed' && unit.reportedNumber >= lastNumber)

@@ -1,28 +1,31 @@
 import { EXPIRY_GAP_MS, KEEP_MS, type UnitId } from '../base/index.ts'
 import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
 
-/** The most ended units that keep their sandbox and output; beyond it the oldest go before their time. Each is a log to read when the daemon starts. */
+/**
+ * The most finished units whose files are kept; beyond it the oldest are deleted early. Each adds a log to read at
+ * start-up.
+ */
 export const UNITS_KEPT_COUNT_MAX = 20_000
-/** How many of them stay in memory at least, for a controller that still asks: it may want the sandbox of one saved. */
+/** How many finished units stay in memory, since a controller may still ask to checkpoint one. */
 export const UNITS_RECENT_COUNT = 1_000
-/** So many go together: that costs little more than one. */
+/** How many units are unloaded or deleted in one batch. */
 export const UNITS_FORGOTTEN_COUNT = 50
 
 /**
- * Units of which all is told, and what they have left: it stays for a set time. All but the most recent are *shelved*: their log and directory are
- * on the disk, and in memory is no more than their id, so that many of them make nothing slow or large.
+ * Keeps the files of settled units until they expire. All but the most recent are *unloaded*: their logs and
+ * directories stay on disk, and only their ids stay in memory.
  */
 export class UnitRetention {
   readonly #context: JobContext
   readonly #ports: UnitRetentionPorts
   readonly #drop: (unitId: UnitId) => void
-  /** Until when each stays, by the steady clock; the oldest first. */
+  /** Each unit's monotonic expiry time, oldest first. */
   #untilMs = new Map<UnitId, number>()
-  /** Those that are not shelved. */
+  /** The units that are still in memory. */
   #recent: UnitId[] = []
   #isExpiring = false
 
-  /** `drop` takes a unit out of the node's memory. */
+  /** `drop` removes a unit from the worker's memory. */
   constructor(context: JobContext, ports: UnitRetentionPorts, drop: (unitId: UnitId) => void) {
     this.#context = context
     this.#ports = ports
@@ -33,7 +36,7 @@ export class UnitRetention {
     return this.#untilMs.has(unitId)
   }
 
-  /** All was told of it just now. */
+  /** Starts the retention period of a unit that has just settled. */
   add(unitId: UnitId): void {
     if (this.has(unitId)) return
     this.restore(unitId, this.#context.runtime.nowMs)
@@ -41,7 +44,7 @@ export class UnitRetention {
     this.#watch()
   }
 
-  /** One of an earlier life, in any order; none is forgotten before `resume`. */
+  /** Adds a unit during recovery, in any order. Nothing is deleted before `resume`. */
   restore(unitId: UnitId, sinceMs: number): void {
     this.#untilMs.set(unitId, sinceMs + (this.#ports.keepMs ?? KEEP_MS))
     if (this.#recent.push(unitId) < UNITS_RECENT_COUNT + UNITS_FORGOTTEN_COUNT) return
@@ -52,7 +55,7 @@ export class UnitRetention {
     }
   }
 
-  /** Once the launcher, too, knows what an earlier life left. */
+  /** Starts expiring units. Call it after the launcher has recovered. */
   resume(): void {
     this.#untilMs = new Map([...this.#untilMs].sort(([, one], [, other]) => one - other))
     this.#watch()
@@ -64,7 +67,7 @@ export class UnitRetention {
     inBackground(this.#context, this.#context.runtime.self, this.#expire())
   }
 
-  /** One sleep for all, until the time of the oldest is over. */
+  /** Deletes units as they expire, using one timer for all of them. */
   async #expire(): Promise<void> {
     const { runtime, sleep } = this.#context
     while (this.#untilMs.size > 0) {
@@ -81,7 +84,7 @@ export class UnitRetention {
     return oldest
   }
 
-  /** What cannot be removed keeps its log, and is tried again in the next life. */
+  /** Deletes units. One whose files cannot be removed keeps its log, and is retried after a restart. */
   async #forget(unitIds: readonly UnitId[]): Promise<void> {
     const removals = unitIds.map(async (unitId) => {
       this.#untilMs.delete(unitId)

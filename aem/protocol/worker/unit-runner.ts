@@ -78,7 +78,7 @@ export class UnitRunner {
     const launching = this.#startProcess(unit).then(
       () => this.#noteStart(unit),
       (thrown: unknown) => {
-        // The daemon stops while it prepares the unit: the next life starts it.
+        // The daemon stopped while preparing the unit. The next run will start it.
         if (isStopping(thrown) && unit.status.stopping === undefined) return undefined
         return this.noteExit(unit, { kind: 'unstartable', reason: shorten(reasonOf(thrown)) })
       },
@@ -105,11 +105,11 @@ export class UnitRunner {
     inBackground(this.#context, unit.id, sampleUnit(this.#context, unit, watching))
     inBackground(this.#context, unit.id, watchAlerts(this.#context, unit, watching))
     if (unit.order.reservation !== undefined) this.#resources.reserved.stopOrphanedUnits()
-    // Told to end while it was being started: there was no process yet that could have heard it.
+    // A stop that arrived during the launch had no process to signal.
     if (unit.status.stopping !== undefined && !unit.hasEnded) await this.#ports.launcher.signal(unit.id, 'TERM')
   }
 
-  /** Its process is over; that may be told twice. */
+  /** Handles a process exit, ignoring duplicates. */
   async finish(unit: UnitRecord, exit: UnitExit): Promise<void> {
     if (unit.isEnding) return
     unit.isEnding = true
@@ -127,7 +127,7 @@ export class UnitRunner {
     this.#cleanUp(unit)
   }
 
-  /** Ends a unit, whatever it is doing: durable when it resolves, over when its log says so. */
+  /** Stops a unit in any phase. The request is durable when the promise resolves, but the unit may end later. */
   async end(unit: UnitRecord, reason: string): Promise<void> {
     await unit.append(({ phase, stopping }) => {
       if (phase === 'confirmed') return { type: 'released', reason: shorten(reason) }
@@ -148,7 +148,7 @@ export class UnitRunner {
     }
   }
 
-  /** What stands still hears nothing. */
+  /** Signals a unit and resumes it, because a suspended process cannot handle signals. */
   async #signalAndResume(unitId: UnitId, signal: string): Promise<void> {
     const { launcher } = this.#ports
     await launcher.signal(unitId, signal)
@@ -170,7 +170,7 @@ export class UnitRunner {
     )
   }
 
-  /** Brings log and processes together after a restart. */
+  /** Reconciles a unit's log with its processes after a restart. */
   async resume(unit: UnitRecord, found: RecoveredUnit | undefined): Promise<void> {
     const { phase, stopping } = unit.status
     if (phase === 'confirmed') return
@@ -184,7 +184,7 @@ export class UnitRunner {
     if (phase === 'running')
       return this.noteExit(unit, { kind: 'vanished', reason: 'its process was not found after a restart' })
     if (stopping === undefined) return this.launch(unit)
-    // It may still wait in a batch system.
+    // The unit may still be queued in a batch system.
     await this.#ports.launcher.signal(unit.id, 'KILL')
     return this.noteExit(unit, { kind: 'unstartable', reason: `stopped: ${stopping}` })
   }
@@ -194,7 +194,7 @@ export class UnitRunner {
   }
 }
 
-/** Whether it runs on only as long as its lease is renewed. */
+/** Returns whether a unit's lease needs renewing. */
 function isLeased({ order, status }: UnitRecord): boolean {
   const { phase, stopping } = status
   return order.leaseMs !== undefined && stopping === undefined && (phase === 'starting' || phase === 'running')

@@ -4,7 +4,10 @@ import type { JobReply, JobRequest } from '../model/index.ts'
 import { inBackground, isStopping, reasonOf, type JobContext, type Launcher, type Saver } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
-/** The node's side of checkpoints: saves units when their controllers ask for that, and asks them itself to take units elsewhere when the node is to be empty. */
+/**
+ * The worker's side of checkpoints. It saves units on request, and asks controllers to migrate them when the node
+ * drains.
+ */
 export class UnitSaver {
   readonly #context: JobContext
   readonly #ports: UnitSaverPorts
@@ -15,7 +18,7 @@ export class UnitSaver {
     this.#ports = ports
   }
 
-  /** Begins to save a unit, or says how far that is. One at a time: what somebody has given up comes to its end first. */
+  /** Starts saving a unit, or reports the progress. An earlier save must finish first, even if it was abandoned. */
   save(unit: UnitRecord, asked: JobRequest & { readonly type: 'save' }): JobReply {
     const { phase } = unit.status
     if (phase !== 'running' && phase !== 'exited') return { type: 'refused', reason: 'the unit has not started yet' }
@@ -52,7 +55,7 @@ export class UnitSaver {
     }
   }
 
-  /** Tells a program that wants to know, and gives it its time, or until it ends. */
+  /** Sends the checkpoint signal, if any, and waits until the program exits or its time is up. */
   async #waitForStateWrite(unit: UnitRecord): Promise<void> {
     const { signal, withinMs = 0, tool } = unit.order.checkpoint ?? {}
     if (signal === undefined || unit.hasEnded) return
@@ -63,11 +66,11 @@ export class UnitSaver {
         throw new RoostError('UNIT_FAILED', `${tool} could not save the processes; see the unit's stderr`)
       await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - runtime.nowMs))
     }
-    // Without its processes what is in its sandbox is not what it goes on with.
+    // Without the saved processes, the job could not resume from this sandbox.
     if (tool !== undefined && !unit.hasEnded) throw new RoostError('UNIT_FAILED', 'timed out saving the processes')
   }
 
-  /** A unit runs that could go on elsewhere: as long as there are such, it is looked whether they are to. */
+  /** Starts polling for a drain that requires migration, for as long as any unit could migrate. */
   watch(): void {
     if (this.#isMovingOut) return
     this.#isMovingOut = true
@@ -89,7 +92,7 @@ export class UnitSaver {
     }
   }
 
-  /** Once its controller has taken that up, it may still fail, and is said again much later. */
+  /** Requests a migration. An accepted one may still fail, so it is repeated after `MOVE_AGAIN_MS`. */
   async #move(unit: UnitRecord, reason: string): Promise<void> {
     const origin = unit.order.controller
     const request = { type: 'unit-move', unitId: unit.id, home: origin, reason } as const
@@ -105,10 +108,10 @@ export class UnitSaver {
 export interface UnitSaverPorts {
   readonly launcher: Pick<Launcher, 'signal'>
   readonly saver: Saver
-  /** All that this node knows of. */
+  /** Returns all units in the worker's memory. */
   units(): Iterable<UnitRecord>
   controllerOf(origin: PeerId): PeerId
-  /** Why the node is to be empty, where it is. */
+  /** Returns the reason why units must migrate away, if they must. */
   movesOut(): string | undefined
 }
 

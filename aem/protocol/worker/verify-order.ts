@@ -4,7 +4,10 @@ import { jobIdOf, submittedIdOf } from '../base/index.ts'
 import { orderOf, VerifiedSubmission, type Assignment, type Claim, type UnitOrder } from '../model/index.ts'
 import type { JobPorts } from '../ports/index.ts'
 
-/** What the user signed, made into an order; every refusal is an error that says why. */
+/**
+ * Verifies the submission that a controller sent, and builds the unit's order. Throws if it does not match the
+ * assignment.
+ */
 export function verifyOrder(
   assignment: Assignment,
   { self, crypto }: Pick<Runtime, 'self' | 'crypto'>,
@@ -27,7 +30,7 @@ export function verifyOrder(
   return { ...order, reserved }
 }
 
-/** Whether who waited for a unit said of it what its owner signed. */
+/** Returns whether a queue claim has the owner, time limit and priority of the signed job. */
 export function matchesClaim(claim: Claim, { owner, limits, priority = 0 }: UnitOrder): boolean {
   return claim.owner === owner && claim.limitMs === limits.timeMs && claim.priority === priority
 }
