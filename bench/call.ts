@@ -1,8 +1,9 @@
-// How many calls a second go between two nodes over their one stream, and how long does each take?
+// Measures RPC throughput and latency between two nodes over their shared stream.
 //
-// Limit: records of about the same size, echoed over one bare libp2p stream (tcp, noise, yamux), those of one turn of the
-// event loop in one piece. Both ends of both are in this process, so a second of either is a second of two nodes on one
-// core. `--quick` runs for a moment; `--seconds S` sets how long.
+// Baseline: records of similar size echoed over a bare libp2p stream (tcp, noise, yamux), with one write per event loop
+// turn. Both ends run in this process, so the figures are for two nodes sharing one core.
+//
+// Options: `--quick` for a short run, `--seconds S` for the duration.
 
 import { parseArgs } from 'node:util'
 import type { CallWire } from '../overlay/index.ts'
@@ -13,7 +14,7 @@ import { header, quick, row, summary } from './support/report.ts'
 
 const IN_FLIGHT_COUNTS = [1, 10, 100]
 const ROUNDS_COUNT = 3
-/** A call's frame on the wire, with its length: what the echo sends. */
+/** Size of an echo record: the same as an RPC frame, including its length prefix. */
 const RECORD_BYTES = 64
 const CALL_MS = 10_000
 
@@ -31,10 +32,10 @@ const wire: CallWire<Question, Question> = {
   parseReply: (value) => questionShape(value, 'reply'),
 }
 
-/** Asks once; resolves with the answer. */
+/** Sends one request and resolves with the reply. */
 type Ask = () => Promise<unknown>
 
-header('How many calls a second, and how long does each take, beside a bare echo on a libp2p stream?', {
+header('RPC throughput and latency, compared with an echo on a bare libp2p stream', {
   inFlight: IN_FLIGHT_COUNTS.join(','),
   rounds: ROUNDS_COUNT,
   seconds,
@@ -53,8 +54,8 @@ for (const inFlight of IN_FLIGHT_COUNTS) {
   const { rates, timesMs } = limit
   row(`echo, ${inFlight} in flight: rate`, rates, '/s')
   row(`call, ${inFlight} in flight: rate`, calls.rates, '/s', summary(rates).median)
-  row(`echo, ${inFlight} in flight: time`, timesMs, 'ms')
-  row(`call, ${inFlight} in flight: time`, calls.timesMs, 'ms', summary(timesMs).median)
+  row(`echo, ${inFlight} in flight: latency`, timesMs, 'ms')
+  row(`call, ${inFlight} in flight: latency`, calls.timesMs, 'ms', summary(timesMs).median)
 }
 await Promise.all([bare.stop(), grid.stop()])
 
@@ -72,7 +73,7 @@ function add(total: Result, result: Result): void {
   for (const timeMs of result.timesMs) total.timesMs.push(timeMs)
 }
 
-/** Keeps so many questions open for so long. */
+/** Keeps `inFlight` requests outstanding for `forSeconds` and records their latencies. */
 async function measure(ask: Ask, inFlight: number, forSeconds: number): Promise<Result> {
   const timesMs: number[] = []
   const startMs = performance.now()

@@ -1,6 +1,6 @@
-// What does one evaluation of a typical `where` cost, over the attributes of many different nodes?
+// Measures the time to evaluate a typical `where` expression against the attributes of many different nodes.
 //
-// Baseline: the same predicate written by hand in JavaScript over plain objects, which no expression language can beat.
+// Baseline: the same predicate in plain JavaScript, which is a lower bound for any expression language.
 
 import { evaluate, isTrue, parseExpression, seededRng, type Scope, type Value } from '../overlay/index.ts'
 import { header, quick, row, summary } from './support/report.ts'
@@ -49,7 +49,7 @@ function countByHand(): number {
   return count
 }
 
-/** Microseconds a node, one sample a round over all nodes. */
+/** Returns microseconds per node, with one sample for each pass over all nodes. */
 function measure(count: () => number): number[] {
   return Array.from({ length: ROUND_COUNT }, () => {
     const startMs = performance.now()
@@ -58,14 +58,14 @@ function measure(count: () => number): number[] {
   })
 }
 
-header('What does one evaluation of a typical `where` cost?', { nodes: NODE_COUNT, rounds: ROUND_COUNT, seed: SEED })
+header('Time to evaluate a typical `where` expression', { nodes: NODE_COUNT, rounds: ROUND_COUNT, seed: SEED })
 console.log(`  where=${WHERE}`)
-if (countEvaluated() !== countByHand()) throw new Error('the expression and the predicate by hand do not agree')
+if (countEvaluated() !== countByHand()) throw new Error('the expression and the JavaScript predicate disagree')
 console.log(`  matching=${countByHand()}`)
 measure(countByHand)
 const byHand = measure(countByHand)
-row('by hand in JavaScript (the limit)', byHand, 'us')
+row('plain JavaScript (baseline)', byHand, 'us')
 measure(countEvaluated)
 const evaluated = measure(countEvaluated)
 row('evaluate', evaluated, 'us', summary(byHand).median)
-console.log(`  evaluations a second, median: ${Math.round(1e6 / summary(evaluated).median)}`)
+console.log(`  median evaluations per second: ${Math.round(1e6 / summary(evaluated).median)}`)

@@ -1,6 +1,7 @@
-// What does it cost a unit to be isolated, and to be in a container?
+// Measures the start-up overhead of isolation and containers. Units run sequentially.
 //
-// Baselines: the same unit without either, and `runc run` of the same root, where runc is installed. One after another. `--quick` runs for a moment.
+// Baselines: a plain unit and, if runc is installed, `runc run` with the same root file system. Use `--quick` for a
+// short run.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +17,7 @@ import { header, quick, row, summary } from './support/report.ts'
 
 const runsCount = quick ? 5 : 100
 const COMMAND = ['/bin/sh', '-c', ':']
-header('What does it cost a unit to be isolated, and to be in a container?', { runs: runsCount })
+header('Start-up overhead of isolation and containers', { runs: runsCount })
 
 const place = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 const images = join(place, 'offered')
@@ -30,7 +31,7 @@ const launcher = new LocalLauncher({
   root,
   means,
   log,
-  fetchInput: () => Promise.reject(new Error('no inputs here')),
+  fetchInput: () => Promise.reject(new Error('this benchmark has no input files')),
   onExit: (unitId) => ended.get(unitId)?.(),
 })
 
@@ -55,7 +56,7 @@ async function timesOf(run: () => Promise<void>): Promise<number[]> {
   return times
 }
 
-/** `runc run` of the same root, as another system would have it. */
+/** Prepares an OCI bundle for the same root file system and returns a function that runs it with runc. */
 function prepareRunc(runc: string): () => Promise<void> {
   const bundle = join(place, 'bundle')
   mkdirSync(bundle)
@@ -68,11 +69,11 @@ function prepareRunc(runc: string): () => Promise<void> {
   return async () => {
     const words = ['--root', join(place, 'runc'), 'run', '--bundle', bundle, `roost-bench-${++attempt}`]
     const [status] = (await once(spawn(runc, words, { stdio: 'ignore' }), 'exit')) as [number]
-    if (status !== 0) throw new Error(`runc ended with ${status}`)
+    if (status !== 0) throw new Error(`runc exited with status ${status}`)
   }
 }
 
-// Units outlive us, so that nothing of theirs keeps this process alive.
+// Units are detached, so they do not keep the event loop alive.
 const alive = setInterval(() => {}, 60_000)
 try {
   const baseline = await timesOf(() => unit({}))

@@ -1,4 +1,4 @@
-/** What does a daemon cost while nothing happens, beside a bare libp2p node with the same services? */
+/** Measures the resource use of an idle daemon, compared with a bare libp2p node that runs the same services. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { withBareNodes } from './support/bare-grid.ts'
 import { metricsOf, withGrid } from './support/grid.ts'
@@ -6,11 +6,11 @@ import { cpuSeconds, residentMib } from './support/process.ts'
 import { header, quick, row, summary } from './support/report.ts'
 
 const daemonCount = quick ? 3 : Number(process.argv[2] ?? 10)
-/** What starting leaves behind is not what idling costs. */
+/** Delay before measuring, so that start-up costs are not counted as idle costs. */
 const settleMs = quick ? 2_000 : 60_000
 const observedMs = quick ? 3_000 : 60_000
 
-header('What does a daemon cost while nothing happens, beside a bare libp2p node with the same services?', {
+header('Resource use of an idle daemon, compared with a bare libp2p node that runs the same services', {
   daemonCount,
   settleMs,
   observedMs,
@@ -50,12 +50,12 @@ await withGrid(daemonCount, async ({ daemons, fetchOf }) => {
       sentBytes = after.map((bytes, index) => (bytes - before[index]!) / seconds)
     },
   )
-  compare('resident memory', (of) => of.mib, 'MiB', 'at most 25 MiB more')
-  compare('share of a core', (of) => of.corePercent, '%', 'at most 0.5 % more')
+  compare('resident memory', (of) => of.mib, 'MiB', 'target: at most 25 MiB more')
+  compare('CPU use', (of) => of.corePercent, '%', 'target: at most 0.5% more')
   compare('connections', (of) => of.connections, '')
-  compare('processor time to start and gather', (of) => of.startSeconds, 's')
-  row('daemon: gossip of its own, sent', sentBytes, 'B/s')
-  console.log(`  ${''.padEnd(44)} at most 2000 B/s`)
+  compare('CPU time to start and join', (of) => of.startSeconds, 's')
+  row('daemon: roost gossip sent', sentBytes, 'B/s')
+  console.log(`  ${''.padEnd(44)} target: at most 2000 B/s`)
   console.log(`  all ${daemonCount} daemons together: ${(summary(idle.mib).median * daemonCount) | 0} MiB`)
 
   function compare(what: string, of: (idle: Idle) => number[], unit: string, bar = ''): void {
@@ -66,7 +66,7 @@ await withGrid(daemonCount, async ({ daemons, fetchOf }) => {
   }
 })
 
-/** `around` runs the time of watching, so that more can be measured of it. */
+/** Measures idle processes. `around` wraps the observation period, so the caller can take further measurements. */
 async function observe(
   pids: readonly number[],
   countConnections: () => Promise<number[]>,

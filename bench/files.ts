@@ -1,7 +1,7 @@
-// How fast are files written, read and named on five daemons, beside scp, rsync, plain TCP and the disk?
+// Measures file and metadata throughput on five daemons, compared with scp, rsync, plain TCP and the disk.
 //
-// Commands are timed as whole processes, as their peers are. The first daemon keeps no files, so that all that it reads comes from others.
-// `--only large|small|names|stream` runs one part.
+// Commands are timed as whole processes, like the tools they are compared with. The first daemon stores no files, so
+// all its reads are remote. `--only large|small|names|stream` runs one part.
 
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -27,13 +27,13 @@ const sizes = quick
 const SMALL_BYTES = 4_096
 const GROUPED_COUNT = 64
 
-header('How fast are files written, read and named, beside scp, rsync, plain TCP and the disk?', sizes)
+header('File and metadata throughput, compared with scp, rsync, plain TCP and the disk', sizes)
 const scratch = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 try {
   await withGrid(sizes.daemonCount, async (grid) => {
     await roost(grid, 'node', 'drain', 'dev-1', '--checkpoint')
     const storesCount = async (): Promise<number> => JSON.parse(await roost(grid, 'fs', 'df', '--json')).stores.length
-    await until('the first daemon takes no files', async () => (await storesCount()) === sizes.daemonCount - 1)
+    await until('the first daemon stops accepting files', async () => (await storesCount()) === sizes.daemonCount - 1)
     await roost(grid, 'fs', 'mk', 'bench')
     for (const part of [stream, large, small, names]) if ((only ?? part.name) === part.name) await part(grid)
   })
@@ -41,16 +41,16 @@ try {
   rmSync(scratch, { recursive: true, force: true })
 }
 
-/** First of all: the kernel tells the most that a process has ever held. */
+/** Measures peak memory while streaming. Must run first, because the kernel reports a process's lifetime peak. */
 async function stream(grid: BenchGrid): Promise<void> {
   await roost(grid, 'fs', 'mk', 'stream', '--copies', '1')
   const fetch = grid.fetchOf(grid.daemons[0]!)
   const url = '/xfs/files/stream/file'
   const peaks = (): number[] => grid.daemons.map(({ process }) => (peakResidentMib(process.pid) * MIB) / 1e6)
   await fetch(url, { method: 'PUT', body: ReadableStream.from(noise(sizes.streamMib)), duplex: 'half' } as RequestInit)
-  row('most memory of a daemon, written (bar 300)', [Math.max(...peaks())], 'MB')
+  row('peak daemon memory, write (target 300)', [Math.max(...peaks())], 'MB')
   await (await fetch(url)).body!.pipeTo(new WritableStream())
-  row('the same, read back', [Math.max(...peaks())], 'MB')
+  row('peak daemon memory, after reading back', [Math.max(...peaks())], 'MB')
 }
 
 async function large(grid: BenchGrid): Promise<void> {
@@ -61,13 +61,13 @@ async function large(grid: BenchGrid): Promise<void> {
     'three durable copies': async () => {
       for (const copy of ['1', '2', '3']) await copyDurably(from, join(to, copy))
     },
-    'roost fs put (bar: half of that)': () => roost(grid, 'fs', 'put', from, 'bench:/large'),
+    'roost fs put (target: ratio 0.5)': () => roost(grid, 'fs', 'put', from, 'bench:/large'),
   }
   const reads = {
     ...(sshd && { scp: () => copyBySsh('scp', sshd, from, to) }),
     ...(sshd && hasRsync && { 'rsync over ssh': () => copyBySsh('rsync', sshd, from, to) }),
     'plain TCP': () => copyByTcp(from, join(to, 'large')),
-    'roost fs get (bar: scp; aim 250)': () => roost(grid, 'fs', 'get', 'bench:/large', to),
+    'roost fs get (target: scp; ideally 250)': () => roost(grid, 'fs', 'get', 'bench:/large', to),
   }
   const rates: Record<string, number[]> = {}
   try {
@@ -92,12 +92,15 @@ async function small(grid: BenchGrid): Promise<void> {
   mkdirSync(from)
   for (let number = 0; number < sizes.smallCount; number++)
     writeFileSync(join(from, `file-${number}`), randomBytes(SMALL_BYTES))
-  row('small files, put (bar 60,000)', [await timeMs(() => roost(grid, 'fs', 'put', '-r', from, 'bench:/'))], 'ms')
-  row('listed (bar 1,000)', await rounds(() => timeMs(() => roost(grid, 'fs', 'ls', 'bench:/small'))), 'ms')
-  row('the same with -l', await rounds(() => timeMs(() => roost(grid, 'fs', 'ls', '-l', 'bench:/small'))), 'ms')
+  row('small files, put (target 60,000)', [await timeMs(() => roost(grid, 'fs', 'put', '-r', from, 'bench:/'))], 'ms')
+  row('small files, ls (target 1,000)', await rounds(() => timeMs(() => roost(grid, 'fs', 'ls', 'bench:/small'))), 'ms')
+  row('small files, ls -l', await rounds(() => timeMs(() => roost(grid, 'fs', 'ls', '-l', 'bench:/small'))), 'ms')
 }
 
-/** Directories are made over HTTP, on connections that stay open: at the daemon that has made the volume and leads its catalog, and at one that passes them on. */
+/**
+ * Measures directory creation over persistent HTTP connections, both at the catalog leader (the daemon that created the
+ * volume) and at a daemon that forwards to it.
+ */
 async function names(grid: BenchGrid): Promise<void> {
   await roostAt(grid, 2, 'fs', 'mk', 'names')
   await roost(grid, 'fs', 'ls', 'names:/')
@@ -124,23 +127,23 @@ async function names(grid: BenchGrid): Promise<void> {
     const log = new Pool('http://log', { socketPath })
     return rounds(() => perSecond('changes', change, namesCount, 1, log)).finally(() => log.close())
   })
-  row('a plain log of two processes', plain, '/s')
+  row('minimal two-process log (baseline)', plain, '/s')
   const oneByOne = await rounds(() => perSecond('changes', change, namesCount, 1))
-  row('names, one by one (bar 500)', oneByOne, '/s', summary(plain).median)
-  row('the same, passed on', await rounds(() => perSecond('changes', change, namesCount, 1, other)), '/s')
+  row('mkdir, sequential (target 500)', oneByOne, '/s', summary(plain).median)
+  row('mkdir, sequential, forwarded', await rounds(() => perSecond('changes', change, namesCount, 1, other)), '/s')
   const batch = (): object => ({ changes: Array.from({ length: GROUPED_COUNT }, change) })
   row(
-    `in batches of ${GROUPED_COUNT} (bar 5,000)`,
+    `mkdir, batches of ${GROUPED_COUNT} (target 5,000)`,
     await rounds(() => perSecond('batches', batch, 5 * namesCount, 1)),
     '/s',
   )
   row(
-    `singly by ${GROUPED_COUNT} at once`,
+    `mkdir, ${GROUPED_COUNT} concurrent clients`,
     await rounds(() => perSecond('changes', change, 5 * namesCount, GROUPED_COUNT)),
     '/s',
   )
   const later = await rounds(() => perSecond('changes', change, namesCount, 1))
-  row('one by one again, with all compiled', later, '/s', summary(plain).median)
+  row('mkdir, sequential, after JIT warm-up', later, '/s', summary(plain).median)
   await Promise.all([daemon.close(), other.close()])
 }
 
@@ -150,7 +153,7 @@ async function rounds(measure: () => Promise<number>): Promise<number[]> {
   return samples
 }
 
-/** A command at the first daemon. */
+/** Runs a roost command against the first daemon. */
 function roost(grid: BenchGrid, ...words: string[]): Promise<string> {
   return roostAt(grid, 1, ...words)
 }

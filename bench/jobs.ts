@@ -1,8 +1,10 @@
-// How fast are jobs: for who waits for one, for a thousand of them, for a hundred users at once, and with ten thousand in the queue?
+// Measures job performance: the latency of one job, throughput for 1,000 jobs, 100 concurrent users, and a queue of
+// 10,000 jobs.
 //
-// Five daemons whose jobs are kept by three each; each promises thirteen cores, so that 64 units of `true` find room at once. Baseline: fork
-// and exec of `true`, or with `--beside 'ssh host'` the process `ssh host true`, in turn with `roost run -- true`.
-// `--only TEXT` runs the parts whose name contains it, `--quick` all of them briefly.
+// Five daemons keep three replicas of each job log. Each offers 13 cores, so 64 units of `true` can run at once.
+// Baseline: fork and exec of `true`. With `--beside 'ssh host'`, `ssh host true` alternates with `roost run -- true`.
+//
+// Options: `--only TEXT` runs the parts whose name contains TEXT. `--quick` runs all parts briefly.
 
 import { spawn } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
@@ -32,14 +34,14 @@ const ROUND_COUNT = quick ? 3 : 50
 const JOB_COUNT = quick ? 20 : 1_000
 const USER_COUNT = quick ? 4 : 100
 const QUEUED_COUNT = quick ? 80 : 10_000
-/** Of these so many are submitted one by one at first, and as many at last. */
+/** Number of jobs submitted sequentially before the queue is filled, and again afterwards. */
 const SINGLE_COUNT = 2 * ROUND_COUNT
-/** Jobs that wait have come to their nodes again by then. */
+/** Long enough for queued jobs to contact their nodes again. */
 const REST_MS = quick ? 0 : 30_000
 const SUBMITTED_AT_ONCE = 16
 const TURN_COUNT = quick ? 2 : 10
 const TRUE = { name: 'true', run: ['true'] }
-/** More than there is room for wait behind them. */
+/** A job that occupies its core for the whole benchmark, so that later jobs queue behind it. */
 const LONG = { name: 'long', run: ['sleep', '3600'] }
 const ROOT = join(import.meta.dirname, '..')
 
@@ -48,7 +50,7 @@ type Submission = { readonly fetch: Fetch; readonly body: Uint8Array<ArrayBuffer
 class Jobs {
   readonly #grid: BenchGrid
   readonly #fingerprint: string
-  /** The first is the nodes' own, whose units are not isolated where they run as root. */
+  /** The first user owns the nodes, so that user's units are not isolated even if the daemons run as root. */
   readonly users: readonly User[]
   readonly first: Fetch
 
@@ -67,7 +69,7 @@ class Jobs {
     return new Jobs(grid, fingerprint, [await openUser(join(grid.dir, 'user')), ...others])
   }
 
-  /** Signed, and not yet sent. */
+  /** Signs a submission without sending it. */
   async prepare(description: Plain, { daemon = 0, user = 0 } = {}): Promise<Submission> {
     const controller = this.#grid.daemons[daemon]!
     const body = { controller: controller.id, description, inputs: [] }
@@ -75,7 +77,7 @@ class Jobs {
     return { fetch: this.#grid.fetchOf(controller), body: encodeStatement(statement) }
   }
 
-  /** Resolves with the job's id when it is acknowledged. */
+  /** Submits a job and resolves with its id once it is acknowledged. */
   async submit({ fetch, body }: Submission): Promise<string> {
     const response = await fetch('/aem/jobs', { method: 'POST', headers: { 'content-type': 'application/cbor' }, body })
     return ((await response.json()) as { id: string }).id
@@ -85,7 +87,7 @@ class Jobs {
     const text = await (await this.first(`/aem/jobs/${id}/events?from=1&follow=true`)).text()
     const last = JSON.parse(text.trim().split('\n').at(-1)!) as { type: string; state: string }
     if (last.type !== 'ended' || last.state !== 'done')
-      throw new Error(`job ${id} ended badly: ${JSON.stringify(last)}`)
+      throw new Error(`job ${id} did not succeed: ${JSON.stringify(last)}`)
   }
 
   async list(query = ''): Promise<readonly unknown[]> {
@@ -93,7 +95,7 @@ class Jobs {
   }
 }
 
-/** How long each took. */
+/** Submits the jobs with limited concurrency and returns the latency of each submission. */
 async function submitAll(
   jobs: Jobs,
   submissions: readonly Submission[],
@@ -114,10 +116,10 @@ async function submitAll(
 async function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = process.env): Promise<void> {
   const child = spawn(program, args, { env, stdio: 'ignore' })
   const status = await new Promise((resolve, reject) => child.on('error', reject).on('close', resolve))
-  if (status !== 0) throw new Error(`${program} ${args.join(' ')} ended with status ${status}`)
+  if (status !== 0) throw new Error(`${program} ${args.join(' ')} exited with status ${status}`)
 }
 
-/** `true` by the other way, where one was named. */
+/** The comparison command given with `--beside`, if any. */
 const [besideProgram, ...besideArgs] = values.beside?.split(' ') ?? []
 const beside = besideProgram ? (): Promise<void> => run(besideProgram, [...besideArgs, 'true']) : undefined
 
@@ -132,8 +134,8 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
       await jobs.end(id)
       endedMs.push(performance.now() - startMs)
     }
-    row('submitted: acknowledged', acknowledgedMs, 'ms')
-    row('submitted: its exit known', endedMs, 'ms')
+    row('submit to acknowledgement', acknowledgedMs, 'ms')
+    row('submit to exit', endedMs, 'ms')
   },
 
   async 'a thousand jobs'(jobs) {
@@ -142,20 +144,20 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
       await submitAll(jobs, submissions)
       while ((await jobs.list()).length > 0) await sleep(100)
     })
-    console.log(`  ${JOB_COUNT} jobs \`true\`: ${((JOB_COUNT / singleMs) * 1_000).toFixed(0)} a second`)
+    console.log(`  ${JOB_COUNT} \`true\` jobs: ${((JOB_COUNT / singleMs) * 1_000).toFixed(0)} per second`)
     const array = await jobs.prepare({ ...TRUE, array: `1-${JOB_COUNT}` })
     const arrayMs = await timeMs(async () => jobs.end(await jobs.submit(array)))
-    console.log(`  as one array: ${((JOB_COUNT / arrayMs) * 1_000).toFixed(0)} a second`)
+    console.log(`  as one array: ${((JOB_COUNT / arrayMs) * 1_000).toFixed(0)} per second`)
     const listMs: number[] = []
     let count = 0
     for (let round = 0; round < ROUND_COUNT; round++)
       listMs.push(await timeMs(async () => (count = (await jobs.list('?all=true')).length)))
-    row(`a list of ${count} jobs`, listMs, 'ms')
+    row(`list ${count} jobs`, listMs, 'ms')
   },
 
-  // After the others: daemons that people use have long compiled what a job takes.
+  // Runs after the parts above so that the JIT is warm, as it is in a long-running daemon.
   async 'whole processes'(_jobs, { dir }) {
-    // As a user finds the daemon of their own machine.
+    // Let the CLI locate the daemon as it would on a user's machine.
     symlinkSync(join(dir, 'user'), join(dir, 'roost'))
     const env = { ...process.env, ROOST_DATA: join(dir, '1'), XDG_CONFIG_HOME: dir, XDG_STATE_HOME: dir }
     const [forkMs, roostMs, besideMs]: [number[], number[], number[]] = [[], [], []]
@@ -183,12 +185,7 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     )
     const besideMs = beside ? await Promise.all(jobs.users.map(() => timeMs(beside))) : undefined
     if (besideMs) row(`${USER_COUNT} at once: ${values.beside} true`, besideMs, 'ms')
-    row(
-      `${USER_COUNT} users at once: submit, and ask for the state`,
-      bothMs,
-      'ms',
-      besideMs && summary(besideMs).median,
-    )
+    row(`${USER_COUNT} concurrent users: submit and read state`, bothMs, 'ms', besideMs && summary(besideMs).median)
   },
 
   async events(jobs, { daemons, fetchOf }) {
@@ -207,15 +204,15 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
         }
       }
     }
-    row('an event, until it is read at another node', lateMs, 'ms')
+    row('event delivery to another node', lateMs, 'ms')
   },
 
   async 'a long queue'(jobs, { daemons }) {
-    // Of all users: one alone has no room for so many statements within minutes.
+    // Spread the jobs over all users, because one user would exceed the limit on recent signed requests.
     const prepare = (count: number, daemon = 0): Promise<Submission[]> =>
       Promise.all(Array.from({ length: count }, (_, index) => jobs.prepare(LONG, { user: index % USER_COUNT, daemon })))
     const oneByOne = async (): Promise<number[]> => submitAll(jobs, await prepare(SINGLE_COUNT), 1)
-    // These take all cores; to start them is no part of what is compared.
+    // Occupy all cores first, so that starting units is not part of the measurement.
     await submitAll(jobs, await prepare(RUNNING_COUNT))
     while ((await jobs.list('?state=running')).length < RUNNING_COUNT) await sleep(100)
     const emptyMs = await oneByOne()
@@ -224,28 +221,28 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
       (1_000 * some.length) / (await timeMs(() => submitAll(jobs, some)))
     const first = await perSecond(await prepare(part))
     await submitAll(jobs, await prepare(QUEUED_COUNT - RUNNING_COUNT - 2 * SINGLE_COUNT - 2 * part))
-    // The machine's pace has changed meanwhile; two controllers that take turns have the same.
+    // The machine's speed drifts over time. Alternate between two controllers for a fair comparison.
     const [few, last]: [number[], number[]] = [[], []]
     for (let turn = 0; turn < TURN_COUNT; turn++) {
       few.push(await perSecond(await prepare(part / TURN_COUNT, 1)))
       last.push(await perSecond(await prepare(part / TURN_COUNT)))
     }
-    row(`submitted, ${SUBMITTED_AT_ONCE} at a time: the first ${part}`, [first], '/s')
-    row(`the last ${part} of ${QUEUED_COUNT} that wait`, last, '/s', first)
-    row('the same, beside the first at another controller', last, '/s', summary(few).median)
-    row('submitted one by one, to an empty queue', emptyMs, 'ms')
-    row(`while ${QUEUED_COUNT} wait`, await oneByOne(), 'ms', summary(emptyMs).median)
+    row(`submit, ${SUBMITTED_AT_ONCE} concurrent: first ${part} jobs`, [first], '/s')
+    row(`last ${part} of ${QUEUED_COUNT} queued jobs`, last, '/s', first)
+    row('last jobs, relative to a fresh controller', last, '/s', summary(few).median)
+    row('sequential submit, empty queue', emptyMs, 'ms')
+    row(`sequential submit, ${QUEUED_COUNT} jobs queued`, await oneByOne(), 'ms', summary(emptyMs).median)
     await sleep(REST_MS)
-    row('most memory of their controller (bar 300)', [(peakResidentMib(daemons[0]!.process.pid) * 2 ** 20) / 1e6], 'MB')
+    row('peak controller memory (target 300)', [(peakResidentMib(daemons[0]!.process.pid) * 2 ** 20) / 1e6], 'MB')
   },
 }
 
-header('How fast are jobs, beside other ways to run `true` elsewhere?', { DAEMON_COUNT, JOB_COUNT, USER_COUNT })
+header('Job latency and throughput, compared with other ways to run `true`', { DAEMON_COUNT, JOB_COUNT, USER_COUNT })
 await withGrid(
   DAEMON_COUNT,
   async (grid) => {
     const jobs = await Jobs.on(grid)
-    // With the first job its node finds others to keep the log.
+    // The first job makes the node create its job log group.
     await jobs.end(await jobs.submit(await jobs.prepare(TRUE)))
     for (const [name, measure] of Object.entries(PARTS)) if (name.includes(values.only)) await measure(jobs, grid)
   },

@@ -1,8 +1,10 @@
-// How fast are the bytes of files between two nodes, beside `scp`?
+// Measures object transfer throughput between two nodes, compared with `scp`.
 //
-// Objects of 1 MiB, some at once as a reader of a large file asks for them, each hashed at both ends. For scale the same bytes over loopback without
-// encryption or hashes (node:net). `--beside 'scp -F CONFIG HOST:'` copies a file of the same length from there to /dev/null, in turn with the
-// others. `--quick` moves little; `--mib N` sets how much.
+// Objects are 1 MiB, are hashed at both ends, and are requested concurrently, as when reading a large file. For
+// reference, the same bytes are sent over loopback (node:net) without encryption or hashing.
+//
+// Options: `--beside 'scp -F CONFIG HOST:'` also copies a file of the same size from that host to /dev/null in each
+// round. `--mib N` sets the amount of data, and `--quick` uses a small amount.
 
 import { execFileSync, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -28,10 +30,10 @@ const { values } = parseArgs({
 })
 const mib = Number(values.mib ?? (quick ? 16 : 256))
 const rounds = Number(values.rounds ?? (quick ? 1 : 7))
-/** Objects under way, as of one reader. */
+/** Number of objects in flight, matching one file reader. */
 const AT_ONCE = 8
 
-header('How fast are the bytes of files between two nodes, beside `scp`?', { mib, rounds, AT_ONCE })
+header('Object transfer throughput between two nodes, compared with `scp`', { mib, rounds, AT_ONCE })
 
 const directory = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 const far = fork(join(import.meta.dirname, 'support/object-end.ts'), [join(directory, 'far')])
@@ -42,7 +44,7 @@ const node = await startObjectNode(join(directory, 'near'), Number.MAX_SAFE_INTE
 await node.meet(end.self, end.addresses)
 const { objects } = node.transfer
 const options = { capability: CAPABILITY }
-/** What is left where a listener cannot be reached. */
+/** The libp2p fallback, used when a peer's transfer listener is unreachable. */
 const routes = new PeerRoutes(node.host)
 const nothing = new Uint8Array()
 const never = new AbortController().signal
@@ -54,8 +56,8 @@ for (let round = -1; round < rounds; round++) {
   const ways: Record<string, () => unknown> = {
     'node:net, neither encrypted nor hashed': receivePlain,
     'objects, put': () => forAll((index) => objects.put(end.self, names[index]!, made[index]!, options)),
-    'objects, got': () => forAll((index) => objects.get(end.self, names[index]!, options)),
-    'objects, got over libp2p': () =>
+    'objects, get': () => forAll((index) => objects.get(end.self, names[index]!, options)),
+    'objects, get over libp2p': () =>
       forAll((index) => routes.ask(end.self, { method: 'get', name: names[index]!, ...options }, nothing, never)),
   }
   if (values.beside) {
@@ -78,7 +80,7 @@ for (let round = -1; round < rounds; round++) {
 }
 const baseline = samples.get('scp') ?? samples.get('node:net, neither encrypted nor hashed')!
 for (const [name, { speeds }] of samples) row(name, speeds, 'MB/s', summary(baseline.speeds).median)
-for (const [name, { costs }] of samples) if (name !== 'scp') row(`${name}, of both processes' CPU`, costs, 'MB/CPU s')
+for (const [name, { costs }] of samples) if (name !== 'scp') row(`${name}, CPU of both ends`, costs, 'MB/CPU s')
 
 far.kill()
 await node.stop()

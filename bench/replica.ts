@@ -1,4 +1,4 @@
-/** How fast does a replica group of three daemons commit, and how soon is a killed leader replaced? */
+/** Measures the commit rate and failover time of a replica group of three daemons. */
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -18,17 +18,14 @@ const inFlight = 64
 const takeoverCount = quick ? 1 : 3
 const textBytes = 100
 
-header(
-  'How fast does a replica group of three daemons commit, beside its disk, and how soon is a killed leader replaced?',
-  {
-    daemonCount,
-    roundCount,
-    singleCount,
-    manyCount,
-    inFlight,
-    textBytes,
-  },
-)
+header('Commit rate of a three-daemon replica group compared with its disk, and failover time', {
+  daemonCount,
+  roundCount,
+  singleCount,
+  manyCount,
+  inFlight,
+  textBytes,
+})
 
 const text = 'x'.repeat(textBytes)
 const machines: Machine[] = []
@@ -38,7 +35,7 @@ try {
   const [founder] = grid as [Member, Member, Member]
   await founder.machine.ask('/notes/create', { name: 'bench', members: grid.map(({ id }) => id) })
   await votersOf(founder)
-  // Disk and group take turns, so that what else the machine does falls on both.
+  // Interleave the disk and group measurements so that background load affects them equally.
   const [syncs, together, batches, singles, many]: number[][] = [[], [], [], [], []]
   const [singleCpuMs, manyCpuMs]: number[][] = [[], []]
   for (let round = 0; round < roundCount; round++) {
@@ -56,16 +53,16 @@ try {
   }
   row('fdatasync of one entry', syncs!, '/s')
   const syncMedian = median(syncs!)
-  row(`the same of ${daemonCount} files at once, each`, together!, '/s', syncMedian)
-  row('one entry in a synced batch of level', batches!, '/s', syncMedian)
+  row(`fdatasync of ${daemonCount} files in parallel, per file`, together!, '/s', syncMedian)
+  row('synced LevelDB batch of one entry', batches!, '/s', syncMedian)
   const batchMedian = median(batches!)
-  row('commits, one by one (bar 500)', singles!, '/s', batchMedian)
-  row(`commits, ${inFlight} in flight (bar 5,000)`, many!, '/s', batchMedian)
-  row('processor time of a commit, all daemons', singleCpuMs!, 'ms')
-  row(`the same, ${inFlight} in flight`, manyCpuMs!, 'ms')
+  row('commits, sequential (target 500)', singles!, '/s', batchMedian)
+  row(`commits, ${inFlight} in flight (target 5,000)`, many!, '/s', batchMedian)
+  row('CPU per commit, all daemons, sequential', singleCpuMs!, 'ms')
+  row(`CPU per commit, all daemons, ${inFlight} in flight`, manyCpuMs!, 'ms')
   const takeovers: number[] = []
   for (let round = 0; round < takeoverCount; round++) takeovers.push(await takeoverMs(grid))
-  row('next commit after a leader is killed (bar 3,000)', takeovers, 'ms')
+  row('leader kill to next commit (target 3,000)', takeovers, 'ms')
 } finally {
   await Promise.all(machines.map((machine) => machine.end()))
   rmSync(directory, { recursive: true, force: true })
@@ -84,7 +81,7 @@ function syncsPerSecond(count: number): number {
   return (count / elapsedMs) * 1_000
 }
 
-/** All daemons of the bench have one disk: a commit that waits for no processor still waits for their syncs. */
+/** Measures concurrent syncs. All daemons share one disk, so this limits the commit rate even with idle CPUs. */
 async function syncsTogetherPerSecond(count: number): Promise<number> {
   const bytes = Buffer.alloc(2 * textBytes)
   const sync = async (number: number): Promise<void> => {
@@ -111,18 +108,18 @@ async function batchesPerSecond(count: number): Promise<number> {
   return (count / elapsedMs) * 1_000
 }
 
-/** Of all daemons so far, in seconds. */
+/** Returns the total CPU time that the daemons have used, in seconds. */
 function cpuOf(grid: readonly Member[]): number {
   return grid.reduce((sum, { daemon }) => sum + cpuSeconds(daemon.pid!), 0)
 }
 
-/** The leader's own daemon asks, so that what is measured is the group. */
+/** Measures the commit rate. The load is generated inside the daemon, which excludes client overhead. */
 async function commitsPerSecond(at: Member, load: { count: number; inFlight: number }): Promise<number> {
   const { elapsedMs } = await at.machine.ask('/notes/load', { name: 'bench', text, ...load })
   return (load.count / elapsedMs) * 1_000
 }
 
-/** From the kill to the next commit that a survivor is told of. */
+/** Kills the leader and returns the time until a surviving member sees the next commit. */
 async function takeoverMs(grid: readonly Member[]): Promise<number> {
   const leader = await leaderOf(grid)
   const asking = grid.find((member) => member !== leader)!

@@ -1,9 +1,11 @@
-// How well can one scheduler that knows everything run real workloads: the baselines for a grid's own schedule?
+// Runs real workloads through a central scheduler with complete knowledge, as a baseline for the grid's scheduler.
 //
-// First come, first served beside EASY backfill, on the machine that each log is of, as it was and with jobs arriving faster. Baseline:
-// first come, first served. `--workload FILE` takes another log in Standard Workload Format (`--cores N` another size of machine);
-// without it the logs in `$ROOST_CASES/workload`, by default ../shared/cases, where they are. `--quick` takes the first few
-// hundred jobs of each.
+// Compares EASY backfill with first come, first served (the baseline) on a machine of the size recorded in each log, at
+// the original arrival rate and at higher ones.
+//
+// By default it reads any logs in `$ROOST_CASES/workload` (default for ROOST_CASES: ../shared/cases). `--workload FILE`
+// reads another log in Standard Workload Format, `--cores N` changes the machine size, and `--quick` uses the first 300
+// jobs of each log.
 
 import { existsSync, globSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -22,14 +24,14 @@ const { values } = parseArgs({
   },
 })
 if (values.cores !== undefined && !(Number(values.cores) >= 1))
-  throw new Error(`--cores ${values.cores} is no number of cores`)
+  throw new Error(`--cores must be a number of at least 1, not ${values.cores}`)
 const cases = join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../shared/cases'), 'workload')
 const files = values.workload ? [values.workload] : existsSync(cases) ? globSync(join(cases, '*.swf')).sort() : []
 
 const jobsMax = quick ? QUICK_JOBS_COUNT : Infinity
-header('How well can one scheduler that knows everything run real workloads?', { slowdownBoundS: 10, jobsMax })
+header('Real workloads under a central scheduler with complete knowledge', { slowdownBoundS: 10, jobsMax })
 if (files.length === 0)
-  console.log(`  nothing measured: there are no logs in ${cases} (ROOST_CASES names the folder above)`)
+  console.log(`  nothing measured: no logs in ${cases} (set ROOST_CASES to the folder that contains workload/)`)
 
 for (const file of files) {
   for (const loadFactor of LOAD_FACTORS) {
@@ -63,7 +65,7 @@ for (const file of files) {
         ].join('  '),
       )
     }
-    // Jobs that come all at once come no faster.
+    // If all jobs arrive at the same time, a higher arrival rate changes nothing.
     if (!Number.isFinite(load)) break
   }
 }

@@ -1,9 +1,11 @@
-// Are answers whole, and how many steps do they take, among real machines of which one in a hundred is replaced in each cycle?
+// Measures query completeness and round trips while 1% of the nodes are replaced in each cycle.
 //
-// One grid is asked for fifty machines and for all, by 200 queries that are made up and by those of a file: a large grid takes too long to make one
-// for each. Baseline: the bars that selection is held to, which are printed beside the figures.
-// `--population`, `--start`, `--queries FILE.jsonl`, `--nodes`, `--cycles` and `--seed` are those of `roost sim run churn`. `--times 5` has each query for fifty asked
-// by five nodes, since the 99th percentile of 200 hangs on three of them; `--but-all` leaves out those for all, which take longest.
+// Runs 200 generated queries, plus those of a file, for 50 nodes and for all matching nodes. All queries share one
+// grid, because a large grid is slow to build. The targets are printed next to the results.
+//
+// `--population`, `--start`, `--queries FILE.jsonl`, `--nodes`, `--cycles` and `--seed` work as in `roost sim run
+// churn`. `--times 5` runs each 50-node query from five nodes, because the p99 of 200 samples depends on only three of
+// them. `--but-all` skips the queries for all nodes, which are the slowest.
 
 import { parseArgs } from 'node:util'
 import { Simulation } from '../sim/engine/index.ts'
@@ -17,7 +19,10 @@ import { header, quick } from './support/report.ts'
 
 const WANTED = 50
 const STEP_COUNT_MAX = 3
-/** A death takes so long to be known: from then on cells have as many dead in them as they ever will. Among contacts, whom nobody watches, the dead add up for longer. */
+/**
+ * Cycles needed to detect a failure. After that, the number of dead members per cell is steady. Contacts are not
+ * monitored, so dead contacts keep accumulating for longer.
+ */
 const STALE_CYCLES = 2
 
 const { values } = parseArgs({
@@ -36,7 +41,7 @@ const { values } = parseArgs({
 const { population, start, cycles, queries } = values
 const [seed, nodesCount] = [Number(values.seed), Number(values.nodes)]
 
-header('Are answers whole, and how many steps do they take, under churn?', {
+header('Query completeness and round trips under churn', {
   nodesCount,
   population,
   start,
@@ -66,9 +71,9 @@ await run.play({
   },
 })
 
-tell(`${WANTED} wanted (bars: satisfied .999, wrong 0, steps p99 ${STEP_COUNT_MAX})`, forSome)
-if (forAll.length > 0) tell('all wanted (bars: settled recall .999, wrong 0)', forAll)
-console.log(`${run.questions.lostCount} askers died before they had an answer`)
+tell(`${WANTED} wanted (targets: satisfied 0.999, wrong 0, steps p99 ${STEP_COUNT_MAX})`, forSome)
+if (forAll.length > 0) tell('all wanted (targets: settled recall 0.999, wrong 0)', forAll)
+console.log(`${run.questions.lostCount} querying nodes died before their query finished`)
 const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
 console.log(`${((userCPUTime + systemCPUTime) / 1e6).toFixed(0)} s of CPU, ${(maxRSS / 2 ** 20).toFixed(2)} GiB`)
 

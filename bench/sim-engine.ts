@@ -1,12 +1,12 @@
-// How many events does the simulator's engine get through in a CPU second?
+// Measures the simulator's event throughput per CPU second. An event is a timer or a message.
 //
-// Twice: `empty`, where nodes ask one of a few contacts and are answered, and do nothing else, so that nearly all of it is the engine; and
-// `cyclon`, with a plain exchange of views on top. An event is a timer or a message. What the daemon's own protocol
-// takes is measured by sim-sampling.
+// In the `empty` workload, nodes only exchange a request and a reply with one of a few contacts, so the engine
+// dominates. The `cyclon` workload adds a basic view exchange. sim-sampling.ts measures the daemon's real protocol.
 //
-// Baseline: PeerSim 1.0.5 with Cyclon on a machine like CI's. Event engine: 1.9 million events a CPU second at 10,000 nodes, 1.0 million
-// at 100,000. Cycle engine: 0.12 CPU seconds a cycle at 100,000. `--quick` runs a small grid for a moment, to see that the bench still
-// runs; `--nodes N` one size; `--only empty|cyclon` one of the two; `--cycles C` and `--seed S` set the rest.
+// Baseline: PeerSim 1.0.5 with Cyclon on a machine like CI's. Its event engine handles 1.9 million events per CPU
+// second at 10,000 nodes and 1.0 million at 100,000. Its cycle engine takes 0.12 CPU seconds per cycle at 100,000.
+//
+// Options: `--quick` (a smoke test on a small grid), `--nodes N`, `--only empty|cyclon`, `--cycles C`, `--seed S`.
 
 import { cpus, loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -25,7 +25,7 @@ const ROUNDS = 5
 interface Shuffle {
   readonly type: 'shuffle' | 'answer'
   readonly peers: readonly PeerId[]
-  /** A fingerprint of each peer's name (here its number), and the cycle in which its entry was made, in turn. */
+  /** Two numbers per peer: a fingerprint of its id (here, its index) and the cycle in which its entry was created. */
   readonly marks: readonly number[]
 }
 type ShuffleEnv = Env<Shuffle, null, never>
@@ -37,16 +37,17 @@ const wire: Wire<Shuffle> = {
 }
 
 /**
- * Cyclon (Voulgaris, Gavidia, van Steen, 2005, section 3) in its plain form: swap a few entries with the oldest neighbour. Laid
- * out as a simulated million would have it: entries are told apart by fingerprints that lie side by side, since to
- * compare names is to fetch each of them from memory; and an entry has a birth instead of an age, which needs no counting up.
+ * Basic Cyclon (Voulgaris, Gavidia and van Steen 2005, section 3): swaps a few entries with the oldest neighbour.
+ *
+ * The data layout suits a million simulated nodes. Entries are compared by contiguous fingerprints, because comparing
+ * ids would fetch each string from memory. Entries store a creation cycle, which unlike an age needs no updating.
  */
 class Shuffling implements Protocol<Shuffle, null, never> {
   readonly #peers: PeerId[]
-  /** Fingerprint and birth in turn. */
+  /** Two numbers per entry: fingerprint and creation cycle. */
   readonly #marks: number[]
   readonly #fingerprint: number
-  /** Fingerprints of the entries that are on their way to the other: the first to be replaced. */
+  /** The entries sent in the pending shuffle, which are the first to be replaced. */
   #sent: readonly number[] = []
 
   constructor(fingerprint: number, peers: PeerId[], fingerprints: readonly number[]) {
@@ -86,7 +87,7 @@ class Shuffling implements Protocol<Shuffle, null, never> {
     }
   }
 
-  /** A few entries at random: they are moved to the front and copied from there. */
+  /** Picks random entries by moving them to the front and copying that prefix. */
   #pick(type: Shuffle['type'], count: number, env: ShuffleEnv): Shuffle & { peers: PeerId[]; marks: number[] } {
     const held = this.#peers.length
     const some = Math.min(count, held)
@@ -140,7 +141,7 @@ interface Word {
 
 const emptyWire: Wire<Word> = { id: '/roost/bench-empty/1', messageBytesMax: 64, parse: (value) => value as Word }
 
-/** Asks its contacts in turn, answers, and keeps nothing: as little as a protocol can do. */
+/** A minimal protocol: sends requests to its contacts round-robin, replies to requests and stores nothing. */
 class Asking implements Protocol<Word, null, never> {
   readonly #contacts: readonly PeerId[]
   #askedCount = 0

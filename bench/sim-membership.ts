@@ -1,10 +1,12 @@
-// How soon does membership find a killed node, how often does it bury a living one, and what does it cost?
+// Measures the membership protocol's failure detection time, false positive rate and cost.
 //
-// Nodes in groups that know each other, as in a home cell; one in a hundred is killed, under message loss, with slow nodes and with
-// nodes that stand still. Baseline: memberlist with Lifeguard, 128 nodes on a healthy network, a probe a second, alpha 5 and beta 6
-// (Dadgar, Phillips and Currey 2018), whose suspicions last at least 5 log10(n) s: 10.5 s there, 13.5 s at 500.
-// `--quick` runs a small grid for a moment, to see that the bench still runs; `--seed S`, `--minutes M` and `--only TEXT` (conditions
-// whose name contains it) set the rest.
+// Nodes form fully connected groups, like home cells. 1% of them are killed, under message loss and with slow or
+// stalling nodes. Baseline: memberlist with Lifeguard on a healthy network of 128 nodes, with one probe per second,
+// alpha 5 and beta 6 (Dadgar, Phillips and Currey 2018). Its suspicions last at least 5 log10(n) s, which is 10.5 s for
+// 128 nodes and 13.5 s for 500.
+//
+// Options: `--quick` (a smoke test on a small grid), `--seed S`, `--minutes M`, and `--only TEXT` to run the conditions
+// whose name contains TEXT.
 
 import { setFlagsFromString } from 'node:v8'
 import { parseArgs } from 'node:util'
@@ -21,9 +23,9 @@ interface Conditions {
   readonly nodesCount: number
   readonly groupSize: number
   readonly lossShare: number
-  /** Share of the nodes that take up to `SLOW_MS` for each message, in and out. */
+  /** Fraction of nodes that delay each incoming and outgoing message by up to `SLOW_MS`. */
   readonly slowShare?: number
-  /** Share of the nodes that stand still for `STALL_MS` every `STALL_EVERY_MS`. */
+  /** Fraction of nodes that stall for `STALL_MS` every `STALL_EVERY_MS`. */
   readonly stallingShare?: number
 }
 
@@ -38,19 +40,19 @@ const KNOWN_SHARE = 0.99
 
 interface Death {
   readonly atMs: number
-  /** How long until the first knew, and until nearly all did. */
+  /** Time until the first member detected the failure. `knownMs` is the time until `KNOWN_SHARE` of them had. */
   firstMs: number
   knownMs: number
   knowingCount: number
 }
 
-/** One run: a grid in groups, and what its nodes say of each other. */
+/** A simulated grid of groups that records the membership changes reported by its nodes. */
 class Grid {
   readonly simulation: Simulation
   readonly slow = new Set<PeerId>()
   readonly stalling = new Set<PeerId>()
   readonly deaths = new Map<PeerId, Death>()
-  /** Living nodes that were called dead or suspected, a word of theirs counted once. */
+  /** Live nodes that were declared dead, counted once per sequence number. `falseSuspicions` works the same way. */
   readonly falseDeaths = new Map<string, PeerId>()
   readonly falseSuspicions = new Map<string, PeerId>()
   readonly #groups: { readonly ids: readonly PeerId[]; upCount: number }[] = []
@@ -93,7 +95,7 @@ class Grid {
     }
   }
 
-  /** One in each group goes, and the next in each a while later. */
+  /** Kills `KILLED_SHARE` of each group, one node per group every `KILL_EVERY_MS`. */
   async killSome(): Promise<void> {
     const turnCount = Math.max(1, Math.round(this.#groups[0]!.ids.length * KILLED_SHARE))
     for (let turn = 0; turn < turnCount; turn++) {
@@ -157,7 +159,7 @@ async function measure(conditions: Conditions, seed: number, minutes: number): P
       conditions.name.padEnd(36),
       `first ${both(deaths.map(({ firstMs }) => firstMs))}`,
       `all ${both(deaths.map(({ knownMs }) => knownMs))}`,
-      `buried ${perHour(falseDeaths, true)} (unwell ${perHour(falseDeaths, false)})`,
+      `false deaths ${perHour(falseDeaths, true)} (degraded ${perHour(falseDeaths, false)})`,
       `suspected ${perHour(suspicions, true)} (${perHour(suspicions, false)})`,
       `B/node/s ${bytesRate.toFixed(0)}`,
       `cpu-us/node/s ${((user + system) / nodeSeconds).toFixed(1)}`,
@@ -166,7 +168,7 @@ async function measure(conditions: Conditions, seed: number, minutes: number): P
   )
 }
 
-/** Median and 99th percentile, in seconds. */
+/** Formats the median and the 99th percentile in seconds. */
 function both(valuesMs: readonly number[]): string {
   const sorted = valuesMs.toSorted((one, other) => one - other)
   const at = (share: number): string =>
@@ -207,15 +209,15 @@ const TROUBLES = [
   { trouble: '1% loss, 5% stalling', lossShare: 0.01, stallingShare: 0.05 },
 ]
 
-header('How soon does membership find a killed node, how often does it bury a living one, and what does it cost?', {
+header('Failure detection time, false positive rate and cost of the membership protocol', {
   latencyMs: `${LATENCY.minMs}-${LATENCY.maxMs}`,
   slowMsMax: SLOW_MS,
   stall: `${STALL_MS}/${STALL_EVERY_MS}ms`,
   seed: values.seed,
   minutes: values.minutes,
 })
-console.log('  median and 99th percentile until the first knows and until 99 % of the group do;')
-console.log('  living nodes buried and suspected an hour and node, the well and (the slow or stalling)')
+console.log('  first, all: median and p99 time until one member, and 99% of the group, detect a failure')
+console.log('  false deaths, suspected: per node-hour, for healthy nodes (and for slow or stalling nodes)')
 for (const grid of GRIDS)
   for (const { trouble, ...rest } of TROUBLES) {
     const name = `${grid.nodesCount} in ${grid.groupSize}s, ${trouble}`

@@ -1,11 +1,12 @@
-// How fast, and how small, is the daemon's sampling in the simulator?
+// Measures the speed and memory use of the daemon's peer sampling protocol in the simulator.
 //
-// Baseline: PeerSim 1.0.5 on a machine like CI's, view 20, shuffle 8. Its event engine gets through 1.9 million events a CPU second at
-// 10,000 nodes and 1.0 million at 100,000 (events are timers and messages); its cycle engine with Cyclon takes 0.12 s of CPU a cycle at
-// 100,000 nodes, and 2.0 s at a million in 380 MB. What an event does matters: on a busy machine its event engine gets through 3.6 and 1.7
-// million where nodes average numbers and keep no view, and through 0.47 and 0.18 million where they run Cyclon as events.
+// Baseline: PeerSim 1.0.5 on a machine like CI's, with view size 20 and shuffle size 8. Its event engine handles 1.9
+// million events (timers and messages) per CPU second at 10,000 nodes and 1.0 million at 100,000. Its cycle engine with
+// Cyclon takes 0.12 CPU seconds per cycle at 100,000 nodes, and 2.0 s and 380 MB at a million. The workload matters: on
+// a busy machine, the event engine reaches 3.6 and 1.7 million if nodes only average numbers and keep no view, but 0.47
+// and 0.18 million if they run Cyclon.
 //
-// `--quick` runs a small grid for a moment, to see that the bench still runs; `--nodes N` one size; `--cycles C` and `--seed S` set the rest.
+// Options: `--quick` (a smoke test on a small grid), `--nodes N`, `--cycles C`, `--seed S`.
 
 import { cpus, loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -16,10 +17,13 @@ import { commit } from './support/report.ts'
 
 const PEERSIM_EVENTS_PER_CPU_SECOND: Readonly<Record<number, number>> = { 10_000: 1.9e6, 100_000: 1.0e6 }
 const PEERSIM_CYCLE_CPU_SECONDS: Readonly<Record<number, number>> = { 100_000: 0.12, 1_000_000: 2.0 }
-/** A grid of more needs more memory than the bench's figures are for. */
+/** Larger grids need more memory than this benchmark assumes. */
 const NODES_MAX = 1_000_000
 const WARM_UP_CYCLES = 5
-/** In larger grids a node's reserve, which only grows until it is full, is as small as that: the bytes a node are those of an early reserve. */
+/**
+ * Above this size, passive views are capped at `LARGE_RESERVE_COUNT_MAX`. A passive view grows until it is full, so the
+ * reported bytes per node are then those of a recently started node.
+ */
 const LARGE_NODES_COUNT = 200_000
 const LARGE_RESERVE_COUNT_MAX = 16
 

@@ -1,12 +1,15 @@
-// How many nodes does a query ask, as a grid grows, on tables that gossip has built?
+// Measures how many nodes a query contacts as the grid grows, using routing tables built by gossip.
 //
-// Machines with 16 uniform attributes; fifty are wanted of a box that constrains three of them and holds a share of all nodes. One grid
-// grows from size to size, settles, at least until queries go by a layout, and is asked by as many nodes as there are queries, all at once.
-// Baseline: DESIGN's static models at 100,000 nodes with cells in four groupings of four attributes: 1.5, 3.9 and 23 contacts for
-// shares of 0.125, 0.0125 and 0.001. `--quick` runs a small grid, to see that the bench still runs; `--nodes 1000,10000` other sizes;
-// `--settle CYCLES`, `--queries N` and `--seed S` set the rest: a size that is named twice settles again and is asked again. 10,000 nodes
-// take ten minutes and 2 GiB. With `--established` there is a grid for each size, in which all begin with full tables: larger ones than
-// can wait to grow.
+// Nodes have 16 uniformly distributed attributes. Each query constrains three of them, matches a given fraction of the
+// grid and asks for 50 nodes. At each size the grid settles, at least until queries use a layout. All queries then run
+// concurrently, each from its own node.
+//
+// Baseline: a static model of 100,000 nodes with four groupings of four attributes, which needs 1.5, 3.9 and 23
+// contacts for fractions of 0.125, 0.0125 and 0.001.
+//
+// Options: `--quick` (a smoke test on a small grid), `--nodes 1000,10000`, `--settle CYCLES`, `--queries N`, `--seed
+// S`. A size that is listed twice settles and is measured again. 10,000 nodes take ten minutes and 2 GiB.
+// `--established` builds a new grid with full tables for each size, for sizes that would take too long to grow.
 
 import { parseArgs } from 'node:util'
 import type { FindResult } from '../overlay/discovery/index.ts'
@@ -42,7 +45,7 @@ const { values } = parseArgs({
 const seed = Number(values.seed)
 const queriesCount = Number(values.queries)
 
-header('How many nodes does a query ask, as a grid grows?', { nodes: values.nodes, queries: queriesCount, seed })
+header('Nodes contacted per query as the grid grows', { nodes: values.nodes, queries: queriesCount, seed })
 const population = uniformPopulation(DIMENSIONS, seed)
 let simulation = new Simulation({ seed })
 let grid = new DiscoveryGrid(simulation, { population })
@@ -61,10 +64,10 @@ async function measure(nodesCount: number): Promise<void> {
   const kept = grid.up.map((index) => grid.discoveryAt(index).selectionState.descriptorCount)
   const rssBytes = process.memoryUsage().rss
   console.log(
-    `${nodesCount} nodes, ${((user + system) / 1e6).toFixed(0)} s of CPU since the beginning, ` +
-      `${(rssBytes / 2 ** 30).toFixed(2)} GiB, ${Math.round(rssBytes / nodesCount / 1024)} KiB a node`,
+    `${nodesCount} nodes, ${((user + system) / 1e6).toFixed(0)} s of CPU so far, ` +
+      `${(rssBytes / 2 ** 30).toFixed(2)} GiB, ${Math.round(rssBytes / nodesCount / 1024)} KiB per node`,
   )
-  row('descriptors a node keeps', kept, '')
+  row('descriptors stored per node', kept, '')
   for (const [share, contacts] of STATIC_MODEL) {
     const found = await ask(share)
     const contactCounts = found.map(({ explanation }) => explanation.contactCount)
@@ -74,7 +77,7 @@ async function measure(nodesCount: number): Promise<void> {
       `    mean ${mean.toFixed(1)}, static model at 100,000 nodes ${contacts}, ratio ${(mean / contacts).toFixed(2)}`,
     )
     row(
-      '  steps one after another',
+      '  sequential round trips',
       found.map(({ explanation }) => explanation.roundTripCount),
       '',
     )
@@ -86,7 +89,7 @@ async function measure(nodesCount: number): Promise<void> {
   }
 }
 
-/** Until then a figure would be that of home cells, which say nothing of what their members are. */
+/** Checks that every node that needs a layout uses one. Until then queries use home cells, which ignore attributes. */
 function isSettled(): boolean {
   return grid.up.every((index) => {
     const { nodeCount, isLayoutUsed } = grid.discoveryAt(index).selectionState

@@ -1,7 +1,7 @@
-// How long from the start of a unit to its end being known, through the launcher and its shim?
+// Measures the time from starting a unit to observing its exit, through the launcher and the shim.
 //
-// Baseline: fork and exec of `true` by node:child_process, from spawn to its exit event. Both one after another, and a
-// number at once. `--quick` runs for a moment.
+// Baseline: fork and exec of `true` with node:child_process, from spawn to the exit event. Both are measured
+// sequentially and concurrently. Use `--quick` for a short run.
 
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { header, quick, row, summary } from './support/report.ts'
 const AT_ONCE_COUNTS = [1, 8]
 const unitsCount = quick ? 24 : 400
 
-header('How long from the start of a unit `true` to its exit, beside fork and exec of `true`?', {
+header('Time from starting a `true` unit to its exit, compared with fork and exec', {
   units: unitsCount,
   atOnce: AT_ONCE_COUNTS.join(','),
 })
@@ -22,14 +22,14 @@ header('How long from the start of a unit `true` to its exit, beside fork and ex
 const root = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 const ended = new Map<string, () => void>()
 const log = { debug() {}, info() {}, warn() {}, error() {} }
-// Units outlive us, so that nothing of theirs keeps this process alive.
+// Units are detached, so they do not keep the event loop alive.
 const alive = setInterval(() => {}, 60_000)
 const launcher = new LocalLauncher({
   self: 'bench',
   root,
   log,
   means: await findMeans({ root, images: join(root, 'images'), offeredImages: undefined }, log),
-  fetchInput: () => Promise.reject(new Error('no inputs here')),
+  fetchInput: () => Promise.reject(new Error('this benchmark has no input files')),
   onExit: (unitId) => ended.get(unitId)?.(),
 })
 
@@ -65,7 +65,7 @@ try {
   rmSync(root, { recursive: true, force: true })
 }
 
-/** Milliseconds of each, `atOnce` of them under way at any time. */
+/** Runs `once` `count` times with concurrency `atOnce`, and returns each duration in milliseconds. */
 async function timesOf(
   once: () => Promise<void>,
   { count, atOnce }: { readonly count: number; readonly atOnce: number },

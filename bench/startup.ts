@@ -1,6 +1,7 @@
-// How long does a command take that asks nobody, and how much of that is Node.js itself?
+// Measures the start-up time of commands that do not contact a daemon.
 //
-// Baseline: `node -e 0`. Where `dist/` is built, that is measured, and the TypeScript as it is besides; `--quick` runs briefly.
+// Baseline: `node -e 0`. Commands run from the TypeScript sources, and also from `dist/` if it is built. Use `--quick`
+// for a short run.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -32,9 +33,9 @@ const candidates: Candidate[] = [
   }),
 ]
 
-header('How long does a command take that asks nobody, beside Node.js alone?', { rounds: ROUND_COUNT })
-if (!isBuilt) console.log('  dist/ is not built (`npm run build`): from source alone')
-// One round of each in turn, so that a busy moment of the machine falls on all of them; the first fills caches.
+header('CLI start-up time, compared with Node.js alone', { rounds: ROUND_COUNT })
+if (!isBuilt) console.log('  measuring the sources only; run `npm run build` to measure dist/ too')
+// Interleave the commands so that background load affects them equally. The first round warms the caches.
 for (let round = -1; round < ROUND_COUNT; round++)
   for (const { command, env, samplesMs } of candidates) {
     const ms = await timeMs(() => run(command, env))
@@ -45,5 +46,5 @@ for (const { name, samplesMs } of candidates) row(name, samplesMs, 'ms', baselin
 
 function run([program, ...args]: readonly string[], env: NodeJS.ProcessEnv): void {
   const { status, stderr } = spawnSync(program!, args, { env, encoding: 'utf8' })
-  if (status !== 0) throw new Error(`${program} ${args.join(' ')} ended with status ${status}: ${stderr}`)
+  if (status !== 0) throw new Error(`${program} ${args.join(' ')} exited with status ${status}: ${stderr}`)
 }

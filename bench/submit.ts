@@ -1,4 +1,4 @@
-/** How long does it take from submitting a job to knowing that it has ended? */
+/** Measures the time from submitting a job to observing its end. */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { encodeStatement } from '../aem/commands/statement.ts'
@@ -9,7 +9,7 @@ import { header, quick, row, summary, timeMs } from './support/report.ts'
 const daemonCount = quick ? 3 : 10
 const roundCount = quick ? 5 : 50
 
-header('How long from submitting a job `true` to knowing that it has ended, beside fork and exec of `true`?', {
+header('Time from submitting a `true` job to its exit, compared with fork and exec', {
   daemonCount,
   roundCount,
 })
@@ -27,7 +27,8 @@ await withGrid(daemonCount, async ({ dir, daemons, fetchOf }) => {
     const { id } = (await (await fetch('/aem/jobs', { method: 'POST', body: form })).json()) as { id: string }
     const events = await (await fetch(`/aem/jobs/${id}/events?from=1&follow=true`)).text()
     const last = JSON.parse(events.trim().split('\n').at(-1)!) as { type: string; state: string }
-    if (last.type !== 'ended' || last.state !== 'done') throw new Error(`the job ended badly: ${JSON.stringify(last)}`)
+    if (last.type !== 'ended' || last.state !== 'done')
+      throw new Error(`the job did not succeed: ${JSON.stringify(last)}`)
   }
   const forkMs: number[] = []
   const oneMs: number[] = []
@@ -40,6 +41,6 @@ await withGrid(daemonCount, async ({ dir, daemons, fetchOf }) => {
   }
   const base = summary(forkMs).median
   row('fork and exec of `true`', forkMs, 'ms')
-  row('a job of one unit, submit to exit', oneMs, 'ms', base)
-  row(`a job of ${daemonCount} units on as many daemons`, gangMs, 'ms', base)
+  row('single-unit job, submit to exit', oneMs, 'ms', base)
+  row(`gang of ${daemonCount} units, submit to exit`, gangMs, 'ms', base)
 })

@@ -1,8 +1,9 @@
-// How fast are bytes through a tunnel, beside the libp2p stream under it?
+// Measures tunnel throughput, compared with the underlying libp2p stream.
 //
-// Limit: a bare libp2p stream (tcp, noise, yamux) between two processes. The tunnel has the same between its ends, and beyond each a
-// connection over loopback: from a program to the near daemon, and from the far daemon to a program. For scale, the same
-// bytes over loopback alone. `--quick` sends little; `--mib N` sets how much.
+// Baseline: a bare libp2p stream (tcp, noise, yamux) between two processes. A tunnel adds two loopback connections:
+// from the client to the local daemon, and from the remote daemon to the server. Plain loopback is shown for reference.
+//
+// Options: `--mib N` sets the amount of data, and `--quick` uses a small amount.
 
 import { fork } from 'node:child_process'
 import { connect } from 'node:net'
@@ -19,11 +20,11 @@ const { values } = parseArgs({
 })
 const mib = Number(values.mib ?? (quick ? 16 : 256))
 const rounds = Number(values.rounds ?? (quick ? 2 : 7))
-/** What a program that copies a file writes at once. */
+/** A typical write size for a program that copies a file. */
 const CHUNK_BYTES = 65_536
 const CONNECTS_COUNT = quick ? 10 : 100
 
-header('How fast are bytes through a tunnel, beside the libp2p stream under it?', {
+header('Tunnel throughput, compared with the underlying libp2p stream', {
   mib,
   rounds,
   chunkBytes: CHUNK_BYTES,
@@ -49,7 +50,7 @@ const chunk = new Uint8Array(CHUNK_BYTES).fill(7)
 const count = (mib * 1_048_576) / CHUNK_BYTES
 const sendBare = await startBareSource(end.bare)
 const ways: Readonly<Record<string, () => Promise<void>>> = {
-  'loopback alone': () => sendTcp(end.port, count),
+  'plain loopback': () => sendTcp(end.port, count),
   'libp2p stream': () => sendBare(chunk, count),
   tunnel: () => sendTcp(port, count),
 }
@@ -68,7 +69,7 @@ const [limit, costLimit] = ['libp2p stream', 'libp2p stream'].map(
   (name, index) => summary((index ? costs : speeds).get(name)!).median,
 )
 for (const [name, samples] of speeds) row(name, samples, 'MiB/s', limit)
-for (const [name, samples] of costs) row(`${name}, of both processes' CPU`, samples, 'MiB/CPU s', costLimit)
+for (const [name, samples] of costs) row(`${name}, CPU of both ends`, samples, 'MiB/CPU s', costLimit)
 
 const openMs: number[] = []
 for (let index = 0; index < CONNECTS_COUNT; index++) {
@@ -76,7 +77,7 @@ for (let index = 0; index < CONNECTS_COUNT; index++) {
   await sendTcp(port, 0)
   openMs.push(performance.now() - startMs)
 }
-row('a connection through the tunnel, there and back', openMs, 'ms')
+row('connect and round trip through the tunnel', openMs, 'ms')
 
 closing.abort()
 far.kill()
@@ -91,7 +92,7 @@ function usedSeconds(): number {
   return cpuSeconds(process.pid) + cpuSeconds(far.pid!)
 }
 
-/** Writes chunks to a port of this machine, as fast as it takes them; resolves when the far end has them all. */
+/** Writes chunks to a local port, respecting backpressure. Resolves when the sink has received them all. */
 async function sendTcp(to: number, chunksCount: number): Promise<void> {
   const socket = connect({ port: to, host: '127.0.0.1', allowHalfOpen: true })
   const done = new Promise<void>((resolve, reject) => {

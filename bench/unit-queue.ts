@@ -1,8 +1,11 @@
-// What does a plan cost on a node where thousands of units wait?
+// Measures scheduling cost on a node with thousands of queued units.
 //
-// One node of 128 cores, busy; 100 users. One sample is one unit that ended, charged to its user, and the plan after it: who starts, and
-// what is reserved. Beside it one estimate for all that wait (`why`), and one unit added to a full queue. Baselines: the same
-// with a tenth of the units (what is n log n takes about 13 times as long with all), and sorting as many numbers.
+// The node has 128 busy cores and 100 users. Each sample ends one unit, charges its owner, and plans which units to
+// start and what to reserve. Also measured: estimating the start of every queued unit (`roost why`), and adding a unit
+// to a full queue.
+//
+// Baselines: a queue with 10% of the units (an n log n algorithm gives a ratio of about 13), and sorting an array of
+// the same length.
 
 import { FairShare } from '../aem/protocol/scheduling/fair-share.ts'
 import type { Occupied } from '../aem/protocol/scheduling/request.ts'
@@ -86,7 +89,7 @@ function measure(countMax: number): Samples {
   return samples
 }
 
-/** CPU time of this process, in milliseconds. */
+/** Runs an action and returns the CPU time it used, in milliseconds. */
 function timed(action: () => unknown): number {
   const before = process.cpuUsage()
   action()
@@ -94,7 +97,7 @@ function timed(action: () => unknown): number {
   return (user + system) / 1_000
 }
 
-header('What does a plan cost on a node where thousands of units wait?', {
+header('Scheduling cost on a node with thousands of queued units', {
   cores: CORES,
   users: USERS_COUNT,
   rounds: ROUNDS_COUNT,
@@ -104,10 +107,10 @@ let smaller: Samples | undefined
 for (const count of SIZES) {
   const samples = measure(count)
   const baseline = smaller && { plan: summary(smaller.plan).median, estimate: summary(smaller.estimate).median }
-  console.log(`  ${count} units wait`)
-  row('sort as many numbers', samples.sort, 'cpu ms')
-  row('plan after an end', samples.plan, 'cpu ms', baseline?.plan)
-  row('estimate for all', samples.estimate, 'cpu ms', baseline?.estimate)
+  console.log(`  ${count} queued units`)
+  row('sort an array of the same length', samples.sort, 'cpu ms')
+  row('plan after a unit ends', samples.plan, 'cpu ms', baseline?.plan)
+  row('estimate all start times', samples.estimate, 'cpu ms', baseline?.estimate)
   row('add to a full queue', samples.add, 'cpu ms')
   smaller = samples
 }

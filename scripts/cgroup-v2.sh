@@ -1,13 +1,14 @@
 #!/bin/bash
-# Runs the tests of holding units under a kernel that has all controllers in cgroup v2, on a machine whose own kernel has not: Debian's,
-# emulated by QEMU, which sees this machine's files and changes none. It takes the packages qemu-system-x86, busybox-static and cpio.
+# Runs the resource limit tests with all cgroup v2 controllers, for hosts whose kernel does not provide them. Boots
+# a Debian kernel in QEMU with read-only access to the files of the host.
+# Requires the packages qemu-system-x86, busybox-static and cpio.
 #
-# scripts/cgroup-v2.sh [ARGUMENTS OF VITEST]
+# Usage: scripts/cgroup-v2.sh [VITEST ARGUMENTS]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ $# -gt 0 ] || set -- test/aem/execution/cgroup test/aem/execution/limits.system.test.ts --testNamePattern v2
 
-# Each after those that it needs.
+# Kernel modules, in dependency order.
 MODULES='virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p overlay'
 
 dir=$(mktemp -d)
@@ -51,5 +52,5 @@ chmod +x "$dir/first/init"
 
 qemu-system-x86_64 -accel tcg -cpu max -m 2G -nographic -no-reboot -nic none -kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$dir/initrd" \
   -append 'console=ttyS0 quiet panic=-1 mitigations=off' \
-  -virtfs local,path=/,mount_tag=host,readonly=on,security_model=none,multidevs=remap </dev/null | tee "$dir/said"
-grep -q '^exit status 0' "$dir/said"
+  -virtfs local,path=/,mount_tag=host,readonly=on,security_model=none,multidevs=remap </dev/null | tee "$dir/output"
+grep -q '^exit status 0' "$dir/output"

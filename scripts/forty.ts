@@ -1,5 +1,6 @@
-// Starts many daemons, kills half at once, brings them back, takes the first away, and prints each figure beside its bar:
-// node scripts/forty.ts [DAEMONS] [SEED]
+// Starts many daemons, kills and restarts half of them, then removes the bootstrap node. Prints each measurement next
+// to its target.
+// Usage: node scripts/forty.ts [DAEMONS] [SEED]
 import { forty, type Figure } from '../test/support/forty.ts'
 
 const [daemonCount = '40', seed = String(Date.now() % 1_000_000)] = process.argv.slice(2)

@@ -1,4 +1,5 @@
-// Sends what is nearly right to everything that hears from peers, or reads job files: node scripts/fuzz.ts --inputs 1000000 --seed 7 [--wire ID]
+// Fuzzes the parsers of peer messages and job files, and the running protocols.
+// Usage: node scripts/fuzz.ts --inputs 1000000 --seed 7 [--wire ID]
 import { parseArgs } from 'node:util'
 import { asRoostError, type Plain, type RoostError } from '../overlay/index.ts'
 import { encode } from '../node/codec/index.ts'
@@ -11,20 +12,23 @@ import { TARGETS, type Target } from '../test/fuzz/targets.ts'
 const SIEGE = 'siege'
 const FILES = 'job-files'
 const USAGE = `node scripts/fuzz.ts [--inputs N] [--seed S] [--wire ID]... [--hex INPUT] [--no-keep] [--json]
-  --inputs  so many in all; one in ten is told to running protocols, the others to what reads bytes
-  --wire    only this: a protocol's id (/roost/sampling/1) or a name (siege, ${TARGETS.map(({ name }) => name).join(', ')})
-            or of job files, which nobody else hears of (${FILES} for all of them, ${JOB_FILES.map(({ name }) => name).join(', ')})
-  --hex     only this input, as a fault printed it
-  --no-keep leaves test/fuzz/corpus as it is`
-/** Of all inputs, those that are told to running protocols; and how many one grid is told before another is built. */
+  --inputs  total number of inputs; 10% go to running protocols and the rest to parsers
+  --wire    fuzz only this target, which is one of:
+            a protocol id, such as /roost/sampling/1
+            ${SIEGE} (running protocols on a simulated grid)
+            a parser: ${TARGETS.map(({ name }) => name).join(', ')}
+            a job file format (not fuzzed by default): ${JOB_FILES.map(({ name }) => name).join(', ')}, or ${FILES} for all
+  --hex     replay one input, as printed by a failed run
+  --no-keep do not update test/fuzz/corpus`
+/** Fraction of all inputs that is sent to running protocols. */
 const LIES_SHARE = 0.1
 const LIES_AT_ONCE = 2_500
-/** One grid in so many is cut into cells, which costs ten times as much. */
+/** Every nth grid is large enough to have many cells, which makes it ten times as expensive. */
 const MANY_CELLS_EVERY = 8
-/** Inputs for one target before the next has its turn. */
+/** Number of inputs for one target before switching to the next. */
 const TURN_COUNT = 500
 const SAY_MS = 5_000
-/** What the process may hold: the inputs that are kept, and what reading one of them needs. */
+/** Memory limit for the process. It covers the retained inputs and the parsing of one input. */
 const RSS_BYTES_MAX = 2 ** 30
 
 interface Trouble {
@@ -32,7 +36,7 @@ interface Trouble {
   readonly replay: string
 }
 
-// Refusals are what is made here; where each was made nobody asks.
+// Most inputs are rejected with an error, and their stack traces are never used.
 Error.stackTraceLimit = 0
 const options = readOptions()
 const fuzzers = options.targets.map(
@@ -48,7 +52,7 @@ const liesShare = !options.besieges ? 0 : fuzzers.length === 0 ? 1 : LIES_SHARE
 const liesCount = Math.floor(options.inputs * liesShare)
 finish((await feedReal()) ?? feed(options.inputs - liesCount) ?? (await lie(liesCount)))
 
-/** What a grid of many cells really says, of every kind, is there to be changed. */
+/** Seeds the fuzzers with real messages of every type, captured from a simulated grid with many cells. */
 async function feedReal(): Promise<Trouble | undefined> {
   if (fuzzers.every(({ target }) => target.channel === undefined)) return undefined
   const grid = new Siege({ ...MANY_CELLS, seed: options.seed })
@@ -103,14 +107,14 @@ async function lie(count: number): Promise<Trouble | undefined> {
 function say(inputs: number): void {
   if (performance.now() - saidMs < SAY_MS) return
   saidMs = performance.now()
-  console.error(`${inputs} inputs, ${Math.round((inputs * 1_000) / (saidMs - startMs))} a second`)
+  console.error(`${inputs} inputs, ${Math.round((inputs * 1_000) / (saidMs - startMs))} per second`)
 }
 
 function memoryTrouble(where: string): Trouble | undefined {
   const rssBytes = process.memoryUsage.rss()
   if (rssBytes <= RSS_BYTES_MAX) return undefined
   const replay = `node scripts/fuzz.ts ${where} --inputs ${options.inputs} --seed ${options.seed}`
-  return { what: `the process holds ${rssBytes} bytes`, replay }
+  return { what: `memory limit exceeded: ${rssBytes} bytes resident`, replay }
 }
 
 function troubleOf(fault: Fault | undefined): Trouble | undefined {
@@ -119,14 +123,14 @@ function troubleOf(fault: Fault | undefined): Trouble | undefined {
   return { what: `${fault.target}: ${fault.what}`, replay: `node scripts/fuzz.ts --wire ${fault.target} --hex ${hex}` }
 }
 
-/** An error with all that led to it. */
+/** Formats an error with its chain of causes. */
 function reasonsOf(error: RoostError): string {
   const reasons: string[] = []
   for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) reasons.push(cause.message)
   return reasons.join(': ')
 }
 
-/** Tells what came of it, and ends. */
+/** Prints the report and exits. */
 function finish(trouble: Trouble | undefined): never {
   const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
   const inputs = fuzzers.reduce((sum, { inputsCount }) => sum + inputsCount, siege.inputs)
@@ -192,11 +196,12 @@ function readOptions(): Options {
       allowNegative: true,
     })
     const [inputs, seed] = [Number(values.inputs), Number(values.seed)]
-    if (!Number.isSafeInteger(inputs) || inputs < 1) throw new Error('--inputs is a whole number from 1')
-    if (!Number.isSafeInteger(seed) || seed < 0) throw new Error('--seed is a whole number from 0')
+    if (!Number.isSafeInteger(inputs) || inputs < 1) throw new Error('--inputs must be a positive integer')
+    if (!Number.isSafeInteger(seed) || seed < 0) throw new Error('--seed must be a non-negative integer')
     const { wire, hex, keep, json } = values
     const targets = wire === undefined ? TARGETS : wire.flatMap(targetsOf)
-    if (hex !== undefined && targets.length !== 1) throw new Error('--hex is for one --wire')
+    if (hex !== undefined && targets.length !== 1)
+      throw new Error('--hex requires a --wire that selects exactly one target')
     return { inputs, seed, targets, besieges: wire?.includes(SIEGE) ?? true, hex, keeps: keep, json }
   } catch (thrown) {
     console.error(`${(thrown as Error).message}\n${USAGE}`)
@@ -211,6 +216,6 @@ function targetsOf(wire: string): readonly Target[] {
   const found = [...TARGETS, ...JOB_FILES].filter(
     ({ name }) => name === short || name === `${short}-request` || name === `${short}-reply`,
   )
-  if (found.length === 0) throw new Error(`nothing is called ${wire}`)
+  if (found.length === 0) throw new Error(`unknown target: ${wire}`)
   return found
 }

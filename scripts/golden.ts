@@ -1,4 +1,4 @@
-/** Adds the bytes of messages that are new to `test/golden/`. Lines that stand there stay as they are, for ever. */
+/** Appends the encodings of new example messages to `test/golden/`. Never changes existing lines. */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { encode } from '../node/codec/index.ts'

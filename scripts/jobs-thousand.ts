@@ -1,7 +1,8 @@
-// Many jobs of several users on real daemons, all of them watched: node scripts/jobs-thousand.ts [DAEMONS] [JOBS] [USERS] [SEED]
+// Runs many jobs from several users on real daemons, and checks the event stream of each.
+// Usage: node scripts/jobs-thousand.ts [DAEMONS] [JOBS] [USERS] [SEED]
+// The run needs about 250 MB per daemon, including units.
 import { crowd } from '../test/support/job-crowd.ts'
 
-/** The whole takes some 250 MB a daemon while it runs, units included. */
 const LIMIT_MS = 3_600_000
 
 const [daemons = '20', jobs = '1000', users = '10', seed = String(Date.now() % 1_000_000)] = process.argv.slice(2)

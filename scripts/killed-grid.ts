@@ -1,4 +1,5 @@
-// Real daemons killed one after another while jobs run on all of them: node scripts/killed-grid.ts [DAEMONS] [JOBS] [SEED]
+// Kills real daemons one at a time while jobs run on all of them.
+// Usage: node scripts/killed-grid.ts [DAEMONS] [JOBS] [SEED]
 import { killedGrid } from '../test/support/killed-grid.ts'
 
 const [daemons = '5', jobs = '500', seed = String(Date.now() % 1_000_000)] = process.argv.slice(2)

@@ -1,4 +1,5 @@
-// Real daemons killed one after another while files are used at all of them: node scripts/killed-stores.ts [KILLS] [MINUTES] [SEED]
+// Kills real daemons one at a time while clients read and write files through all of them.
+// Usage: node scripts/killed-stores.ts [KILLS] [MINUTES] [SEED]
 import { killedStores } from '../test/support/killed-stores.ts'
 
 const [kills = '24', minutes = '10', seed = String(Date.now() % 1_000_000)] = process.argv.slice(2)

@@ -1,4 +1,5 @@
-// Cuts a grid of real daemons in two halves, in network namespaces, and heals it: node scripts/partition.ts [HALF] [SECONDS]
+// Partitions a grid of real daemons into two halves using network namespaces, then heals the partition.
+// Usage: node scripts/partition.ts [HALF] [SECONDS]
 import { whyNoNamespaces } from '../test/support/namespaces.ts'
 import { partition } from '../test/support/partition.ts'
 

@@ -1,4 +1,5 @@
-// Many short lives of a replica group under faults: node scripts/replica-seeds.ts --seeds N --from S
+// Runs many short simulations of a replica group with injected faults.
+// Usage: node scripts/replica-seeds.ts --seeds N --from S
 import { parseArgs } from 'node:util'
 import { turmoil } from '../test/overlay/replica/fault-run.ts'
 
@@ -7,7 +8,7 @@ const count = Number(values.seeds ?? 1_000)
 const from = Number(values.from ?? Date.now() % 1_000_000_000)
 console.error(`node scripts/replica-seeds.ts --from ${from} --seeds ${count}`)
 
-// Half of all errors here are answers; their stacks are for those who look at one.
+// Many errors here are ordinary replies, so only collect stack traces when replaying a single seed.
 if (count > 1) Error.stackTraceLimit = 0
 const totals: Record<string, number> = {}
 const failed: number[] = []

@@ -1,4 +1,5 @@
-// Restarts a grid node by node under load, and counts what failed: node scripts/rolling-upgrade.ts [DAEMONS] [SEED]
+// Restarts a grid node by node under load, and reports failed requests.
+// Usage: node scripts/rolling-upgrade.ts [DAEMONS] [SEED]
 import { rollingUpgrade } from '../test/support/rolling-upgrade.ts'
 
 const [daemonCount = '5', seed = String(Date.now() % 1_000_000)] = process.argv.slice(2)

@@ -1,4 +1,5 @@
-// Plays a scenario with many seeds, and names those that fail: node scripts/seeds.ts SCENARIO --seeds N --from S [--nodes N] [its settings]
+// Runs a simulator scenario with many seeds, and lists the seeds that fail.
+// Usage: node scripts/seeds.ts SCENARIO --seeds N --from S [--nodes N] [SCENARIO OPTIONS]
 import { parseArgs } from 'node:util'
 import { play } from '../sim/play.ts'
 import { SCENARIOS } from '../sim/scenario/index.ts'
@@ -10,13 +11,13 @@ const { seeds = 1_000, from: first = Date.now() % 1_000_000_000, nodes, ...given
 const [count, from] = [Number(seeds), Number(first)]
 const scenario = SCENARIOS.get(positionals[0] ?? '')
 if (!scenario) {
-  console.error(`name one of ${[...SCENARIOS.keys()].join(', ')}`)
+  console.error(`specify a scenario: ${[...SCENARIOS.keys()].join(', ')}`)
   process.exit(2)
 }
 const nodesCount = Number(nodes ?? scenario.nodes.default)
 console.error(`${count} seeds from ${from}`)
 
-// Half of all errors here are answers; their stacks are for those who look at one.
+// Many errors here are ordinary replies, so only collect stack traces when replaying a single seed.
 if (count > 1) Error.stackTraceLimit = 0
 const failed: number[] = []
 for (let seed = from; seed < from + count; seed++) {

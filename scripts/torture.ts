@@ -1,4 +1,5 @@
-// Kills a real daemon at random moments while it submits and runs jobs: node scripts/torture.ts [SECONDS] [SEED]
+// Kills a real daemon at random times while it accepts and runs jobs.
+// Usage: node scripts/torture.ts [SECONDS] [SEED]
 import { torture } from '../test/support/torture.ts'
 
 const [seconds = '60', seed = String(Date.now() % 1_000_000)] = process.argv.slice(2)

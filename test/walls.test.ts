@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 
-/** The walls are only worth what they catch: each is tried with a file that goes through it. */
+/** Checks each import rule by linting a file that violates it. */
 
 const root = join(import.meta.dirname, '..')
 const linter = join(root, 'node_modules/.bin/oxlint')
@@ -29,42 +29,45 @@ function lint(files: Record<string, string>): string {
 
 const use = (what: string, from: string): string => `import { ${what} } from '${from}'\nexport const used = ${what}\n`
 
-describe('each of these is red', () => {
+describe('the linter reports an error when', () => {
   const violations: Record<string, [string, string]> = {
     'overlay imports a package': ['overlay/a/a.ts', use('level', 'level')],
-    'overlay imports a module of Node': ['overlay/a/a.ts', use('readFileSync', 'node:fs')],
+    'overlay imports a Node.js module': ['overlay/a/a.ts', use('readFileSync', 'node:fs')],
     'overlay imports aem': ['overlay/a/a.ts', use('x', '../../aem/index.ts')],
     'overlay reads the clock': ['overlay/a/a.ts', 'export const now = Date.now()\n'],
-    'overlay draws chance': ['overlay/a/a.ts', 'export const drawn = Math.random()\n'],
+    'overlay calls Math.random': ['overlay/a/a.ts', 'export const drawn = Math.random()\n'],
     'overlay sets a timer': ['overlay/a/a.ts', 'setTimeout(() => {}, 1)\n'],
     'overlay prints': ['overlay/a/a.ts', "console.log('x')\n"],
     'a contract imports a package': ['overlay/contract/a.ts', use('z', 'zod')],
-    'a contract runs code of hono': ['overlay/contract/a.ts', "import { Hono } from 'hono'\nexport type App = Hono\n"],
+    'a contract imports hono at run time': [
+      'overlay/contract/a.ts',
+      "import { Hono } from 'hono'\nexport type App = Hono\n",
+    ],
     'aem/protocol imports a package': ['aem/protocol/a.ts', use('z', 'zod')],
-    'aem/protocol imports what acts': ['aem/protocol/a.ts', use('x', '../execution/index.ts')],
-    'a folder of aem/protocol imports what acts': ['aem/protocol/a/a.ts', use('x', '../../execution/index.ts')],
-    'aem/protocol reads the process': ['aem/protocol/a.ts', 'export const id = process.pid\n'],
+    'aem/protocol imports a driver': ['aem/protocol/a.ts', use('x', '../execution/index.ts')],
+    'a subfolder of aem/protocol imports a driver': ['aem/protocol/a/a.ts', use('x', '../../execution/index.ts')],
+    'aem/protocol uses the process global': ['aem/protocol/a.ts', 'export const id = process.pid\n'],
     'aem imports node': ['aem/service/a.ts', use('x', '../../node/host/index.ts')],
     'http imports a plugin': ['http/a.ts', use('x', '../xfs/index.ts')],
     'overlay imports http': ['overlay/env/http.ts', use('x', '../../http/index.ts')],
     'aem imports xfs': ['aem/service/a.ts', use('x', '../../xfs/index.ts')],
-    'aem speaks libp2p': ['aem/service/a.ts', use('x', '@libp2p/interface')],
-    'aem goes past a door of overlay': ['aem/service/a.ts', use('x', '../../overlay/error/codes.ts')],
-    'a folder of overlay goes past a door': ['overlay/a/a.ts', use('x', '../error/codes.ts')],
-    'a folder of node goes past a door': ['node/daemon/a.ts', use('x', '../host/order.ts')],
-    'a folder of aem goes past a door': ['aem/service/a.ts', use('x', '../execution/shim.ts')],
+    'aem imports libp2p': ['aem/service/a.ts', use('x', '@libp2p/interface')],
+    "aem bypasses overlay's entry points": ['aem/service/a.ts', use('x', '../../overlay/error/codes.ts')],
+    "overlay bypasses a folder's entry point": ['overlay/a/a.ts', use('x', '../error/codes.ts')],
+    "node bypasses a folder's entry point": ['node/daemon/a.ts', use('x', '../host/order.ts')],
+    "aem bypasses a folder's entry point": ['aem/service/a.ts', use('x', '../execution/shim.ts')],
     'node imports a plugin': ['node/daemon/a.ts', use('x', '../../aem/index.ts')],
     'node imports sim': ['node/daemon/a.ts', use('x', '../../sim/index.ts')],
-    'node outside of node/net speaks libp2p': ['node/daemon/a.ts', use('x', 'libp2p')],
+    'node imports libp2p outside node/net': ['node/daemon/a.ts', use('x', 'libp2p')],
     'node/main.ts imports a test': ['node/main.ts', use('x', '../test/a.ts')],
     'sim imports node': ['sim/a.ts', use('x', '../node/codec/index.ts')],
-    'sim imports what acts in aem': ['sim/a.ts', use('x', '../aem/service/index.ts')],
-    'sim speaks libp2p': ['sim/a.ts', use('x', '@libp2p/interface')],
+    'sim imports a driver from aem': ['sim/a.ts', use('x', '../aem/service/index.ts')],
+    'sim imports libp2p': ['sim/a.ts', use('x', '@libp2p/interface')],
   }
   for (const [name, [path, text]] of Object.entries(violations))
     test(name, () => expect(lint({ [path]: text })).toContain(path))
 
-  test('two files that import each other', () => {
+  test('two files import each other', () => {
     const found = lint({
       'node/a.ts': "import { b } from './b.ts'\nexport const a = (): number => b()\n",
       'node/b.ts': "import { a } from './a.ts'\nexport const b = (): number => a()\n",
@@ -73,7 +76,7 @@ describe('each of these is red', () => {
   })
 })
 
-test('the same things where they belong are green', () => {
+test('the linter accepts permitted imports', () => {
   const found = lint({
     'overlay/a/a.ts': use('x', '../env/index.ts'),
     'overlay/contract/a.ts': "import type { Hono } from 'hono'\nexport type App = Hono\n",
@@ -86,7 +89,7 @@ test('the same things where they belong are green', () => {
   expect(found).not.toMatch(/\.ts:/)
 })
 
-test('a pure folder knows no types of Node or of a browser', () => {
+test('pure folders cannot use Node.js or browser types', () => {
   const folder = join(house, 'pure')
   mkdirSync(folder)
   cpSync(join(root, 'tsconfig.base.json'), join(house, 'tsconfig.base.json'))

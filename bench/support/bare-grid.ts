@@ -7,16 +7,16 @@ import { join } from 'node:path'
 import { DAEMON_NODE_FLAGS } from '../../node/client/index.ts'
 import { isBuilt } from '../../test/support/entry.ts'
 
-/** How many start at the same time, as in a dev grid. */
+/** Number of nodes that start concurrently, as in a dev grid. */
 const STARTS_AT_ONCE = 4
 
 export interface BareNode {
   readonly pid: number
-  /** Its open connections, as it counts them. */
+  /** Asks the node for its number of open connections. */
   connectionsCount(): Promise<number>
 }
 
-/** Starts bare libp2p nodes that find each other by the first of them, runs, and ends them whatever happens. */
+/** Starts bare libp2p nodes that bootstrap from the first one, calls `run`, and always stops them afterwards. */
 export async function withBareNodes(count: number, run: (nodes: readonly BareNode[]) => Promise<void>): Promise<void> {
   const home = mkdtempSync(join(tmpdir(), 'roost-bench-'))
   const children: ChildProcess[] = []
@@ -41,7 +41,7 @@ async function start(
   children: ChildProcess[],
 ): Promise<readonly string[]> {
   const script = join(import.meta.dirname, 'bare-stack.ts')
-  // Beside what was built it does not carry the stripper of types either, which takes some megabytes.
+  // A bundled daemon does not load Node's type stripper, which uses several MB, so the baseline must not either.
   const stripped = isBuilt ? ['--input-type=module', '--eval', stripTypeScriptTypes(readFileSync(script, 'utf8'))] : []
   const child = spawn(process.execPath, [...DAEMON_NODE_FLAGS, ...stripped, script, directory, ...contacts], {
     cwd: import.meta.dirname,
@@ -52,7 +52,7 @@ async function start(
   child.stdout!.setEncoding('utf8').on('data', (part: string) => (text += part))
   while (!text.endsWith('\n\n')) {
     const [news] = await Promise.race([once(child.stdout!, 'data'), once(child, 'exit')])
-    if (typeof news !== 'string') throw new Error('a bare libp2p node ended')
+    if (typeof news !== 'string') throw new Error('a bare libp2p node exited during start-up')
   }
   return text.trim().split('\n')
 }

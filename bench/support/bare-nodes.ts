@@ -7,10 +7,10 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 
 const SINK = '/sink'
-/** The window that the daemon gives its streams. */
+/** The stream window size that the daemon uses. */
 const WINDOW_BYTES = 1_048_576
 
-/** A bare libp2p node that takes what it is sent on a stream, and says one byte when it has all of it. */
+/** Starts a bare libp2p node that reads each stream to its end and then replies with one byte. */
 export async function startBareSink(): Promise<{ addresses: string[] }> {
   const node = await startBare()
   await node.handle(SINK, (stream) => {
@@ -23,7 +23,10 @@ export async function startBareSink(): Promise<{ addresses: string[] }> {
   return { addresses: node.getMultiaddrs().map(String) }
 }
 
-/** Sends so many bytes over a stream of its own, chunk by chunk as the stream takes them; resolves when the far end has them. */
+/**
+ * Starts a bare libp2p node and returns a function that sends `count` chunks on a new stream, respecting backpressure.
+ * The function resolves when the sink has received them all.
+ */
 export async function startBareSource(
   addresses: readonly string[],
 ): Promise<(chunk: Uint8Array, count: number) => Promise<void>> {

@@ -1,6 +1,7 @@
 /**
- * A libp2p node with the services that a daemon has and nothing else, in a process of its own: what a daemon costs before it is roost.
- * Arguments: a directory for its database, and the addresses of nodes to begin with. Prints its own addresses, one a line, then an empty one.
+ * Runs a libp2p node with the daemon's libp2p services and nothing else, as a baseline for the daemon's resource use.
+ * Arguments: a database directory, then bootstrap addresses. Prints its own addresses, one per line, followed by an
+ * empty line.
  */
 import { circuitRelayServer, circuitRelayTransport } from '@libp2p/circuit-relay-v2'
 import { gossipsub } from '@libp2p/gossipsub'
@@ -23,7 +24,7 @@ const node = await createLibp2p({
   transports: [tcp(), circuitRelayTransport()],
   connectionEncrypters: [noise()],
   streamMuxers: [yamux()],
-  // Everybody comes from one address.
+  // All peers connect from the same IP address.
   connectionManager: { inboundConnectionThreshold: 200, allow: ['/ip4/127.0.0.0/ipcidr/8'] },
   services: {
     identify: identify(),
@@ -34,7 +35,7 @@ const node = await createLibp2p({
   },
 })
 for (const contact of contacts) {
-  // On a busy machine a dial may take longer than libp2p waits.
+  // Retry, because a dial can time out on a busy machine.
   for (let connected = false; !connected;)
     connected = await node.dial(multiaddr(contact)).then(
       () => true,

@@ -9,19 +9,19 @@ import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import type { SshHost } from '../../test/support/sshd.ts'
 
-/** How files are copied without roost. */
+/** Baselines for copying files without roost. */
 
 export const MIB = 1_048_576
 export const run = promisify(execFile)
 
-/** Mebibytes of which no two are the same: a store would keep them once. */
+/** Generates distinct random 1 MiB blocks. A store would deduplicate identical ones. */
 export function* noise(mibCount: number): Generator<Uint8Array, void> {
   const cipher = createCipheriv('aes-128-ctr', randomBytes(16), randomBytes(16))
   const zeros = Buffer.alloc(MIB)
   for (let count = 0; count < mibCount; count++) yield cipher.update(zeros)
 }
 
-/** With `fdatasync` for each MiB. */
+/** Copies a file, calling `fdatasync` after each MiB. */
 export async function copyDurably(from: string, to: string): Promise<void> {
   await using file = await open(to, 'w')
   for await (const bytes of createReadStream(from, { highWaterMark: MIB })) {
@@ -30,7 +30,7 @@ export async function copyDurably(from: string, to: string): Promise<void> {
   }
 }
 
-/** Over loopback, neither encrypted nor checked. */
+/** Copies a file over loopback TCP without encryption or checksums. */
 export async function copyByTcp(from: string, to: string): Promise<void> {
   await using server = createServer((socket) => createReadStream(from, { highWaterMark: MIB }).pipe(socket))
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -5,7 +5,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 
-/** Two nodes and one open stream between them, on which records of this size come back; `ask` sends one. */
+/** Starts two nodes with an open echo stream. `ask` sends a record of `recordBytes` and waits for its echo. */
 export async function startEcho(recordBytes: number): Promise<{ ask: () => Promise<void>; stop: () => Promise<void> }> {
   const [left, right] = [await startBare(), await startBare()]
   await right.handle('/echo', (stream) => {

@@ -7,17 +7,20 @@ import { SOCKET_NAME } from '../../node/data/index.ts'
 import { startGrid, stopGrid, type DevDaemon } from '../../node/dev/index.ts'
 import { ENTRY } from '../../test/support/entry.ts'
 
-/** A grid of real daemons on loopback, as benches see it. */
+/** A grid of real daemons on loopback, for benchmarks. */
 export interface BenchGrid {
   readonly dir: string
   readonly daemons: readonly DevDaemon[]
-  /** HTTP to a daemon over its socket. */
+  /** Returns an HTTP client for a daemon's Unix socket. */
   fetchOf(daemon: DevDaemon): Fetch
 }
 
 const never = new AbortController().signal
 
-/** Starts a grid, waits until every daemon knows every other, runs the bench, and ends the grid whatever happens. `settings`: as in a configuration file. */
+/**
+ * Starts a grid, waits until all daemons know each other, calls `run`, and always stops the grid afterwards. `settings`
+ * has the same form as the configuration file.
+ */
 export async function withGrid(
   count: number,
   run: (grid: BenchGrid) => Promise<void>,
@@ -33,9 +36,9 @@ export async function withGrid(
   }
   try {
     const { daemons } = await startGrid(dir, count, tools)
-    // Daemons outlive who began them, and would spoil what is measured next.
+    // Clean up on signals too. The daemons are detached and would otherwise distort later measurements.
     const told = Promise.withResolvers<never>()
-    const onSignal = (signal: string): void => told.reject(new Error(`ended by ${signal}`))
+    const onSignal = (signal: string): void => told.reject(new Error(`interrupted by ${signal}`))
     process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
     try {
       const fetchOf = (daemon: DevDaemon): Fetch =>
@@ -43,7 +46,7 @@ export async function withGrid(
       const gathered = Promise.all(daemons.map((daemon) => allAlive(fetchOf(daemon), count)))
       await Promise.race([gathered.then(() => run({ dir, daemons, fetchOf })), told.promise])
     } finally {
-      // Not before: `timeout` says it twice.
+      // Keep the handlers until the grid has stopped, because `timeout` sends its signal twice.
       await stopGrid(dir, tools).finally(() => process.off('SIGINT', onSignal).off('SIGTERM', onSignal))
     }
   } finally {
@@ -59,7 +62,7 @@ async function allAlive(fetch: Fetch, count: number): Promise<void> {
   }
 }
 
-/** All that a daemon has on `/metrics`, by name; what has labels is left out. */
+/** Returns a daemon's unlabelled metrics by name. */
 export async function metricsOf(fetch: Fetch): Promise<ReadonlyMap<string, number>> {
   const lines = (await (await fetch('/metrics')).text()).split('\n').map((line) => /^(\w+) (\S+)$/.exec(line))
   return new Map(lines.flatMap((found) => (found === null ? [] : [[found[1]!, Number(found[2])]])))

@@ -1,7 +1,7 @@
 import { createRuntime, generateKey, rawPrivateKey } from '../../node/keys/index.ts'
 import { createNetwork, type Network } from '../../node/net/index.ts'
 
-/** A daemon's network that everybody may join. */
+/** Starts the daemon's network layer with an admission check that accepts every peer. */
 export async function startNetwork(): Promise<Network> {
   const key = generateKey()
   const nothing = (): void => {}

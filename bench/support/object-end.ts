@@ -1,4 +1,4 @@
-/** The far end of `bench/objects.ts`, in a process of its own: a node with objects, and a port where anybody is sent a mebibyte for each byte. */
+/** The remote process of `bench/objects.ts`: an object node, and a TCP server that returns 1 MiB per byte received. */
 import { randomBytes } from 'node:crypto'
 import { createServer, type AddressInfo } from 'node:net'
 import { OBJECT_BYTES_MAX } from '../../xfs/protocol/index.ts'

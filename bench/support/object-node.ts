@@ -7,16 +7,16 @@ import { openStore, type ObjectStore } from '../../xfs/store/index.ts'
 import { startTransport, type Transport, type TransportDependencies } from '../../xfs/transport/index.ts'
 import { startNetwork } from './network.ts'
 
-/** With this everything is allowed, and nothing without. */
+/** The only capability that an object node accepts. It allows every operation. */
 export const CAPABILITY = new TextEncoder().encode('get and put')
 
-/** A node of which only the network and its objects are there. */
+/** A node reduced to its network layer, object store and transfer service. */
 export interface ObjectNode {
   readonly network: Network
   readonly store: ObjectStore
   readonly transfer: Transport
   readonly host: TransportDependencies['host']
-  /** Connects to another one. Without hosts that one is reached over libp2p alone. */
+  /** Connects to another node. If `hasHosts` is false, transfers to that node can only use libp2p. */
   meet(peer: PeerId, addresses: readonly string[], options?: { readonly hasHosts: boolean }): Promise<void>
   stop(): Promise<void>
 }

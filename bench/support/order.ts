@@ -2,7 +2,7 @@ import { unitIdOf, type UnitOrder } from '../../aem/protocol/index.ts'
 
 const JOB = '0'.repeat(26)
 
-/** An order for a unit that nobody asked for; no other with this number may have been started. */
+/** Builds a unit order that belongs to no real job. `number` must be unique among the started units. */
 export function orderOf(number: number, run: UnitOrder['run'], changes: Partial<UnitOrder> = {}): UnitOrder {
   return {
     unitId: unitIdOf(JOB, number, 0),

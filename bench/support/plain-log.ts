@@ -6,8 +6,9 @@ import { connect, createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 
 /**
- * The least that a change costs which is on two disks before it is answered: one process takes a request over HTTP, and answers when it and a second one
- * have synced its body. One request at a time; nothing is parsed, checked or encrypted.
+ * Runs a minimal replicated log, as a lower bound for a write that reaches two disks before it is acknowledged. The
+ * leader process accepts an HTTP request and replies once it and a follower process have synced the body. It handles
+ * one request at a time, without parsing, validation or encryption.
  */
 export async function withPlainLog<Result>(dir: string, use: (socketPath: string) => Promise<Result>): Promise<Result> {
   const follower = fork(import.meta.filename, [dir])

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { execFileSync } from 'node:child_process'
 
-/** What the kernel says of a process: proc_pid_stat(5), proc_pid_status(5). Linux only, as the benches are. */
+/** Process statistics from proc_pid_stat(5) and proc_pid_status(5). Linux only, like the benchmarks. */
 
 /** Resident memory, in MiB. */
 export function residentMib(pid: number): number {
   return mibOf(pid, 'VmRSS')
 }
 
-/** The most that this has ever been. */
+/** Returns the peak resident memory of a process, in MiB. */
 export function peakResidentMib(pid: number): number {
   return mibOf(pid, 'VmHWM')
 }

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus, totalmem } from 'node:os'
 
-/** What every bench prints: its question, what it ran with and where, then rows that each stand beside a baseline. */
+/** Shared benchmark output: a title, the parameters and the machine, then result rows with ratios to a baseline. */
 
-/** Whether the bench shall run briefly, as CI does so that it does not rot. */
+/** Whether to do a short run. CI uses this to check that the benchmarks still work. */
 export const quick = process.argv.includes('--quick')
 
 export function header(question: string, parameters: Readonly<Record<string, string | number>>): void {
@@ -24,22 +24,21 @@ export function header(question: string, parameters: Readonly<Record<string, str
   process.once('exit', () => {
     const after = processorTicks()
     const share = (after.stolen - before.stolen) / (after.all - before.all)
-    if (share >= STOLEN_SHARE_TOLD)
-      console.log(`  others have taken ${(100 * share).toFixed(0)} % of this machine's processors meanwhile`)
+    if (share >= STOLEN_SHARE_TOLD) console.log(`  CPU steal time during the run: ${(100 * share).toFixed(0)}%`)
   })
 }
 
-/** From here on rates that wait for a processor at every step, as commits one by one do, say more of the machine than of roost. */
+/** Steal time at which to warn. Above it, latency-bound rates such as sequential commits mostly reflect the host. */
 const STOLEN_SHARE_TOLD = 0.02
 
-/** Since the machine began; `stolen` is what its hypervisor gave to others (proc(5)). */
+/** Returns CPU ticks since boot. `stolen` is the time that the hypervisor gave to other machines (proc(5)). */
 function processorTicks(): { readonly all: number; readonly stolen: number } {
   const text = existsSync('/proc/stat') ? readFileSync('/proc/stat', 'utf8') : ''
   const ticks = text.split(/\s+/, 9).slice(1).map(Number)
   return { all: ticks.reduce((sum, count) => sum + count, 0), stolen: ticks[7] ?? 0 }
 }
 
-/** One measured thing, its unit, the ratio to the baseline where there is one, and the 99th percentile where there are samples for it. */
+/** Prints a result row: median, p95, p99 (given at least 100 samples) and the ratio to the baseline, if any. */
 export function row(name: string, samples: readonly number[], unit: string, baselineMedian?: number): void {
   const { median, p95, p99 } = summary(samples)
   const tail = samples.length < 100 ? '' : `  p99 ${format(p99).padStart(9)} ${unit}`
@@ -55,7 +54,7 @@ export interface Summary {
   readonly p99: number
 }
 
-/** Median, 95th and 99th percentile by nearest rank; there must be a sample. */
+/** Returns the median, p95 and p99 by nearest rank. `samples` must not be empty. */
 export function summary(samples: readonly number[]): Summary {
   const sorted = [...samples].sort((a, b) => a - b)
   const at = (share: number): number =>
@@ -63,7 +62,7 @@ export function summary(samples: readonly number[]): Summary {
   return { median: at(0.5), p95: at(0.95), p99: at(0.99) }
 }
 
-/** How long an action takes, in milliseconds. */
+/** Runs an action and returns its duration in milliseconds. */
 export async function timeMs(action: () => unknown): Promise<number> {
   const startMs = performance.now()
   await action()
@@ -81,7 +80,7 @@ function line(fields: Readonly<Record<string, string | number>>): string {
     .join(' ')}`
 }
 
-/** The commit that was measured. */
+/** Returns the short hash of the checked-out commit, or `unknown`. */
 export function commit(): string {
   try {
     return execFileSync('git', ['rev-parse', '--short', 'HEAD'], {

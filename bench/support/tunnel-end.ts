@@ -1,6 +1,6 @@
 /**
- * The far end of `bench/tunnel.ts`, in a process of its own: a bare libp2p node, a daemon's network, and a program that takes what it is
- * sent and says one byte when it has all of it. Prints where they are.
+ * The remote process of `bench/tunnel.ts`. Runs a bare libp2p node, the daemon's network layer, and a TCP sink that
+ * replies with one byte at the end of its input. Sends their addresses to the parent process.
  */
 import { createServer, type AddressInfo } from 'node:net'
 import { Tunnels } from '../../node/daemon/tunnels.ts'

@@ -1,9 +1,9 @@
 /**
- * Writes CBOR that no codec of ours would: beside plain values, pieces of raw bytes at any place in them. It keeps no rule, since it makes
- * what an attacker sends: keys out of order or twice, lengths that nothing follows, tags, halves of items.
+ * A CBOR encoder that can produce invalid output by embedding raw bytes anywhere in a value. The fuzzer uses it for
+ * unordered or duplicate keys, lengths without content, tags and truncated items.
  */
 
-/** Bytes that stand in a tree where a value should. */
+/** Bytes that are emitted verbatim in place of a value. */
 export class Raw {
   readonly bytes: Uint8Array
 
@@ -15,14 +15,14 @@ export class Raw {
 /** Major types of RFC 8949, section 3.1. */
 export const MAJOR = { unsigned: 0, negative: 1, bytes: 2, text: 3, list: 4, table: 5, tag: 6, simple: 7 } as const
 
-/** The encoding of a tree of plain values and `Raw` pieces. */
+/** Encodes a tree of plain values and `Raw` nodes. */
 export function emit(tree: unknown): Uint8Array {
   const chunks: Uint8Array[] = []
   emitInto(chunks, tree)
   return Buffer.concat(chunks)
 }
 
-/** The head of an item: `argument` in the shortest form, or in one of `width` bytes (1, 2, 4 or 8). */
+/** Encodes an item's head. `argument` takes `width` bytes (default: the shortest form). */
 export function head(major: number, argument: number | bigint, width?: 1 | 2 | 4 | 8): Uint8Array {
   const value = BigInt(argument)
   if (width === undefined && value < 24n) return Uint8Array.of((major << 5) | Number(value))

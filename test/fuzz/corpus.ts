@@ -3,16 +3,16 @@ import { join } from 'node:path'
 import type { Fate } from './fuzzer.ts'
 
 /**
- * Inputs that were found to have a fate of their own: a file for each target, a line for each fate, with the shortest input that is
- * known to have it. Faults that were mended stay in it under `fault` and a word, for ever.
+ * The corpus has one file per target. Each line holds a distinct outcome and the shortest input known to produce it.
+ * Inputs that once exposed a bug are kept permanently, under a label that starts with `fault`.
  */
 
 export const CORPUS_DIR = join(import.meta.dirname, 'corpus')
-/** Longer inputs are counted and forgotten: a repository is no place for them. */
+/** Longer inputs are counted but not saved, to keep the repository small. */
 const INPUT_BYTES_MAX = 640
 const ACCEPTED_BYTES_MAX = 2_048
 const LINES_COUNT_MAX = 48
-/** What the codec refuses is the same for all, and kept for one. */
+/** Identifies codec errors. They are the same for every target, so they are saved only for `CODEC_TARGET`. */
 const CODEC_WORDS = 'not a value'
 const CODEC_TARGET = 'envelope'
 
@@ -30,11 +30,11 @@ export function readCorpus(name: string): Map<string, Uint8Array> {
   )
 }
 
-/** Adds fates that are new, and inputs that are shorter. Says how many lines are new. */
+/** Saves new outcomes, and shorter inputs for known ones. Returns the number of lines added. */
 export function growCorpus(name: string, fates: ReadonlyMap<string, Fate>): number {
   const corpus = readCorpus(name)
   const before = corpus.size
-  // What is accepted comes first: the rest is made from it.
+  // Accepted inputs take priority, because the others can be derived from them.
   const inOrder = [...fates].toSorted(([one], [other]) => Number(isAccepted(other)) - Number(isAccepted(one)))
   for (const [fate, { input }] of inOrder) {
     const known = corpus.get(fate)

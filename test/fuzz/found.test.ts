@@ -15,9 +15,9 @@ import { Simulation, type NodeHost } from '../../sim/engine/index.ts'
 import { isDescriptor } from './liar.ts'
 import { overridden } from './siege.ts'
 
-/** What the fuzzer found, each as the smallest story that shows it. */
+/** Minimal regression tests for bugs that the fuzzer found. */
 
-test('a word about the receiver that it never signed moves no number of its own', async () => {
+test('a forged descriptor of the receiver does not advance its sequence number', async () => {
   const simulation = new Simulation({ seed: 1, passage: { encode, decode } })
   const forgedBy = new Set<string>()
   const first = addNode(simulation, 'honest')
@@ -34,7 +34,7 @@ test('a word about the receiver that it never signed moves no number of its own'
   expect(first.discovery().own().sequence).toBe(before.sequence)
 })
 
-test('a node without a layout takes none from the end of all epochs, after which there would be no other', async () => {
+test('a node without a layout rejects one whose epoch could never be superseded', async () => {
   const simulation = new Simulation({ seed: 1, passage: { encode, decode } })
   const { id, discovery } = addNode(simulation, 'honest')
   let env: Env<unknown, unknown, unknown> | undefined
@@ -57,7 +57,7 @@ test('a node without a layout takes none from the end of all epochs, after which
   expect(discovery().selectionState.epoch).toBe(7)
 })
 
-/** What is sent after a message, if anything is. */
+/** Returns an extra message to send after `message`, or undefined. */
 type Another = (wireId: string, message: unknown) => unknown
 
 function addNode(
@@ -98,7 +98,7 @@ function adding(node: NodeHost, andThen: Another): ProtocolHost {
   return { self: node.self, runtime: node.runtime, mount, serve: (...served) => node.serve(...served) }
 }
 
-/** The message with this descriptor in place of every one; the same where it holds none. */
+/** Replaces every descriptor in a message with `descriptor`. Returns the same object if it contains none. */
 function withDescriptors(value: unknown, descriptor: unknown): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   if (isDescriptor(value)) return descriptor

@@ -8,29 +8,29 @@ import { formOf, reasonOf } from './reason.ts'
 import type { Target } from './targets.ts'
 
 /**
- * Gives a reader inputs that are nearly right, and holds it to its promise: a value or a `RoostError`, soon, and nothing else. An
- * input whose fate is new is kept, and changed further.
+ * A mutation fuzzer for parsers. A parser must return a value or throw a `RoostError` within a time limit, without side
+ * effects. An input that produces a new outcome is kept for further mutation.
  */
 
-/** The longest that one input may take, of this thread's own time: the machine does other things too. */
+/** Time limit per input, in thread CPU time so that machine load does not matter. */
 export const READ_MS_MAX = 150
 const READ_TEXT_MS_MAX = 1_000
-/** Fates that are told apart; what is new beyond them counts as `other`. */
+/** Maximum number of distinct outcomes. Further outcomes count as `other`. */
 const REASONS_COUNT_MAX = 1_000
-/** Inputs that are changed further, beside the seeds. Once it is full, a new one takes the place of another. */
+/** Size of the mutation pool. When it is full, a new input replaces a random one. */
 const POOL_COUNT_MAX = 256
-/** Inputs beyond this are not changed further: they only make the others slow. */
+/** Larger inputs are kept out of the pool, because they would slow the fuzzer down. */
 const POOL_INPUT_BYTES_MAX = 65_536
 const POOL_TEXT_BYTES_MAX = 8_192
 
-/** An input that broke the promise. */
+/** An input for which the parser violated its contract. */
 export interface Fault {
   readonly target: string
   readonly input: Uint8Array
   readonly what: string
 }
 
-/** How many inputs had one fate, and the shortest of them. */
+/** The number of inputs that produced one outcome, and the shortest of them. */
 export interface Fate {
   count: number
   input: Uint8Array
@@ -46,7 +46,7 @@ export class Fuzzer {
   inputsCount = 0
   acceptedCount = 0
 
-  /** `corpus`: inputs by their fate, as `readCorpus` gives them. */
+  /** `options.corpus` maps outcomes to inputs, as returned by `readCorpus`. */
   constructor(target: Target, options: { readonly seed: number; readonly corpus?: ReadonlyMap<string, Uint8Array> }) {
     this.target = target
     this.#rng = seededRng(options.seed)
@@ -57,12 +57,12 @@ export class Fuzzer {
     if (this.#pool.length === 0) this.#pool.push(new Uint8Array())
   }
 
-  /** One input of its own making. */
+  /** Generates and tests one input. */
   step(): Fault | undefined {
     return this.take(this.#make())
   }
 
-  /** One input, as given. */
+  /** Tests the given input. */
   take(input: Uint8Array): Fault | undefined {
     this.inputsCount++
     const { fate, what } = this.#try(input)
@@ -74,7 +74,7 @@ export class Fuzzer {
   #make(): Uint8Array {
     const base = pick(this.#pool, this.#rng)!
     if (this.target.isText) {
-      // Most of what the pool has is refused at its first words: every other begins with what is well formed.
+      // Most pooled texts are rejected within a few tokens, so start from a valid seed half of the time.
       let text = this.#rng.below(2) === 0 ? pick(this.target.seeds, this.#rng)! : base
       for (let count = this.#rng.below(3) === 0 ? 3 : 1; count > 0; count--)
         text = mutateText(text, this.#rng, this.#pool)
@@ -84,7 +84,7 @@ export class Fuzzer {
     let input = tree === undefined ? base : emit(mutateTree(tree.tree, this.#rng))
     for (let count = tree === undefined ? 1 + this.#rng.below(3) : this.#rng.below(8) === 0 ? 1 : 0; count > 0; count--)
       input = mutateBytes(input, this.#rng, this.#pool)
-    // A Buffer is not what arrives in a frame, and its `slice` shares memory.
+    // Real frames are plain Uint8Arrays. A Buffer behaves differently: its `slice` shares memory.
     return new Uint8Array(input.buffer, input.byteOffset, input.byteLength)
   }
 
@@ -98,8 +98,8 @@ export class Fuzzer {
     const outcome = this.#read(input)
     const msMax = this.target.isText ? READ_TEXT_MS_MAX : READ_MS_MAX
     if (performance.now() - startMs > msMax && this.#ownMs(input) > msMax)
-      return { fate: '', what: `it takes more than ${msMax} ms` }
-    for (const key in {}) return { fate: '', what: `every object has a field ${key} now` }
+      return { fate: '', what: `parsing took more than ${msMax} ms` }
+    for (const key in {}) return { fate: '', what: `prototype pollution: every object now has the property ${key}` }
     return outcome
   }
 
@@ -108,8 +108,9 @@ export class Fuzzer {
     try {
       value = this.target.read(input)
     } catch (thrown) {
-      if (!(thrown instanceof RoostError)) return { fate: '', what: `it threw ${describe(thrown)}` }
-      if (thrown.code === 'INTERNAL') return { fate: '', what: `it called it a mistake of ours: ${thrown.message}` }
+      if (!(thrown instanceof RoostError)) return { fate: '', what: `the parser threw ${describe(thrown)}` }
+      if (thrown.code === 'INTERNAL')
+        return { fate: '', what: `the parser reported an internal error: ${thrown.message}` }
       return { fate: reasonOf(thrown, this.#fields) }
     }
     this.acceptedCount++
@@ -118,7 +119,7 @@ export class Fuzzer {
     return what === undefined ? { fate } : { fate, what }
   }
 
-  /** The lesser of two tries. */
+  /** Returns the thread CPU time needed to parse an input, as the better of two runs. */
   #ownMs(input: Uint8Array): number {
     const tries = [1, 2].map(() => {
       const before = process.threadCpuUsage()
@@ -150,16 +151,14 @@ export class Fuzzer {
   }
 }
 
-/** What was taken may be passed on: it has bytes, and they mean the same to the next. */
+/** Checks that an accepted message can be forwarded: it must survive encoding and parsing unchanged. */
 function faultWhenSentOn(target: Target, value: unknown): string | undefined {
   try {
     const bytes = encode(value as Plain)
     const again = encode(target.read(bytes) as Plain)
-    return Buffer.compare(bytes, again) === 0
-      ? undefined
-      : 'what was accepted is read as something else when it is sent on'
+    return Buffer.compare(bytes, again) === 0 ? undefined : 'the accepted message changes when it is forwarded'
   } catch (thrown) {
-    return `what was accepted cannot be sent on: ${describe(thrown)}`
+    return `the accepted message cannot be forwarded: ${describe(thrown)}`
   }
 }
 
@@ -171,7 +170,7 @@ function decoded(input: Uint8Array): { readonly tree: unknown } | undefined {
   }
 }
 
-/** The names that stand in well-formed inputs. */
+/** Collects the field names used in valid inputs. */
 function fieldsOf(seeds: readonly Uint8Array[]): ReadonlySet<string> {
   const names = new Set<string>()
   const visit = (value: unknown): void => {

@@ -5,7 +5,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { jobExamples } from '../../scripts/docs/pages.ts'
 import type { Target } from './targets.ts'
 
-/** Everything that people write jobs in. Whatever a file says, it gives jobs or a `RoostError` within a second. */
+/** Fuzz targets for the job file formats. Any input must yield jobs or a `RoostError` within one second. */
 
 const root = join(import.meta.dirname, '../..')
 const cases = process.env['ROOST_CASES'] ?? join(root, '../shared/cases')
@@ -68,7 +68,7 @@ function jobFile(name: string, texts: readonly string[]): Target {
   }
 }
 
-/** As the command line reads a file. */
+/** Decodes a job file as strict UTF-8, as the CLI does. */
 function textOf(bytes: Uint8Array): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
@@ -77,7 +77,7 @@ function textOf(bytes: Uint8Array): string {
   }
 }
 
-/** Job files that others published, where they are at hand. */
+/** Reads third-party job files from the cases directory, if it exists. */
 function publishedIn(folder: string): string[] {
   const path = join(cases, folder)
   if (!existsSync(path)) return []

@@ -9,23 +9,23 @@ import { Liar } from './liar.ts'
 import { SEED } from '../support/seed.ts'
 
 /**
- * Machines that run jobs, and a node among them that asks them for what is not its to ask: to start, stop, read and report units of
- * others by their true names, to hold cores for nothing, to confirm what no user signed.
+ * Runs jobs while a malicious member sends unauthorised requests. It uses real ids to start, stop, read and report on
+ * other nodes' units, holds cores without using them, and confirms jobs that no user signed.
  */
 
 const FIXED_SEED = 1
 const JOBS_COUNT = 8
 const LIES_COUNT = 2_000
 const SIEGE_MS = 60_000
-/** Long enough for holds to end, and for what was put off to be tried again. */
+/** Long enough for holds to expire and deferred work to be retried. */
 const CALM_MS = 300_000
-/** So long room is kept for each place that it got in a queue, one after another. */
+/** How long each of the attacker's queue entries can block capacity. The delays add up. */
 const PLACE_MS = OFFER_MS_MAX + OFFER_BACKOFF.lastMs
-/** It gets so many places at one node that they outlast the calm. */
+/** With this seed, the attacker's queue entries on one node outlast the recovery period. */
 const QUEUEING_SEED = 99307293
 
 test.each([FIXED_SEED, QUEUEING_SEED, SEED])(
-  'jobs end as they would have among lies about them (seed %i)',
+  'forged requests do not change the outcome of jobs (seed %i)',
   async (seed) => {
     const grid = new JobGrid({ seed, machineCount: 4, cores: 4 })
     for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 100 })
@@ -45,13 +45,13 @@ test.each([FIXED_SEED, QUEUEING_SEED, SEED])(
 
     const broken = Object.entries({ ...ALWAYS, ...FINALLY }).map(([name, check]) => [name, check(grid)])
     expect(broken.filter(([, reason]) => reason !== undefined)).toEqual([])
-    // Disks fail now and then in this world, so that some were never taken.
+    // Simulated disks fail occasionally, so some jobs may not have been acknowledged.
     const taken = [...grid.acknowledged.keys()]
     expect(taken.length).toBeGreaterThan(0)
     expect(taken.map((id) => grid.view(id)?.exitCode)).toEqual(taken.map((id) => exitCodes.get(id)))
     const started = [...grid.machines.values()].flatMap((machine) => machine.started.map(({ order }) => order.unitId))
     expect(started.filter((unitId) => !exitCodes.has(parseUnitId(unitId)!.jobId))).toEqual([])
-    // Some of it was answered: what it asked for reached the protocol.
+    // These replies show that forged requests passed the parser and reached the protocol.
     expect(assailant.replies.has('refused')).toBe(true)
     expect(assailant.replies.get('DENIED') ?? 0).toBeGreaterThan(0)
   },
@@ -85,7 +85,7 @@ function addAssailant(
   return { lie, replies }
 }
 
-/** Names of jobs and units that are there, in place of made up ones. */
+/** Returns real job and unit ids to replace the example ids in a template. */
 function trueNames(template: object, jobIds: readonly JobId[], rng: Rng): object {
   const jobId = pick(jobIds, rng)
   if (jobId === undefined || rng.below(8) === 0) return {}

@@ -3,17 +3,18 @@ import { signLayout, type Layout } from '../../overlay/layout/layout.ts'
 import { randomBytes } from './mutate-bytes.ts'
 
 /**
- * Messages that are well formed and false. A liar knows what it was told, and may sign for itself and its sybils; out of a true message it
- * makes one with other people's names, old words, forged ones, and numbers and lists at their bounds.
+ * Generates well-formed but false messages. A forger remembers the messages it receives and can sign as itself or as
+ * any of its Sybil identities. It alters a real message by inserting other peers' ids, replayed or forged descriptors,
+ * and boundary values for numbers and list lengths.
  */
 
-/** Descriptors that are remembered, old ones among them; beyond it the oldest goes. */
+/** Maximum number of remembered descriptors, including outdated ones. The oldest is evicted first. */
 const HEARD_COUNT_MAX = 400
 
 export class Liar {
-  /** What it may sign as: the first is the node itself. */
+  /** The identities that the forger can sign as. The first is its own node. */
   readonly identities: readonly Runtime[]
-  /** Everyone it has heard of. */
+  /** All peers that the forger knows of. */
   readonly peers = new Set<PeerId>()
   readonly #rng: Rng
   readonly #heard: Descriptor[] = []
@@ -24,7 +25,7 @@ export class Liar {
     this.#rng = rng
   }
 
-  /** Remembers what is worth repeating of a message that it was sent. */
+  /** Records the descriptors and numbers in a message for later replay. */
   hear(message: unknown): void {
     if (typeof message === 'number') this.#numbers[this.#rng.below(32)] = message
     if (typeof message !== 'object' || message === null || message instanceof Uint8Array) return
@@ -36,7 +37,7 @@ export class Liar {
     for (const field of Object.values(message)) this.hear(field)
   }
 
-  /** A false message for `victim`, made from a true one; or one of the sender's own honest words. */
+  /** Derives a false message for `victim` from a real one. The result may happen to be valid. */
   lie(message: unknown, victim: PeerId): unknown {
     return this.#changed(message, victim, 1 / (1 + this.#rng.below(8)))
   }
@@ -68,10 +69,10 @@ export class Liar {
     const heard = pick(this.#heard, rng) ?? mint(self, rng, {})
     return pick<() => unknown>(
       [
-        // True: its own word, a sybil's, or what it heard, however old.
+        // Authentic: the forger's own descriptor, a Sybil's, or a replayed one of any age.
         () => mint(self, rng, {}),
         () => heard,
-        // Its own, but false: twice under one number, at the end of all numbers, past its time or far before it, as large as it gets.
+        // Correctly signed but abusive: a reused or maximal sequence number, expired, future-dated, or very large.
         () => mint(self, rng, { sequence: 1_893_456_000_000 }),
         () => mint(self, rng, { sequence: Number.MAX_SAFE_INTEGER }),
         () => mint(at(self, -40 * 3_600_000), rng, {}),
@@ -80,7 +81,7 @@ export class Liar {
           mint(self, rng, {
             attributes: Object.fromEntries(Array.from({ length: 28 }, (_, key) => [`a${key}`, 'x'.repeat(200)])),
           }),
-        // Others' words with something changed, and others' names under its own.
+        // Other peers' descriptors with a tampered field, or another peer's id under the forger's signature.
         () => ({ ...heard, sequence: heard.sequence + 1 + rng.below(1_000) }),
         () => ({ ...heard, sequence: Number.MAX_SAFE_INTEGER }),
         () => ({ ...heard, name: 'mallory' }),
@@ -89,7 +90,7 @@ export class Liar {
         () => ({ ...heard, signature: flipped(heard.signature, rng) }),
         () => ({ ...heard, signature: new Uint8Array() }),
         () => ({ ...mint(self, rng, {}), peer: this.#peer(victim) }),
-        // About the receiver.
+        // Descriptors that claim to be the receiver's.
         () => ({ ...mint(self, rng, {}), peer: victim, sequence: Number.MAX_SAFE_INTEGER }),
         () => ({ ...heard, peer: victim, sequence: Number.MAX_SAFE_INTEGER - 1 - rng.below(10) }),
       ],
@@ -97,7 +98,7 @@ export class Liar {
     )!()
   }
 
-  /** Signed and out of all proportion, or somebody's with something changed. */
+  /** Returns a correctly signed layout with absurd values, or a replayed or tampered one. */
   #layout(layout: Layout): Layout {
     const rng = this.#rng
     const self = pick(this.identities, rng)!
@@ -171,7 +172,7 @@ function mint(
   )
 }
 
-/** The same node with another idea of the time. */
+/** Returns a copy of a runtime whose wall clock is off by `offsetMs`. */
 function at(self: Runtime, offsetMs: number): Runtime {
   return { self: self.self, nowMs: self.nowMs, wallMs: self.wallMs + offsetMs, rng: self.rng, crypto: self.crypto }
 }

@@ -1,10 +1,10 @@
 import { pick, type Rng } from '../../overlay/index.ts'
 import { head, MAJOR } from './cbor.ts'
 
-/** Changes that know nothing of what the bytes mean. Each gives new bytes and leaves the old ones as they are. */
+/** A format-agnostic mutation. Returns new bytes without modifying its input. */
 export type ByteMutation = (bytes: Uint8Array, rng: Rng, others: readonly Uint8Array[]) => Uint8Array
 
-/** The longest piece that is added at once. */
+/** Maximum length of an inserted or repeated fragment. */
 const PIECE_BYTES_MAX = 64
 
 export const BYTE_MUTATIONS: readonly ByteMutation[] = [
@@ -34,7 +34,7 @@ function flipBit(bytes: Uint8Array, rng: Rng): Uint8Array {
   return copy
 }
 
-/** Heads of items, and the values at which their meaning changes. */
+/** CBOR initial bytes at the boundaries between types and length encodings. */
 const EDGES = [0x00, 0x17, 0x18, 0x1b, 0x1f, 0x3b, 0x5f, 0x7f, 0x80, 0x9f, 0xa0, 0xbf, 0xc0, 0xf6, 0xf7, 0xf8, 0xff]
 
 function setByte(bytes: Uint8Array, rng: Rng): Uint8Array {
@@ -64,7 +64,7 @@ function repeatPiece(bytes: Uint8Array, rng: Rng): Uint8Array {
   return replaced(bytes, { start, end: start }, Buffer.concat(Array.from({ length: times }, () => piece)))
 }
 
-/** The beginning of one input and the end of another. */
+/** Joins a prefix of one input to a suffix of another. */
 function splice(bytes: Uint8Array, rng: Rng, others: readonly Uint8Array[]): Uint8Array {
   const other = pick(others, rng) ?? bytes
   return Buffer.concat([
@@ -73,7 +73,7 @@ function splice(bytes: Uint8Array, rng: Rng, others: readonly Uint8Array[]): Uin
   ])
 }
 
-/** A head that announces far more than there is. */
+/** Inserts a CBOR head that declares far more data than follows. */
 function bombLength(bytes: Uint8Array, rng: Rng): Uint8Array {
   const start = rng.below(bytes.length + 1)
   const major = pick([MAJOR.bytes, MAJOR.text, MAJOR.list, MAJOR.table], rng)!

@@ -1,9 +1,9 @@
 import { pick, type Rng } from '../../overlay/index.ts'
 import { mutateBytes } from './mutate-bytes.ts'
 
-/** Changes to what people write: of words and lines, which a change of bytes seldom leaves whole. */
+/** Mutations of tokens and lines, which byte mutations rarely leave intact. */
 
-/** What opens and never closes, or means something else to one of the formats. */
+/** Unbalanced delimiters, and tokens with a special meaning in one of the formats. */
 const EDGES = [
   ...[
     '[',
@@ -74,14 +74,14 @@ const LENGTH_MAX = 96 * 1024
 export function mutateText(input: Uint8Array, rng: Rng, others: readonly Uint8Array[]): Uint8Array {
   const text = Buffer.from(input).toString()
   const kind = rng.below(32)
-  // It takes as long as all others together.
+  // Keep this mutation rare: it already costs as much time as all the others combined.
   if (kind === 0) return Buffer.from(repeated(text, rng))
   if (kind < 4) return mutateBytes(input, rng, others)
   if (kind < 12) return Buffer.from(changed(text.split('\n'), others, '\n', rng).join('\n'))
   return Buffer.from(changed(text.match(TOKEN) ?? [], others, TOKEN, rng).join(''))
 }
 
-/** Leaves a part out, doubles it, moves it, or puts one there from elsewhere. */
+/** Deletes, duplicates or moves some parts, or inserts a part from another input. */
 function changed(parts: string[], others: readonly Uint8Array[], by: string | RegExp, rng: Rng): string[] {
   const at = rng.below(parts.length + 1)
   const count = rng.below(4) === 0 ? rng.below(8) : 1
@@ -99,7 +99,7 @@ function changed(parts: string[], others: readonly Uint8Array[], by: string | Re
   return rng.below(4) === 0 ? next.toSpliced(rng.below(next.length + 1), 0, ...piece) : next
 }
 
-/** Up to the longest file that is read at all. */
+/** Repeats a fragment, up to the maximum size of a job file. */
 function repeated(text: string, rng: Rng): string {
   const at = rng.below(text.length + 1)
   const piece = rng.below(2) === 0 ? pick(EDGES, rng)! : text.slice(at, at + 1 + rng.below(64))

@@ -2,17 +2,17 @@ import { pick, type Rng } from '../../overlay/index.ts'
 import { emit, float, head, MAJOR, Raw } from './cbor.ts'
 import { randomBytes } from './mutate-bytes.ts'
 
-/** Changes that keep a message's form but for one place in it: what stands there becomes something that should not. */
+/** Structure-aware mutations, which corrupt one value and leave the rest of the message intact. */
 
 type Container = Record<string, unknown> | unknown[]
 
-/** A place in a tree: where it hangs, and under what. */
+/** A position in a tree, given by its parent and its key. */
 interface Site {
   readonly container: Container
   readonly key: string | number
 }
 
-/** A tree with up to four places changed; the one given is left as it is. */
+/** Returns a copy of the tree with up to four mutations. */
 export function mutateTree(tree: unknown, rng: Rng): unknown {
   const root = { root: structuredClone(tree) }
   for (let count = 1 + (rng.below(4) === 0 ? rng.below(4) : 0); count > 0; count--) {
@@ -23,7 +23,7 @@ export function mutateTree(tree: unknown, rng: Rng): unknown {
   return root.root
 }
 
-/** Any place, deep ones as likely as shallow ones. */
+/** Picks a position uniformly at random, regardless of depth. */
 function pickSite(root: Container, rng: Rng): Site {
   let chosen: Site = { container: root, key: 'root' }
   let seenCount = 0
@@ -51,7 +51,7 @@ const CHANGES: readonly ((site: Site, rng: Rng) => void)[] = [
   wrapDeep,
 ]
 
-/** Of another kind than what stands there. */
+/** Returns a value of a random type. */
 function oddValue(_value: unknown, rng: Rng): unknown {
   return pick<() => unknown>(
     [
@@ -70,7 +70,7 @@ function oddValue(_value: unknown, rng: Rng): unknown {
   )!()
 }
 
-/** Of the same kind, at or beyond a bound. */
+/** Returns a value of the same type, at or beyond a typical limit. */
 function nearValue(value: unknown, rng: Rng): unknown {
   if (typeof value === 'number')
     return rng.below(2) === 0 ? value + pick([-1, 1, 0.5, -value * 2], rng)! : pick(NUMBERS, rng)
@@ -94,26 +94,26 @@ function nearText(text: string, rng: Rng): string {
   )!()
 }
 
-/** Items that stand in no message of ours. */
+/** Returns a CBOR item that roost never sends. */
 function oddItem(value: unknown, rng: Rng): Uint8Array {
   return pick(
     [
-      // Lengths that nothing follows.
+      // A length without content.
       () => head(pick([MAJOR.bytes, MAJOR.text, MAJOR.list, MAJOR.table], rng)!, pick(LENGTHS, rng)!),
-      // Whole numbers beyond 2^53, and their negatives.
+      // Positive and negative integers beyond 2^53.
       () => head(pick([MAJOR.unsigned, MAJOR.negative], rng)!, pick([2n ** 53n, 2n ** 63n, 2n ** 64n - 1n], rng)!),
       () => float(pick([Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, -0, 1e308, 5e-324, 1.5], rng)!),
-      // Half precision; an indefinite list, text and table; a break; a tag; simple values that mean nothing.
+      // Half-precision floats, indefinite lengths, a stray break, tags and unassigned simple values.
       () => Uint8Array.of(0xf9, rng.below(256), rng.below(256)),
       () => Uint8Array.of(pick([0x5f, 0x7f, 0x9f, 0xbf], rng)!, 0xff),
       () => Uint8Array.of(0xff),
       () => Buffer.concat([head(MAJOR.tag, pick([0, 2, 24, 42, 55_799, 2n ** 64n - 1n], rng)!), emit(value)]),
       () => Uint8Array.of(0xf8, rng.below(256)),
-      // A length in more bytes than it needs.
+      // A non-minimal encoding.
       () => (isInteger(value) ? head(MAJOR.unsigned, value, 8) : head(MAJOR.list, 0, 4)),
-      // Text that is no UTF-8.
+      // Invalid UTF-8.
       () => Uint8Array.of(0x64, 0xc3, 0x28, 0xff, 0xed),
-      // A key that is no text.
+      // A map key that is not a string.
       () => Uint8Array.of(0xa1, rng.below(24), 0x01),
     ],
     rng,
@@ -128,7 +128,7 @@ function addField({ container, key }: Site, rng: Rng): void {
   else define(target, field, rng.below(2) === 0 ? oddValue(undefined, rng) : { polluted: true })
 }
 
-/** The table as it is, with one of its keys a second time. */
+/** Duplicates one key of a map. */
 function repeatKey(site: Site, rng: Rng): void {
   const value = valueAt(site)
   if (!isTable(value)) return
@@ -142,18 +142,18 @@ function repeatKey(site: Site, rng: Rng): void {
   put(site, new Raw(Buffer.concat([head(MAJOR.table, entries.length + 1), ...items])))
 }
 
-/** More than any message may have. */
+/** Larger than any message size limit. */
 const LIST_BYTES_MAX = 2 ** 21
 
-/** A list with its items again and again, to just around the usual bounds; or a table with as many keys. */
+/** Grows a list (by repeating its items) or a map to a size near a typical limit. */
 function growList(site: Site, rng: Rng): void {
   const value = valueAt(site)
   const count = pick([2, 9, 13, 17, 65, 257, 513, 5_000], rng)!
   if (Array.isArray(value)) {
-    // Long lists of long items are refused by their size before anything looks at them.
+    // Cap the length, or the size check would reject the message before the parser sees it.
     const fitting = Math.ceil((LIST_BYTES_MAX * value.length) / emit(value).length)
     const length = Math.min(count, fitting, isContainer(value[0]) ? 513 : Infinity)
-    // Repeats are bytes: the next change to an item would be one to all that are the same.
+    // Repeat items as raw bytes. With shared objects, a later mutation would change every copy.
     const repeats = value.map((item) => new Raw(emit(item)))
     const itemAt = (index: number): unknown => (index < value.length ? value[index] : repeats[index % value.length])
     put(
@@ -198,7 +198,7 @@ const NUMBERS = [
   1_795_000_000_000,
 ]
 const LENGTHS = [1, 24, 255, 65_535, 0xff_ffff, 0x7fff_ffff, 0xffff_ffff, 2n ** 53n, 2n ** 64n - 1n]
-/** Names that mean something to the language, beside ordinary ones. */
+/** Property names that are special in JavaScript, and a few ordinary ones. */
 const KEYS = [
   '__proto__',
   'constructor',
@@ -243,7 +243,7 @@ function put({ container, key }: Site, value: unknown): void {
   else define(container, key as string, value)
 }
 
-/** As own field, whatever its name. */
+/** Sets an own property, even for a key such as `__proto__`. */
 function define(target: Record<string, unknown>, key: string, value: unknown): void {
   Object.defineProperty(target, key, { value, enumerable: true, writable: true, configurable: true })
 }

@@ -5,28 +5,28 @@ import { JOB_FILES } from './job-files.ts'
 import { TARGETS } from './targets.ts'
 import { SEED } from '../support/seed.ts'
 
-/** Whatever the bytes: a value or a `RoostError`, soon, and nothing else. `node scripts/fuzz.ts` goes on for as long as one likes. */
+/** Every parser must promptly return a value or throw a `RoostError`. Use `node scripts/fuzz.ts` for longer runs. */
 
 const FIXED_SEED = 1
-/** For each target and seed. Job files are long, and have parsers of others. */
+/** Inputs per target and seed. Job files get fewer, because they are long and use third-party parsers. */
 const INPUTS_COUNT = 150
 const FILES_COUNT = 40
 
 describe.each([...TARGETS, ...JOB_FILES])('$name', (target) => {
   const corpus = readCorpus(target.name)
 
-  test('holds for every input that was found before', () => {
+  test('handles every input in the corpus', () => {
     const fuzzer = new Fuzzer(target, { seed: FIXED_SEED })
     for (const input of [...target.seeds, ...corpus.values()]) expectNoFault(fuzzer.take(input))
   })
 
   const inputsCount = target.isText ? FILES_COUNT : INPUTS_COUNT
-  test.each([FIXED_SEED, SEED])(`holds for ${inputsCount} inputs from seed %i`, (seed) => {
+  test.each([FIXED_SEED, SEED])(`handles ${inputsCount} generated inputs (seed %i)`, (seed) => {
     const fuzzer = new Fuzzer(target, { seed, corpus })
     for (let count = 0; count < inputsCount; count++) expectNoFault(fuzzer.step())
   })
 
-  test('accepts some of them and refuses others', () => {
+  test('accepts some inputs and rejects others', () => {
     if (target.name === 'error') return
     const fuzzer = new Fuzzer(target, { seed: FIXED_SEED })
     for (const input of [...target.seeds, ...corpus.values(), new Uint8Array(target.bytesMax + 1)]) fuzzer.take(input)
@@ -35,14 +35,14 @@ describe.each([...TARGETS, ...JOB_FILES])('$name', (target) => {
   })
 })
 
-test('an input that breaks the promise is a fault', () => {
+test('the fuzzer detects a parser that violates its contract', () => {
   const broken = (read: () => unknown): Fault | undefined =>
     new Fuzzer({ ...TARGETS[0]!, read }, { seed: FIXED_SEED }).take(Uint8Array.of(0))
   expect(broken(() => JSON.parse('{'))?.what).toContain('SyntaxError')
   expect(broken(() => ({ sum: 1n as never }))?.what).toBeUndefined()
-  expect(broken(() => ({ call: () => 1 }))?.what).toContain('cannot be sent on')
+  expect(broken(() => ({ call: () => 1 }))?.what).toContain('cannot be forwarded')
   let calls = 0
-  expect(broken(() => ({ calls: calls++ }))?.what).toContain('something else')
+  expect(broken(() => ({ calls: calls++ }))?.what).toContain('changes when it is forwarded')
   const polluting = Object.prototype as { polluted?: true }
   expect(broken(() => (polluting.polluted = true))?.what).toContain('polluted')
   delete polluting.polluted

@@ -1,13 +1,13 @@
 import { RoostError } from '../../overlay/index.ts'
 
-/** What came of an input, in few enough words that inputs with one fate have one name. */
+/** Normalises parser results into short labels, so that equivalent outcomes share a label. */
 
-/** The longest name of a reason. */
+/** Maximum length of an outcome label. */
 const REASON_CHARS_MAX = 140
 
 /**
- * Why something was refused: the code, and the message without what the sender chose (numbers, quoted text, keys of tables). `fields` are
- * the names of fields that are ours.
+ * Labels a rejection with its code and message, omitting sender-controlled parts (numbers, quoted text, map keys).
+ * `fields` lists the schema's own field names, which are kept.
  */
 export function reasonOf(error: RoostError, fields: ReadonlySet<string>): string {
   const path = error.data?.['path']
@@ -18,7 +18,7 @@ export function reasonOf(error: RoostError, fields: ReadonlySet<string>): string
   return `${error.code} ${withoutNumbers(message)}`.replaceAll(/[^\x20-\x7e]/g, '?').slice(0, REASON_CHARS_MAX)
 }
 
-/** The form of what was accepted: its type, and which fields it has. */
+/** Labels an accepted value with its type and field names. */
 export function formOf(value: unknown): string {
   if (typeof value !== 'object' || value === null) return `accepted ${typeof value}`
   if (Array.isArray(value)) return 'accepted list'
@@ -40,7 +40,7 @@ function withoutQuotes(message: string): string {
   return message.replaceAll(/(["'`])[^]*?\1/g, '""').replaceAll(/\([^()]*\)/g, '()')
 }
 
-/** Nor the names of jobs and peers. */
+/** Replaces numbers, job ids and peer ids with placeholders. */
 function withoutNumbers(message: string): string {
   return message.replaceAll(/\b(job|by) \S+/g, '$1 *').replaceAll(/-?\d+(\.\d+)?(e[+-]?\d+)?/g, '#')
 }

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { MANY_CELLS, Siege } from './siege.ts'
 import { SEED } from '../support/seed.ts'
 
-/** Lies that are well formed, told to the protocols as they run. `node scripts/fuzz.ts` tells as many as one likes. */
+/** Sends well-formed but false messages to running protocols. Use `node scripts/fuzz.ts` for longer runs. */
 
-/** Few lies are forgeries, and most of those go to selection: of 400, by chance, none may reach another protocol. */
+/** Few messages have a bad signature, and most of those go to selection. With 400, other protocols may get none. */
 const LIES_COUNT = 1_500
 const FIXED_SEED = 1
 
@@ -12,7 +12,7 @@ test.each([
   { seed: FIXED_SEED, how: 'of one cell', options: {} },
   { seed: SEED, how: 'of one cell', options: {} },
   { seed: SEED, how: 'of many cells', options: MANY_CELLS },
-])('a grid $how that is lied to holds only what was signed, and heals (seed $seed)', async (story) => {
+])('a grid $how stores only signed descriptors under attack, and recovers (seed $seed)', async (story) => {
   const siege = new Siege({ seed: story.seed, ...story.options })
   await siege.settle()
   await siege.lie(LIES_COUNT)

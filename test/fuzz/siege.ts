@@ -22,22 +22,22 @@ import { Liar } from './liar.ts'
 import { Templates } from './templates.ts'
 
 /**
- * Honest nodes with their real protocols, on virtual time, and liars among them. A liar runs the same protocols, so that it is a member
- * like any other, but much of what it sends and answers is changed on its way out, and it tells lies beside, of every kind that it ever
- * sent or was sent. What must hold at every moment is an invariant of the simulation; what must hold afterwards is asked once the liars
- * have gone.
+ * Options for a simulated grid in which honest and malicious nodes run the real protocols. An attacker joins as an
+ * ordinary member, but many of its messages and replies are altered as they are sent. It also sends extra forgeries of
+ * every message type it has seen. Safety is checked throughout by simulation invariants. Recovery is checked after the
+ * attackers have gone.
  */
 
 export interface SiegeOptions {
   readonly seed: number
   readonly honestCount?: number
   readonly liarCount?: number
-  /** Identities that each liar may sign as, beside its own. */
+  /** Number of extra identities that each attacker can sign as. */
   readonly sybilCount?: number
   readonly discovery?: Pick<DiscoveryOptions, 'selection' | 'membership' | 'sampling'>
 }
 
-/** A grid that is cut into cells, by name and by attributes, as one of thousands is. */
+/** Options that split a small grid into home cells and attribute cells, like a grid of thousands of nodes. */
 export const MANY_CELLS = {
   honestCount: 140,
   discovery: {
@@ -53,21 +53,21 @@ export const MANY_CELLS = {
   },
 } satisfies Partial<SiegeOptions>
 
-/** Lies of all liars in a second, beside what is changed of their own messages: one in so many of these. */
+/** Rate of extra forgeries from all attackers. One in `CHANGED_SHARE` of their regular messages is altered too. */
 const LIES_PER_SECOND = 400
 const CHANGED_SHARE = 4
-/** Between two questions that somebody asks during a siege. */
+/** Interval between honest queries during an attack. */
 const ASK_MS = 500
 const CHECK_MS = 1_000
-/** Timers and messages under way, for each honest node: a handful of each for every peer that it knows. */
+/** Limit on pending timers and messages per honest node. Allows a few of each per known peer. */
 const PENDING_PER_NODE_MAX = 5_000
-/** Messages that the grid may send for each lie, beyond what it sends anyway. A list of wants is the costliest. */
+/** Limit on extra messages caused by one forgery. A list of wanted items causes the most. */
 const ECHOES_PER_LIE_MAX = 40
-/** How long the grid may take to be itself again. */
+/** Time allowed for the grid to converge or recover. */
 const HEAL_MS_MAX = 300_000
-/** How many in a row have to find what is asked for. */
+/** Number of consecutive queries that must return the expected result. */
 const ASKED_COUNT = 5
-/** What a node without a layout takes at most, and then some steps of it. */
+/** The highest epoch that a node without a layout accepts, plus a margin for later increments. */
 const EPOCH_MAX = 2 ** 31 + 1_000_000
 const WALL_START_MS = 1_893_456_000_000
 const LABEL = 'Honest'
@@ -82,20 +82,20 @@ interface Besieger {
 
 export class Siege {
   readonly simulation: Simulation
-  /** What honest nodes refused, by protocol and reason. */
+  /** Number of rejected messages by protocol and reason. */
   readonly refusedBy = new Map<string, number>()
   liesCount = 0
-  /** What the grid sent for each lie, beyond what it sends anyway, when it was last lied to. */
+  /** Amplification in the last attack: messages sent per forgery, above the normal traffic. */
   echoesPerLie = 0
   readonly #options: Required<SiegeOptions>
   readonly #rng: Rng
   readonly #honest = new Map<PeerId, Discovery>()
   readonly #besiegers: Besieger[] = []
   readonly #templates = new Templates()
-  /** What was ever signed as a descriptor, by node, sequence and content. */
+  /** Every descriptor ever signed, keyed by node, sequence number and content. */
   readonly #signed = new Set<string>()
   #isLying = false
-  /** Lies that are still to be told; they wait as events too. */
+  /** Forgeries that are scheduled but not yet sent. The simulator counts them as pending events. */
   #plannedCount = 0
 
   constructor(options: SiegeOptions) {
@@ -112,29 +112,29 @@ export class Siege {
     })
     for (let index = 0; index < honestCount; index++) this.#addHonest(index)
     for (let index = 0; index < liarCount; index++) this.#addLiar(index)
-    this.simulation.invariant('what a node holds was signed', () => this.#unsigned(), { everyMs: CHECK_MS })
-    this.simulation.invariant('what a node holds is bounded', () => this.#unbounded(), { everyMs: CHECK_MS })
+    this.simulation.invariant('nodes store only signed descriptors', () => this.#unsigned(), { everyMs: CHECK_MS })
+    this.simulation.invariant('node state is bounded', () => this.#unbounded(), { everyMs: CHECK_MS })
   }
 
-  /** What was sent in this grid as it was meant, for every protocol. */
+  /** Unaltered messages captured from each protocol. */
   get templates(): Templates {
     return this.#templates
   }
 
-  /** The newest layout that an honest node goes by. */
+  /** The highest layout epoch in use on an honest node. */
   get epoch(): number {
     return Math.max(...[...this.#honest.values()].map(({ selectionState }) => selectionState.epoch))
   }
 
-  /** Lets everybody find each other; the liars keep the rules for so long. */
+  /** Runs until the grid has converged. The attackers behave correctly during this phase. */
   async settle(): Promise<void> {
     const { simulation } = this
     const isConverged = await this.#allFind(LABEL, this.#honest.size)
-    simulation.require('the grid comes together', isConverged, `not within ${HEAL_MS_MAX} ms`)
+    simulation.require('the grid converges', isConverged, `not within ${HEAL_MS_MAX} ms`)
     for (const { discovery } of this.#besiegers) await this.#ask(discovery, LABEL)
   }
 
-  /** So many lies, at a steady rate, while honest nodes go on asking. */
+  /** Sends `count` forgeries at a steady rate while honest nodes keep running queries. */
   async lie(count: number): Promise<void> {
     const { simulation } = this
     const quiet = await this.#sentIn(5_000)
@@ -150,18 +150,18 @@ export class Siege {
     const usual = (quiet / 5_000) * (simulation.nowMs - startMs)
     this.echoesPerLie = (simulation.counts.sent - before - usual) / count
     const isCheap = this.echoesPerLie <= ECHOES_PER_LIE_MAX
-    simulation.require('lies cost little', isCheap, `${this.echoesPerLie} messages for one`)
+    simulation.require('amplification is bounded', isCheap, `${this.echoesPerLie} messages per forgery`)
   }
 
-  /** The liars are gone, and the grid is itself again: all are found by all, and what was said a moment ago is. */
+  /** Crashes the attackers, then checks that queries find all honest nodes and see a fresh attribute update. */
   async heal(): Promise<void> {
     const { simulation } = this
     for (const { id } of this.#besiegers) simulation.crash(id)
     const [first] = this.#honest.values()
     first!.update({ attributes: { [LABEL]: true, Healed: true } })
     const late = `not within ${HEAL_MS_MAX} ms`
-    simulation.require('all are found again', await this.#allFind(LABEL, this.#honest.size), late)
-    simulation.require('what was said last is found', await this.#allFind('Healed', 1), late)
+    simulation.require('queries find all honest nodes again', await this.#allFind(LABEL, this.#honest.size), late)
+    simulation.require('queries see the latest update', await this.#allFind('Healed', 1), late)
   }
 
   #addHonest(index: number): void {
@@ -222,7 +222,7 @@ export class Siege {
     )
   }
 
-  /** A host whose node means what it sends, and sends something else. */
+  /** Wraps a host so that its protocols run normally but some outgoing messages are altered. */
   #lyingHost(
     node: NodeHost,
     of: {
@@ -290,7 +290,7 @@ export class Siege {
     const id = pick([...envs.keys(), ...calls.keys()], rng)!
     const call = calls.get(id)
     const template = this.#templates.draw(call === undefined ? id : `${id} request`, rng)
-    // Rare ones, of which a small grid may have sent none.
+    // Layout messages are rare, so a small grid may not have produced a template.
     const rare = { type: 'layout', layout: EMPTY_LAYOUT }
     const message = liar.lie(id.includes('/selection/') && rng.below(10) === 0 ? rare : template, victim)
     if (call === undefined) envs.get(id)!.send(victim, message)
@@ -303,7 +303,8 @@ export class Siege {
     discovery.find({ where: LABEL, count }, { timeoutMs: 5_000 }).then(
       ({ candidates }) => {
         const ids = candidates.map(({ id }) => id)
-        if (new Set(ids).size !== ids.length || ids.length > count) throw new Error('too many, or one twice')
+        if (new Set(ids).size !== ids.length || ids.length > count)
+          throw new Error('the query returned too many nodes or a duplicate')
       },
       (thrown: unknown) => {
         throw thrown
@@ -316,7 +317,7 @@ export class Siege {
     return (await this.simulation.converse(find, 20_000)).candidates.map(({ id }) => id)
   }
 
-  /** Whether a few, whoever is asked, come to find so many nodes. */
+  /** Returns whether several consecutive queries from random nodes find exactly `count` nodes before the deadline. */
   async #allFind(where: string, count: number): Promise<boolean> {
     const endMs = this.simulation.nowMs + HEAL_MS_MAX
     for (let right = 0; this.simulation.nowMs < endMs;) {
@@ -328,7 +329,7 @@ export class Siege {
     return false
   }
 
-  /** Notes every descriptor as it is signed. */
+  /** Wraps a runtime to record every descriptor that it signs. */
   #noting(of: Runtime): Runtime {
     const { crypto } = of
     const sign: typeof crypto.sign = (context, value) => {
@@ -342,9 +343,10 @@ export class Siege {
     for (const [id, discovery] of this.#honest) {
       for (const node of discovery.list())
         if (!this.#signed.has(contentOf({ ...node, peer: node.id })))
-          return `${id} lists ${node.id} as nobody signed it`
+          return `${id} lists an unsigned descriptor of ${node.id}`
       for (const descriptor of discovery.sampled())
-        if (!this.#signed.has(contentOf(descriptor))) return `${id} samples ${descriptor.peer} as nobody signed it`
+        if (!this.#signed.has(contentOf(descriptor)))
+          return `${id} sampled an unsigned descriptor of ${descriptor.peer}`
     }
     return undefined
   }
@@ -353,18 +355,18 @@ export class Siege {
     const { honestCount, liarCount, sybilCount } = this.#options
     const everyoneCount = honestCount + liarCount * (1 + sybilCount)
     for (const [id, discovery] of this.#honest) {
-      if (discovery.list().length > everyoneCount) return `${id} lists more nodes than ever signed anything`
+      if (discovery.list().length > everyoneCount) return `${id} lists more nodes than there are identities`
       const sampled = discovery.sampled().map(({ peer }) => peer)
       if (new Set(sampled).size !== sampled.length || sampled.includes(id)) return `${id} has a peer twice in its view`
       const own = readDescriptor(decode(encode(discovery.own() as never), { bytesMax: 65_536 }), 'own')
-      // A new word a second would be many; a number that a stranger chose shows at once.
+      // Descriptors rarely change even once per second, so a sequence number chosen by an attacker stands out.
       if (own.sequence > WALL_START_MS + this.simulation.nowMs + 10_000)
-        return `${id} was made to count to ${own.sequence}`
+        return `the sequence number of ${id} was pushed to ${own.sequence}`
     }
-    if (this.epoch > EPOCH_MAX) return `somebody goes by layout ${this.epoch}`
+    if (this.epoch > EPOCH_MAX) return `a node uses layout epoch ${this.epoch}`
     const underWay = this.simulation.pendingCount - this.#plannedCount
     const isMuch = underWay > PENDING_PER_NODE_MAX * honestCount
-    return isMuch ? `${underWay} messages and timers are under way` : undefined
+    return isMuch ? `${underWay} messages and timers are pending` : undefined
   }
 
   async #sentIn(ms: number): Promise<number> {
@@ -389,7 +391,7 @@ function hostOf(node: NodeHost): ProtocolHost {
   }
 }
 
-/** The same object, but for a few of its fields. */
+/** Returns a proxy for `target` that overrides the given fields. */
 export function overridden<Target extends object>(target: Target, fields: Partial<Target>): Target {
   return new Proxy(target, {
     get: (inner, name) => {

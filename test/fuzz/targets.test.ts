@@ -7,7 +7,7 @@ import { PROTOCOLS_WITHOUT_WIRE, TARGETS, WIRES } from './targets.ts'
 
 const root = join(import.meta.dirname, '../..')
 
-test('every protocol id in the code is one that the fuzzer knows', () => {
+test('the fuzzer covers every protocol id in the source', () => {
   const known = new Set([...WIRES.map(({ id }) => id), ...Object.keys(PROTOCOLS_WITHOUT_WIRE)])
   const found = sources().flatMap((path) =>
     [...readFileSync(path, 'utf8').matchAll(/'(\/roost\/[a-z-]+\/\d+)'/g)].map(([, id]) => id!),
@@ -16,7 +16,7 @@ test('every protocol id in the code is one that the fuzzer knows', () => {
   expect([...new Set(found)].filter((id) => !known.has(id))).toEqual([])
 })
 
-test('every target has something well formed to begin with', () => {
+test('every target has a valid seed input', () => {
   for (const target of TARGETS) {
     const fuzzer = new Fuzzer(target, { seed: 1 })
     for (const input of [...target.seeds, ...readCorpus(target.name).values()]) fuzzer.take(input)
@@ -24,7 +24,7 @@ test('every target has something well formed to begin with', () => {
   }
 })
 
-test('no two targets share a name', () => {
+test('target names are unique', () => {
   const names = TARGETS.map(({ name }) => name)
   expect(names).toEqual([...new Set(names)])
 })

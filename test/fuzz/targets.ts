@@ -44,28 +44,31 @@ import { drawPeerId } from '../../sim/engine/names.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'
 import { goldenProtocols } from '../golden/examples.ts'
 
-/** Everything that reads bytes from a peer. */
+/** A parser of untrusted bytes. */
 
 export interface Target {
-  /** On the command line, and the name of its corpus file. */
+  /** Identifies the target on the command line and names its corpus file. */
   readonly name: string
-  /** The longest input that says anything; the reader itself refuses what is longer. */
+  /** Maximum input size. The parser itself rejects longer input. */
   readonly bytesMax: number
-  /** Gives a value or throws a `RoostError`; anything else is a fault. */
+  /** Returns a value or throws a `RoostError`. Anything else is a bug. */
   read(bytes: Uint8Array): unknown
-  /** Whether what was read is a message: it can be sent on, and is read as the same again. */
+  /** Whether the result is a message, which must survive being encoded and parsed again. */
   readonly isMessage: boolean
-  /** Whether inputs are CBOR, and worth changing as trees. */
+  /** Whether inputs are CBOR, so that tree mutations apply. */
   readonly isTree: boolean
-  /** Whether a person writes them: they are changed as text, may take a second, and some are others', which are not ours to keep. */
+  /**
+   * Marks human-written input. It is mutated as text and may take one second to parse. It is never saved to the corpus,
+   * because some seeds are third-party files.
+   */
   readonly isText?: true
-  /** What is well formed. */
+  /** Valid inputs to start from. */
   readonly seeds: readonly Uint8Array[]
-  /** Under which a grid on virtual time shows what it really sends (`Templates`). */
+  /** The `Templates` channel under which a simulated grid records real messages for this target. */
   readonly channel?: string
 }
 
-/** The wires of all protocols. A new one is added here, and its examples to `test/golden/examples.ts`. */
+/** The wire formats of all protocols. Add a new protocol here, and its examples to `test/golden/examples.ts`. */
 export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   samplingWire,
   membershipWire,
@@ -81,14 +84,14 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   policyWire,
 ]
 
-/** Protocols of ours that have no wire, and what stands for them here. */
+/** Protocols without a `Wire`, each with the targets or tests that cover it. */
 export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/grid/1': 'frames, envelope, error',
   '/roost/admission/1': 'admission-1',
   '/roost/join/1': 'join-1-request, join-1-reply',
-  '/roost/tunnel/1': 'tunnel-1; afterwards the bytes are not ours',
-  '/roost/http/1': 'node:http reads it; test/node/daemon/wire.e2e.test.ts sends it nonsense',
-  '/roost/kad/1': 'kad-dht reads it; its values are job-record',
+  '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
+  '/roost/http/1': 'parsed by node:http; test/node/daemon/wire.e2e.test.ts sends it malformed input',
+  '/roost/kad/1': 'parsed by kad-dht; job-record covers its values',
 }
 
 const BODY_BYTES_MAX = 1_048_576
@@ -182,7 +185,7 @@ function ofGolden(name: string, bytesMax: number): Target {
   return ofParse(name, bytesMax, golden.parse)
 }
 
-/** What is sent today, and what was ever released. */
+/** Returns the encodings of the current examples and of all released ones. */
 function goldenSeeds(name: string): Uint8Array[] {
   const golden = goldenProtocols.find((protocol) => protocol.name === name)
   if (golden === undefined) return []
@@ -206,13 +209,13 @@ function keptExample(): Plain {
   return { sequence: 7, reserve: [{ peer, addresses: ['/ip4/192.0.2.1/tcp/4510'] }] }
 }
 
-/** As a daemon takes it back at its start. */
+/** Parses saved discovery state as a daemon does at start-up. */
 function readKeptWhole(value: unknown): unknown {
   const kept = readStoredState(value)
   return { ...kept, reserve: readPassiveView(kept.reserve) }
 }
 
-/** A value in the DHT, under the key of the first seed's job. */
+/** Builds the target for DHT job records. Every input is validated against the key of the seed's job. */
 function jobRecord(): Target {
   const record = {
     jobId: 'ay3q9f1rhsqynccjvqhwxt5wbg',
@@ -233,7 +236,7 @@ function jobRecord(): Target {
   }
 }
 
-/** A question that is answered: its expressions are the only program that a peer may run here. */
+/** Builds the target that answers a live query. Its expressions are the only code that a peer can run this way. */
 function liveAnswer(): Target {
   const attributes = { Cores: 8, Os: 'LINUX', Software: ['python3', 'gcc/12.2'], Memory: 2 ** 34, gpu: true }
   const runtime = { self: peer, nowMs: 0, wallMs: 1_795_000_000_000, rng: seededRng(1), crypto }
@@ -262,7 +265,7 @@ function liveAnswer(): Target {
   }
 }
 
-/** Whole, and again byte by byte: a frame is the same however it was split on the way. */
+/** Parses the input both at once and in small chunks, and checks that the frames are the same. */
 function readFrames(bytes: Uint8Array): unknown {
   const whole = framesOf(bytes, Math.max(1, bytes.length))
   const split = framesOf(bytes, bytes.length > 1_000 ? 97 : 1)

@@ -1,8 +1,8 @@
 import { pick, type Rng } from '../../overlay/index.ts'
 
-/** Messages that were meant as they are, by channel and type: what lies are made from. */
+/** Real messages, by channel and type, from which forgeries are derived. */
 
-/** Of each type; a newer one takes the place of the oldest. */
+/** Maximum number of messages kept per type. New messages overwrite earlier ones. */
 const KEPT_COUNT_MAX = 16
 
 export class Templates {
@@ -19,14 +19,14 @@ export class Templates {
     kept[this.#turn++ % KEPT_COUNT_MAX] = message
   }
 
-  /** One of the channel, each type as likely; an empty table where it was silent. */
+  /** Picks a message from a channel, with equal probability for each type. Returns `{}` if there is none. */
   draw(channel: string, rng: Rng): unknown {
     const kept = pick([...(this.#byChannel.get(channel)?.values() ?? [])], rng) ?? [{}]
     const messages = kept.filter((message) => message !== undefined)
     return pick(messages, rng)
   }
 
-  /** All of a channel's. */
+  /** Returns all messages kept for a channel. */
   of(channel: string): readonly unknown[] {
     const kept = [...(this.#byChannel.get(channel)?.values() ?? [])]
     return kept.flatMap((messages) => messages.filter((message) => message !== undefined))

@@ -6,7 +6,7 @@ import { HandEnv, peerIds } from '../overlay/descriptor/hand-env.ts'
 const minted = peerIds(300).map((id) =>
   mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
 )
-/** A copy has the hash of its original, and is another. */
+/** Includes copies, which have the same hash as their originals but a different identity. */
 const descriptors = minted.flatMap((descriptor) => [descriptor, { ...descriptor }])
 
 const step = fc.oneof(
@@ -14,9 +14,9 @@ const step = fc.oneof(
   fc.record({ row: fc.nat(8), descriptor: fc.option(fc.constantFrom(...descriptors), { nil: undefined }) }),
 )
 
-/** The promises of `Column`: a daemon's keep them, and a simulation's. */
+/** Defines the contract tests for `Column`, shared by the daemon's and the simulator's implementations. */
 export function columnSuite(makeColumns: () => Columns): void {
-  test('law: a column holds what a list would, however it is set and resized', () => {
+  test('property: a column behaves like an array under set and resize', () => {
     const columns = makeColumns()
     fc.assert(
       fc.property(fc.array(step, { minLength: 40 }), (steps) => {
@@ -33,7 +33,7 @@ export function columnSuite(makeColumns: () => Columns): void {
     )
   })
 
-  test('a column keeps its rows while it grows long and becomes short again', () => {
+  test('a column keeps its rows when it grows and shrinks', () => {
     const column = makeColumns()(0)
     for (const [row, descriptor] of minted.entries()) {
       column.resize(row + 1)
@@ -45,23 +45,26 @@ export function columnSuite(makeColumns: () => Columns): void {
     expect(descriptorsIn(column, 0, column.length)).toEqual(minted.slice(0, 5))
   })
 
-  test.each([2, 4] as const)('notes of %i bytes stay whoever stands in their rows, and go with these', (noteBytes) => {
-    const column = makeColumns()(noteBytes)
-    const notes = [256 ** noteBytes - 1, 258, 256 ** noteBytes - 2]
-    const noted = (): number[] => notes.map((_, row) => column.noteAt(row))
-    column.resize(notes.length)
-    column.set(1, minted[1])
-    for (const [row, note] of notes.entries()) column.setNote(row, note)
-    column.set(2, minted[2])
-    column.set(0, undefined)
-    expect(descriptorsIn(column)).toEqual(minted.slice(1, 3))
-    expect(noted()).toEqual(notes)
-    column.resize(2)
-    column.resize(3)
-    expect(noted()).toEqual(notes.with(2, 0))
-  })
+  test.each([2, 4] as const)(
+    '%i-byte notes survive overwriting a row, and are cleared when the row is removed',
+    (noteBytes) => {
+      const column = makeColumns()(noteBytes)
+      const notes = [256 ** noteBytes - 1, 258, 256 ** noteBytes - 2]
+      const noted = (): number[] => notes.map((_, row) => column.noteAt(row))
+      column.resize(notes.length)
+      column.set(1, minted[1])
+      for (const [row, note] of notes.entries()) column.setNote(row, note)
+      column.set(2, minted[2])
+      column.set(0, undefined)
+      expect(descriptorsIn(column)).toEqual(minted.slice(1, 3))
+      expect(noted()).toEqual(notes)
+      column.resize(2)
+      column.resize(3)
+      expect(noted()).toEqual(notes.with(2, 0))
+    },
+  )
 
-  test('a column tells apart more descriptors than two bytes can number', () => {
+  test('a column holds more than 65,536 distinct descriptors', () => {
     const many = Array.from({ length: 70_000 }, (_, sequence) => ({ ...minted[0]!, sequence }))
     const column = makeColumns()(0)
     column.resize(many.length)
@@ -69,7 +72,7 @@ export function columnSuite(makeColumns: () => Columns): void {
     expect(many.findIndex((descriptor, row) => column.at(row) !== descriptor)).toBe(-1)
   })
 
-  test('columns of one maker give back the very descriptors that each was given', () => {
+  test('columns from one factory preserve the identity of descriptors', () => {
     const columns = makeColumns()
     const filled = [descriptors, descriptors.toReversed()].map((given) => {
       const column = columns(0)

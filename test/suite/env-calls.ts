@@ -16,9 +16,9 @@ type Asking = CallEnv<Question, Answer>
 
 const PATIENT = { timeoutMs: 5_000 }
 
-/** What a conversation may rely on: call, sleep, and the answering side. */
+/** Defines the contract tests for RPC: calling, serving and sleeping. */
 export function callPromises(world: () => EnvWorld): void {
-  test('a request is answered by the peer that was asked, which knows who asks', async () => {
+  test("the server replies to a request and sees the caller's id", async () => {
     const asked: PeerId[] = []
     const server = await addServer(world(), (from, { text }) => {
       asked.push(from)
@@ -30,7 +30,7 @@ export function callPromises(world: () => EnvWorld): void {
     for (const from of asked) expect(from).toBe(client.node.id)
   })
 
-  test('an answer may take its time, and sleep itself', async () => {
+  test('a handler can sleep before it replies', async () => {
     const server = await addServer(world(), async (_, { text }, env) => {
       await env.sleep(50)
       return { text: `late ${text}` }
@@ -41,7 +41,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(client.env.nowMs - startedMs).toBeGreaterThanOrEqual(50)
   })
 
-  test('a sleep ends when it is woken', async () => {
+  test('a sleep can be woken early', async () => {
     const { env } = await addClient(world())
     const startedMs = env.nowMs
     await settled(world(), env.sleep(3_600_000, env.sleep(50)))
@@ -49,7 +49,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(env.nowMs - startedMs).toBeLessThan(3_600_000)
   })
 
-  test('many calls at once are each given their own answer, whatever the order of the answers', async () => {
+  test('concurrent calls each get their own reply, in any order', async () => {
     const server = await addServer(world(), async (_, { text }, env) => {
       await env.sleep(10 * (9 - Number(text)))
       return { text }
@@ -65,7 +65,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(order[0]).not.toBe('0')
   })
 
-  test("the other side's error arrives with its code, words, certainty and data", async () => {
+  test('a remote error keeps its code, message, certainty and data', async () => {
     const server = await addServer(world(), () => {
       throw new RoostError('JOB_NOT_FOUND', 'no job 7 here', { data: { job: '7', tried: 3 }, certain: false })
     })
@@ -78,7 +78,7 @@ export function callPromises(world: () => EnvWorld): void {
     })
   })
 
-  test('a mistake of the other side arrives as INTERNAL, and the other side goes on', async () => {
+  test('a bug in a handler is reported as INTERNAL, and the server keeps running', async () => {
     const server = await addServer(world(), async (_, { text }) => {
       if (text === 'bad') throw new TypeError('undefined is not a function')
       return { text }
@@ -89,13 +89,13 @@ export function callPromises(world: () => EnvWorld): void {
     expect(await settled(world(), client.env.call(server.id, { text: 'good' }, PATIENT))).toEqual({ text: 'good' })
   })
 
-  test('a peer that nobody has is PEER_UNREACHABLE, and it is certain that nothing happened', async () => {
+  test('calling an unknown peer fails with a certain PEER_UNREACHABLE', async () => {
     const client = await addClient(world())
     const failed = await failure(world(), client.env.call(world().stranger(), { text: 'x' }, PATIENT))
     expect(failed).toMatchObject({ code: 'PEER_UNREACHABLE', certain: true })
   })
 
-  test('a peer that is gone is PEER_UNREACHABLE', async () => {
+  test('calling a crashed peer fails with PEER_UNREACHABLE', async () => {
     const server = await addServer(world(), (_, { text }) => ({ text }))
     const client = await addClient(world())
     await settled(world(), client.env.call(server.id, { text: 'x' }, PATIENT))
@@ -105,12 +105,12 @@ export function callPromises(world: () => EnvWorld): void {
     expect(failed).toMatchObject({ code: 'PEER_UNREACHABLE', certain: true })
   })
 
-  test('an answer that does not come in time is CALL_TIMEOUT, uncertain, not before its time', async () => {
+  test('an unanswered call fails with an uncertain CALL_TIMEOUT, never early', async () => {
     const server = await addServer(world(), (_, { text }) =>
       text === 'ready' ? { text } : new Promise<Answer>(() => {}),
     )
     const client = await addClient(world())
-    // A way to the other must be there first: who cannot be reached in time is another story.
+    // Connect first, because a timeout while dialling gives a different error.
     await settled(world(), client.env.call(server.id, { text: 'ready' }, PATIENT))
     const startedMs = client.env.nowMs
     const failed = await failure(world(), client.env.call(server.id, { text: 'x' }, { timeoutMs: 200 }))
@@ -118,7 +118,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(client.env.nowMs - startedMs).toBeGreaterThanOrEqual(200)
   })
 
-  test('an answer that comes after the time is over disturbs nothing', async () => {
+  test('a reply after the timeout is ignored', async () => {
     const server = await addServer(world(), async (_, { text }, env) => {
       if (text === 'slow') await env.sleep(300)
       return { text }
@@ -129,7 +129,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(await settled(world(), client.env.call(server.id, { text: 'quick' }, PATIENT))).toEqual({ text: 'quick' })
   })
 
-  test('a peer that dies with the question leaves the caller uncertain', async () => {
+  test('the outcome is uncertain if the server crashes while handling the request', async () => {
     let asked = false
     const server = await addServer(world(), () => {
       asked = true
@@ -144,7 +144,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(failed.certain).toBe(false)
   })
 
-  test('an aborted call is CANCELLED at once, uncertain; its late answer disturbs nothing', async () => {
+  test('aborting a call fails it immediately with an uncertain CANCELLED, and its reply is ignored', async () => {
     let asked = false
     const server = await addServer(world(), async (_, { text }, env) => {
       asked = true
@@ -161,14 +161,14 @@ export function callPromises(world: () => EnvWorld): void {
     expect(await settled(world(), client.env.call(server.id, { text: 'y' }, PATIENT))).toEqual({ text: 'y' })
   })
 
-  test('a call whose signal was aborted before is CANCELLED', async () => {
+  test('a call with an already aborted signal fails with CANCELLED', async () => {
     const server = await addServer(world(), (_, { text }) => ({ text }))
     const client = await addClient(world())
     const call = client.env.call(server.id, { text: 'x' }, { timeoutMs: 60_000, signal: AbortSignal.abort() })
     expect(await failure(world(), call)).toMatchObject({ code: 'CANCELLED' })
   })
 
-  test('a conversation that the other side does not hold is PROTOCOL_UNKNOWN', async () => {
+  test('calling a protocol that the peer does not serve fails with PROTOCOL_UNKNOWN', async () => {
     const mute = await world().addNode(() => {})
     const client = await addClient(world())
     expect(await failure(world(), client.env.call(mute.id, { text: 'x' }, PATIENT))).toMatchObject({
@@ -177,7 +177,7 @@ export function callPromises(world: () => EnvWorld): void {
     })
   })
 
-  test('a request beyond its bound is MESSAGE_TOO_LARGE, certain, and nothing else is disturbed', async () => {
+  test('an oversized request fails with a certain MESSAGE_TOO_LARGE without affecting other calls', async () => {
     const server = await addServer(world(), async (_, { text }, env) => {
       await env.sleep(50)
       return { text }
@@ -192,7 +192,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(await settled(world(), open)).toEqual({ text: 'open' })
   })
 
-  test('a request beyond the bound of the other side is refused there, and nothing else is disturbed', async () => {
+  test('the server rejects an oversized request without affecting other calls', async () => {
     const texts: string[] = []
     const server = await addServer(world(), (_, { text }) => {
       texts.push(text)
@@ -205,7 +205,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(new Set(texts)).toEqual(new Set(['short']))
   })
 
-  test('an answer beyond its bound is MESSAGE_TOO_LARGE at the caller', async () => {
+  test('an oversized reply fails the call with MESSAGE_TOO_LARGE', async () => {
     const server = await addServer(world(), (_, { text }) => ({ text: text === 'long' ? 'x'.repeat(9_999) : text }))
     const client = await addClient(world())
     const failed = await failure(world(), client.env.call(server.id, { text: 'long' }, PATIENT))
@@ -213,7 +213,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(await settled(world(), client.env.call(server.id, { text: 'short' }, PATIENT))).toEqual({ text: 'short' })
   })
 
-  test('a request that cannot be parsed never reaches the service, and its sender is told', async () => {
+  test('a malformed request is rejected before it reaches the service', async () => {
     let askedCount = 0
     const server = await addServer(world(), (_, { text }) => {
       askedCount++
@@ -227,7 +227,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(askedCount).toBe(0)
   })
 
-  test('an answer that cannot be parsed is MESSAGE_MALFORMED at the caller', async () => {
+  test('a malformed reply fails the call with MESSAGE_MALFORMED', async () => {
     const outlaw = await world().addNode((node) => {
       node.serve(lawlessQuestionWire, { answer: () => ({ words: 'none of yours' }) })
     })
@@ -236,14 +236,14 @@ export function callPromises(world: () => EnvWorld): void {
     expect(failed.code).toBe('MESSAGE_MALFORMED')
   })
 
-  test('sleep resolves after its time, never before', async () => {
+  test('sleep never resolves early', async () => {
     const client = await addClient(world())
     const startedMs = client.env.nowMs
     await settled(world(), client.env.sleep(80))
     expect(client.env.nowMs - startedMs).toBeGreaterThanOrEqual(80)
   })
 
-  test('stopping a node cancels its sleeps and calls, and leaves the others their conversations', async () => {
+  test('stopping a node cancels its sleeps and calls, but not those of other nodes', async () => {
     const server = await addServer(world(), async (_, { text }, env) => {
       await env.sleep(150)
       return { text }
@@ -258,7 +258,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect(await settled(world(), other)).toEqual({ text: 'theirs' })
   })
 
-  test('a stopped node neither calls nor sleeps any more', async () => {
+  test('a stopped node cannot call or sleep', async () => {
     const server = await addServer(world(), (_, { text }) => ({ text }))
     const client = await addClient(world())
     await client.node.stop()
@@ -266,7 +266,7 @@ export function callPromises(world: () => EnvWorld): void {
     expect((await failure(world(), client.env.sleep(10))).code).toBe('CANCELLED')
   })
 
-  test('conversations and messages share a node', async () => {
+  test('one node can use both RPC and one-way messages', async () => {
     const ada = await addProbe(world())
     let env: Asking | undefined
     const both = await addProbe(world(), (node) => {
@@ -310,7 +310,7 @@ async function addLawlessClient(world: EnvWorld): Promise<RunningClient<unknown,
   return { node, env: env! }
 }
 
-/** How a promise ends, heard from its beginning. */
+/** The outcome of a promise, or undefined while it is pending. */
 interface Watched<Value> {
   outcome: { readonly value: Value } | { readonly thrown: unknown } | undefined
 }
@@ -324,7 +324,7 @@ function watch<Value>(promise: Promise<Value>): Watched<Value> {
   return watched
 }
 
-/** Lets time pass until the promise has settled. */
+/** Advances time until the promise settles, and returns its value. */
 async function settled<Value>(world: EnvWorld, promise: Promise<Value> | Watched<Value>): Promise<Value> {
   const watched = promise instanceof Promise ? watch(promise) : promise
   await world.until(() => watched.outcome !== undefined)
@@ -333,7 +333,7 @@ async function settled<Value>(world: EnvWorld, promise: Promise<Value> | Watched
   return outcome.value
 }
 
-/** The `RoostError` that the promise is rejected with. */
+/** Expects the promise to reject with a `RoostError`, and returns that error. */
 async function failure(world: EnvWorld, promise: Promise<unknown> | Watched<unknown>): Promise<RoostError> {
   const error = await settled(world, promise).then(
     () => undefined,

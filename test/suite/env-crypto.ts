@@ -12,9 +12,9 @@ const VALUE: Plain = {
   note: null,
 }
 
-/** What a protocol may rely on about hashes and signatures. */
+/** Defines the contract tests for hashes and signatures. */
 export function cryptoPromises(world: () => EnvWorld): void {
-  test("a signature is 64 bytes, and holds at another node under its signer's name", async () => {
+  test('a signature is 64 bytes and verifies on any node', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     const signature = ada.probe.env.crypto.sign('test', VALUE)
     expect(signature).toBeInstanceOf(Uint8Array)
@@ -23,7 +23,7 @@ export function cryptoPromises(world: () => EnvWorld): void {
     expect(bob.probe.env.crypto.verify(ada.id, 'test', VALUE, signature)).toBe(true)
   })
 
-  test('a signature does not hold under another name, in another context or over another value', async () => {
+  test('verification fails for a different signer, context or value', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     const { crypto } = bob.probe.env
     const signature = ada.probe.env.crypto.sign('test', VALUE)
@@ -34,7 +34,7 @@ export function cryptoPromises(world: () => EnvWorld): void {
     for (const other of OTHER_VALUES) expect(crypto.verify(ada.id, 'test', other, signature)).toBe(false)
   })
 
-  test('a signature with any byte changed, cut, lengthened or made up does not hold, and nothing is thrown', async () => {
+  test('verification returns false for a tampered, truncated, oversized or invented signature', async () => {
     const ada = await addProbe(world())
     const { crypto } = ada.probe.env
     const signature = crypto.sign('test', VALUE)
@@ -50,7 +50,7 @@ export function cryptoPromises(world: () => EnvWorld): void {
       expect(crypto.verify(nobody, 'test', VALUE, signature)).toBe(false)
   })
 
-  test('the order of fields and the identity of objects do not matter to hash and signature', async () => {
+  test('hashes and signatures ignore field order and object identity', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     const turned: Plain = {
       note: null,
@@ -64,7 +64,7 @@ export function cryptoPromises(world: () => EnvWorld): void {
     expect(bob.probe.env.crypto.verify(ada.id, 'test', turned, ada.probe.env.crypto.sign('test', VALUE))).toBe(true)
   })
 
-  test('a hash is 32 bytes, the same at every node, and another for another value', async () => {
+  test('a hash is 32 bytes, is the same on every node, and differs between values', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     const hash = ada.probe.env.crypto.hash(VALUE)
     expect(hash).toBeInstanceOf(Uint8Array)
@@ -75,7 +75,7 @@ export function cryptoPromises(world: () => EnvWorld): void {
   })
 }
 
-/** Near misses: one kind for another, one field more, less or swapped, a list cut elsewhere. */
+/** Easily confused values: different types, added, missing or swapped fields, and differently split lists. */
 const OTHER_VALUES: readonly Plain[] = [
   null,
   0,

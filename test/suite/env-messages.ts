@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { addOutlaw, addProbe, deliver, NOTE_BYTES_MAX, noteWire, Probe } from './env-probe.ts'
 import type { EnvWorld } from './env.ts'
 
-/** What a protocol may rely on when it sends, receives and emits. */
+/** Defines the contract tests for sending, receiving and emitting. */
 export function messagePromises(world: () => EnvWorld): void {
-  test('a message arrives at the peer it was sent to, with the name of its sender', async () => {
+  test("a message reaches only its recipient and carries the sender's id", async () => {
     const [ada, bob, eve] = [await addProbe(world()), await addProbe(world()), await addProbe(world())]
     await deliver(world(), ada.probe.env, bob, 'hello')
     expect(bob.probe.received[0]!.from).toBe(ada.id)
@@ -13,13 +13,13 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(ada.probe.received).toEqual([])
   })
 
-  test('a protocol is started once, before anything reaches it, and knows its own name', async () => {
+  test("a protocol is started once and knows its node's id", async () => {
     const ada = await addProbe(world())
     expect(ada.probe.startedCount).toBe(1)
     expect(ada.probe.env.self).toBe(ada.id)
   })
 
-  test('an answer sent from within a handler arrives', async () => {
+  test('a handler can send a reply', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     bob.probe.onReceive = (note, from, env) => env.send(from, { text: `${note.text} too`, count: 7 })
     await deliver(world(), ada.probe.env, bob, 'hello')
@@ -27,7 +27,7 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(ada.probe.received[0]).toMatchObject({ from: bob.id, note: { text: 'hello too', count: 7 } })
   })
 
-  test('a message is parsed on its way in: fields that the wire does not know are gone', async () => {
+  test('incoming messages are parsed, which drops unknown fields', async () => {
     const [bob, outlaw] = [await addProbe(world()), await addOutlaw(world())]
     await world().advance(10)
     outlaw.env.send(bob.id, { text: 'dressed', extra: true })
@@ -35,7 +35,7 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(bob.probe.received[0]!.note).toEqual({ text: 'dressed' })
   })
 
-  test('what cannot be parsed is not delivered, and what follows it is', async () => {
+  test('malformed messages are dropped and later ones are delivered', async () => {
     const [bob, outlaw] = [await addProbe(world()), await addOutlaw(world())]
     for (const garbage of [null, 7, 'text', [], {}, { text: 7 }, { text: 'x', count: -1 }, new Uint8Array(9)])
       outlaw.env.send(bob.id, garbage)
@@ -45,7 +45,7 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(new Set(bob.probe.texts)).toEqual(new Set(['proper']))
   })
 
-  test('a message beyond its bound is not delivered, harms nobody, and what follows it is delivered', async () => {
+  test('oversized messages are dropped and later ones are delivered', async () => {
     const [ada, bob, outlaw] = [await addProbe(world()), await addProbe(world()), await addOutlaw(world())]
     expect(() => ada.probe.env.send(bob.id, { text: 'x'.repeat(NOTE_BYTES_MAX) })).not.toThrow()
     outlaw.env.send(bob.id, { text: 'x'.repeat(NOTE_BYTES_MAX) })
@@ -55,7 +55,7 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(bob.probe.texts.filter((text) => text.startsWith('x'))).toEqual([])
   })
 
-  test('a message for a protocol that the other side does not speak harms nobody', async () => {
+  test('a message for a protocol that the peer does not run is ignored', async () => {
     const ada = await addProbe(world())
     const mute = await world().addNode(() => {})
     const bob = await addProbe(world())
@@ -64,7 +64,7 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(ada.probe.received).toEqual([])
   })
 
-  test('two protocols on one node do not hear each other', async () => {
+  test("protocols on the same node do not receive each other's messages", async () => {
     const [left, right] = [new Probe(), new Probe()]
     const both = await world().addNode((node) => {
       node.mount(noteWire, left, () => {})
@@ -76,7 +76,7 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(right.received).toEqual([])
   })
 
-  test('sending to a dead peer or to nobody harms nobody', async () => {
+  test('sending to a dead or unknown peer has no effect', async () => {
     const [ada, bob, eve] = [await addProbe(world()), await addProbe(world()), await addProbe(world())]
     await deliver(world(), ada.probe.env, bob, 'before')
     await bob.node.crash()
@@ -87,12 +87,12 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(bob.probe.received.length).toBe(heard)
   })
 
-  test('a message to oneself is refused by an assert', async () => {
+  test('sending to the local node fails an assertion', async () => {
     const ada = await addProbe(world())
     expect(() => ada.probe.env.send(ada.id, { text: 'me' })).toThrow()
   })
 
-  test('no handler begins before the one before it has ended', async () => {
+  test('handlers are never re-entered', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     let budgetCount = 200
     for (const { probe } of [ada, bob])
@@ -125,7 +125,7 @@ export function messagePromises(world: () => EnvWorld): void {
     expect(busyAtEvent).toEqual([false, false, false])
   })
 
-  test('an event emitted while the host calls the protocol is told once that call has returned', async () => {
+  test('an event emitted during a call from the host is delivered after that call returns', async () => {
     const ada = await addProbe(world())
     ada.probe.env.emit('first')
     ada.probe.env.emit('second')

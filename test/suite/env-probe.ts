@@ -2,13 +2,13 @@ import type { CallWire, Env, PeerId, Protocol, ProtocolHost, Wire } from '../../
 import { shape } from '../../overlay/env/index.ts'
 import type { EnvWorld, RunningNode } from './env.ts'
 
-/** A protocol that notes what happens to it, and does what a test tells it to. */
+/** A protocol that records its messages, timers and events, and runs callbacks supplied by the test. */
 export class Probe implements Protocol<Note, number, string> {
   readonly received: { readonly from: PeerId; readonly note: Note; readonly atMs: number }[] = []
   readonly woken: { readonly timer: number; readonly atMs: number }[] = []
   readonly events: string[] = []
   startedCount = 0
-  /** How often a handler began while another of this protocol had not ended. */
+  /** Number of times that a handler started while another was still running. */
   reenteredCount = 0
   onReceive: ((note: Note, from: PeerId, env: NoteEnv) => void) | undefined
   onWake: ((timer: number, env: NoteEnv) => void) | undefined
@@ -39,7 +39,7 @@ export class Probe implements Protocol<Note, number, string> {
     })
   }
 
-  /** Whether a handler is running just now. */
+  /** Whether a handler is currently running. */
   get busy(): boolean {
     return this.#inHandler
   }
@@ -71,10 +71,10 @@ export const noteWire: Wire<Note> = {
   parse: (value) => noteShape(value, 'note'),
 }
 
-/** The same protocol as a peer speaks it that obeys no rules: anything goes in and out. */
+/** The probe's wire format without validation, for peers that misbehave. */
 export const lawlessWire: Wire<unknown> = { ...noteWire, messageBytesMax: 1_048_576, parse: (value) => value }
 
-/** A node with a probe on it. */
+/** Adds a node that runs a `Probe`. */
 export async function addProbe(world: EnvWorld, also?: (node: ProtocolHost) => void): Promise<RunningProbe> {
   const probe = new Probe()
   const node = await world.addNode((mounting) => {
@@ -93,7 +93,7 @@ export interface RunningProbe {
   readonly id: PeerId
 }
 
-/** A node that speaks the probe's protocol, but sends whatever it likes. */
+/** Adds a node that can send arbitrary values on the probe's protocol. */
 export async function addOutlaw(world: EnvWorld): Promise<{ node: RunningNode; env: Env<unknown, never, never> }> {
   let env: Env<unknown, never, never> | undefined
   const silent: Protocol<unknown, never, never> = { start() {}, receive() {}, wake() {} }
@@ -103,7 +103,7 @@ export async function addOutlaw(world: EnvWorld): Promise<{ node: RunningNode; e
   return { node, env: env! }
 }
 
-/** Sends again and again until it arrives: delivery is best effort in every world. */
+/** Resends a message until it arrives, because delivery is best effort with every driver. */
 export async function deliver(world: EnvWorld, from: NoteEnv, to: RunningProbe, text: string): Promise<void> {
   for (let attempt = 0; attempt < DELIVER_ATTEMPTS_MAX; attempt++) {
     from.send(to.id, { text })
@@ -129,7 +129,7 @@ export const questionWire: CallWire<Question, Answer> = {
   parseReply: (value) => lineShape(value, 'answer'),
 }
 
-/** The same conversation without rules. */
+/** A version of `questionWire` without validation. */
 export const lawlessQuestionWire: CallWire<unknown, unknown> = {
   id: questionWire.id,
   messageBytesMax: 1_048_576,

@@ -3,7 +3,7 @@ import type { Protocol } from '../../overlay/env/index.ts'
 import { addProbe, Probe, noteWire, type Note } from './env-probe.ts'
 import type { EnvWorld } from './env.ts'
 
-/** What a protocol may rely on about clocks and timers. */
+/** Defines the contract tests for clocks, timers and randomness. */
 export function timePromises(world: () => EnvWorld): void {
   test('a timer never fires early, and fires once', async () => {
     const { probe } = await addProbe(world())
@@ -50,7 +50,7 @@ export function timePromises(world: () => EnvWorld): void {
     expect(bob.probe.received.length).toBe(heardCount)
   })
 
-  test('a stopped protocol that sends, sets a timer or emits harms nobody', async () => {
+  test('sending, setting a timer or emitting has no effect after a stop', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     await bob.node.stop()
     bob.probe.env.send(ada.id, { text: 'from beyond' })
@@ -62,7 +62,7 @@ export function timePromises(world: () => EnvWorld): void {
     expect(bob.probe.events).toEqual([])
   })
 
-  test('monotonic time never runs back, and moves on between handlers', async () => {
+  test('monotonic time never decreases, and advances between handlers', async () => {
     const { probe } = await addProbe(world())
     const seenMs: number[] = [probe.env.nowMs]
     probe.onWake = (timer, env) => {
@@ -76,13 +76,13 @@ export function timePromises(world: () => EnvWorld): void {
     expect(seenMs.at(-1)! - seenMs[0]!).toBeGreaterThanOrEqual(100)
   })
 
-  test('wall time is Unix time in milliseconds, as far as it can be told', async () => {
+  test('wall time is a plausible Unix time in milliseconds', async () => {
     const { probe } = await addProbe(world())
     expect(probe.env.wallMs).toBeGreaterThan(Date.UTC(2020))
     expect(probe.env.wallMs).toBeLessThan(Date.UTC(2100))
   })
 
-  test('chance is drawn within its bounds, and differs from node to node', async () => {
+  test('random numbers stay within their bounds and differ between nodes', async () => {
     const [ada, bob] = [await addProbe(world()), await addProbe(world())]
     const drawn = Array.from({ length: 100 }, () => ada.probe.env.rng.next())
     for (const value of drawn) expect(Number.isInteger(value) && value >= 0 && value < 2 ** 32).toBe(true)

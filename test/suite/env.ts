@@ -6,12 +6,11 @@ import { messagePromises } from './env-messages.ts'
 import { timePromises } from './env-time.ts'
 
 /**
- * The promises of `Env` and `CallEnv`, as `overlay/env/env.ts` writes them, each as a test that can fail. Every driver
- * passes this suite: whatever a protocol may rely on in the daemon holds in the simulator, and the other way round.
+ * Defines the contract tests for `Env` and `CallEnv` (see `overlay/env/env.ts`). Every driver must pass them, so that
+ * protocols have the same guarantees in the daemon and in the simulator. A driver supplies an `EnvHarness`.
  *
- * What a driver brings is an `EnvWorld`. Left open on purpose, since the drivers differ: how long a message travels, whether
- * it arrives twice, and whether `nowMs` stands still within a handler (it does in the simulator, in the daemon it may move);
- * both keep that it never runs back.
+ * Some behaviour differs between drivers and is deliberately unspecified: message latency, duplicate delivery, and
+ * whether `nowMs` advances within a handler (it may in the daemon, but not in the simulator). It never decreases.
  */
 export function envSuite(name: string, makeWorld: () => Promise<EnvWorld>): void {
   describe(`Env, driven by ${name}`, () => {
@@ -28,9 +27,9 @@ export function envSuite(name: string, makeWorld: () => Promise<EnvWorld>): void
     describe('messages', () => messagePromises(world))
     describe('time', () => timePromises(world))
     describe('crypto', () => cryptoPromises(world))
-    describe('conversations', () => callPromises(world))
+    describe('RPC', () => callPromises(world))
 
-    test('every node has an id of its own', async () => {
+    test('every node has a unique id', async () => {
       const nodes = [await world().addNode(() => {}), await world().addNode(() => {}), await world().addNode(() => {})]
       expect(new Set(nodes.map((node) => node.id)).size).toBe(3)
     })
@@ -40,27 +39,29 @@ export function envSuite(name: string, makeWorld: () => Promise<EnvWorld>): void
 /** A few nodes that can reach each other, on one driver. */
 export interface EnvWorld {
   /**
-   * Starts a node: makes its key, calls `mount` once, and resolves when the node is reachable. Every node of the world can
-   * reach every other by its id alone (the world tells them their addresses).
+   * Generates a key, starts a node and calls `mount` once. Resolves when the node is reachable. The harness distributes
+   * addresses, so nodes can reach each other by id alone.
    */
   addNode(mount: (node: ProtocolHost) => void): Promise<RunningNode>
-  /** A well-formed peer id that no node has. */
+  /** Returns a valid peer id that belongs to no node. */
   stranger(): PeerId
-  /** Lets at least `ms` of monotonic time pass, and does all that falls due in it. Kept below two seconds a test. */
+  /** Advances monotonic time by at least `ms` and runs everything that is due. Tests use less than 2 s in total. */
   advance(ms: number): Promise<void>
   /**
-   * Lets time pass until `done` holds; fails with an error when it does not within the world's bound (a simulator: two
-   * virtual minutes; a daemon: ten seconds). Also after a promise of a conversation has settled, `done` sees it.
+   * Advances time until `done` returns true. Throws after the harness's timeout: 2 virtual minutes in the simulator, 10
+   * s in the daemon. `done` also observes the effects of settled RPC promises.
    */
   until(done: () => boolean): Promise<void>
-  /** Ends every node. Called after each test. */
+  /** Stops all nodes. Called after each test. */
   close(): Promise<void>
 }
 
 export interface RunningNode {
   readonly id: PeerId
-  /** Gone without a word, as after a power cut. Its own timers and conversations may be dropped or cancelled. */
+  /** Stops the node without notice, like a power cut. Its timers and calls may be dropped or cancelled. */
   crash(): Promise<void>
-  /** Stopped in order: no handler and no timer runs afterwards, its open calls and sleeps are rejected with `CANCELLED`. */
+  /**
+   * Stops the node gracefully. No handler or timer runs afterwards. Pending calls and sleeps reject with `CANCELLED`.
+   */
   stop(): Promise<void>
 }

@@ -7,31 +7,31 @@ import type { Member } from './machines.ts'
 import { notesGridOf } from './notes-grid.ts'
 
 /**
- * A member of a group that was away comes back to a state of so many bytes, and is sent it as a snapshot while the group goes on
- * serving: three real daemons.
+ * Results of a run on three real daemons in which a replica returns after an absence and receives a snapshot while the
+ * group keeps serving requests.
  */
 export interface CatchUp {
   readonly stateBytes: number
-  /** Until the member votes again, with all of the state. */
+  /** Time from the member's restart until it has the full state. */
   readonly catchUpMs: number
-  /** How long it takes to write and sync as many bytes on the same disk, and nothing else. */
+  /** Baseline: time to write and sync the same number of bytes on the same disk. */
   readonly writeMs: number
-  /** Of single commands, one after another: before, and while the member catches up. */
+  /** Latencies of sequential commands before the catch-up. `meanwhileMs` has those during it. */
   readonly quietMs: readonly number[]
   readonly meanwhileMs: readonly number[]
-  /** Resident memory: before the member came back, and at most from then on. */
+  /** Resident memory before the catch-up, and its peak during it. */
   readonly leaderMib: { readonly before: number; readonly most: number }
   readonly memberMib: { readonly before: number; readonly most: number }
-  /** What the group has, by the leader that served and by the member that caught up. */
+  /** Digests of the state on the original leader and on the member that caught up. */
   readonly digests: readonly [BlobDigest, BlobDigest]
 }
 
 const ROW_BYTES = 60_000
 const FILLER_CHARS = 1_000
-/** What the log weighs at least before a snapshot is taken: `compactWeightMin`. */
+/** Minimum log size that triggers a snapshot (`compactWeightMin`). */
 const LOG_BYTES = 4_194_304
 const IN_FLIGHT = 32
-/** Commands that one request to the daemon is for. */
+/** Number of commands per HTTP request to the daemon. */
 const STEP_COUNT = 200
 const QUIET_COUNT = 200
 const WRITE_BYTES = 1_048_576
@@ -44,13 +44,13 @@ export async function catchUp(stateBytes: number, say: (line: string) => void): 
     const grid = await notesGridOf(3, machines)
     const [leader, , member] = grid as [Member, Member, Member]
     await leader.machine.ask('/notes/blobs/create', { members: grid.map(({ id }) => id) })
-    await until('all vote', async () => (await votersOf(leader)) === 3)
+    await until('all members are voters', async () => (await votersOf(leader)) === 3)
     await member.machine.kill(member.daemon, 'SIGTERM')
     const rowCount = await fill(leader, stateBytes)
     say(`${rowCount} rows, ${mib(rowCount * ROW_BYTES)} MiB`)
     const quietMs = await singles(leader, 0, QUIET_COUNT)
     const writeMs = await writingMs(leader.machine, rowCount * ROW_BYTES)
-    say(`as many bytes are written and synced in ${(writeMs / 1_000).toFixed(1)} s`)
+    say(`writing and syncing the same amount takes ${(writeMs / 1_000).toFixed(1)} s`)
     const leaderBefore = residentMib(leader.daemon.pid!)
 
     const cameBackMs = performance.now()
@@ -63,7 +63,7 @@ export async function catchUp(stateBytes: number, say: (line: string) => void): 
     for (let number = 0; ; number++) {
       meanwhileMs.push(...(await singles(leader, number % 100, 1)))
       const nowMs = performance.now()
-      if (nowMs - cameBackMs > CATCH_UP_MS_MAX) throw new Error('the member does not catch up')
+      if (nowMs - cameBackMs > CATCH_UP_MS_MAX) throw new Error('the member did not catch up in time')
       if (nowMs - sampledMs < SAMPLE_MS) continue
       sampledMs = nowMs
       leaderMost = Math.max(leaderMost, residentMib(leader.daemon.pid!))
@@ -74,7 +74,7 @@ export async function catchUp(stateBytes: number, say: (line: string) => void): 
     say(`caught up in ${(catchUpMs / 1_000).toFixed(1)} s`)
     const before = await digestAt(leader)
     await leader.machine.ask('/notes/blobs/hand-over', { to: member.id })
-    await until('the member leads', async () => (await groupAt(member)).role === 'leader')
+    await until('the member becomes leader', async () => (await groupAt(member)).role === 'leader')
     return {
       stateBytes: rowCount * ROW_BYTES,
       catchUpMs,
@@ -90,7 +90,7 @@ export async function catchUp(stateBytes: number, say: (line: string) => void): 
   }
 }
 
-/** Rows first, then as much log as makes all members take a snapshot of all of them and forget what it was made of. */
+/** Writes the rows, then enough further entries to make every member take a snapshot and compact its log. */
 async function fill({ machine }: Member, stateBytes: number): Promise<number> {
   const rowCount = Math.ceil(stateBytes / ROW_BYTES)
   const ask = (from: number, count: number, filler: string): Promise<unknown> =>

@@ -3,7 +3,7 @@ import { openUser, storeMemberCertificate, type User } from '../../node/keys/ind
 import { authorityOf } from './insider.ts'
 import type { Machine } from './machine.ts'
 
-/** So many members of a machine's grid, certified by its authority without having joined. */
+/** Creates `count` users whose certificates are issued directly by the grid's authority, without a join. */
 export async function makeUsers(
   machine: Pick<Machine, 'dataDir' | 'home'>,
   fingerprint: string,

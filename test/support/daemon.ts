@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Machine, until } from './machine.ts'
 import { askRaw, socketOf, type Answer, type Asked } from './raw-http.ts'
 
-/** A machine's daemon, asked over its socket from this process: a command costs a process each. */
+/** Queries a daemon over its Unix socket, which avoids starting a CLI process for each request. */
 export class DaemonClient {
   readonly machine: Machine
 
@@ -14,7 +14,7 @@ export class DaemonClient {
     return askRaw(socketOf(this.machine.dataDir), path, asked)
   }
 
-  /** Whether it answers now. */
+  /** Returns whether the daemon responds. */
   async isUp(): Promise<boolean> {
     return (await this.ask('/status').catch(() => undefined))?.status === 200
   }
@@ -23,7 +23,7 @@ export class DaemonClient {
     return (await this.ask('/status')).body
   }
 
-  /** Names of the nodes that it believes to be in a state. */
+  /** Returns the sorted names of the nodes that the daemon considers to be in `state`. */
   async names(state: 'alive' | 'suspect' | 'dead' | 'left'): Promise<string[]> {
     const { nodes } = (await this.ask('/nodes')).body
     return nodes
@@ -42,14 +42,14 @@ export class DaemonClient {
   }
 
   async untilUp(): Promise<void> {
-    await until('the daemon answers', () => this.isUp())
+    await until('the daemon responds', () => this.isUp())
   }
 
-  /** Asked again and again for so long, it answers each time. */
+  /** Polls the daemon for `forMs`, and throws if it ever fails to respond. */
   async staysUp(forMs: number): Promise<void> {
     const untilMs = performance.now() + forMs
     while (performance.now() < untilMs) {
-      if (!(await this.isUp())) throw new Error('the daemon does not answer any more')
+      if (!(await this.isUp())) throw new Error('the daemon stopped responding')
       await sleep(100)
     }
   }

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 
-/** With `ROOST_BUILT=1` daemons and commands are the bundle, as they are installed. A command then starts in a quarter of the time. */
+/** Whether daemons and commands run from the bundle (`ROOST_BUILT=1`), as when installed. It starts 4 times faster. */
 export const isBuilt = Boolean(process.env['ROOST_BUILT'])
 
-/** What Node.js is given to run. */
+/** Path of the script that Node.js runs for `roost`. */
 export const ENTRY = join(import.meta.dirname, isBuilt ? '../../dist/roost.js' : '../../roost.ts')

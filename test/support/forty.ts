@@ -3,12 +3,12 @@ import { sample, seededRng, type Rng } from '../../overlay/index.ts'
 import { cpuSeconds } from '../../bench/support/process.ts'
 import { LiveGrid } from './live-grid.ts'
 
-/** One thing that was measured, beside what is asked of it. */
+/** A measurement and its optional target. */
 export interface Figure {
   readonly what: string
   readonly value: number
   readonly unit: string
-  /** The most that it may be. */
+  /** The highest acceptable value. */
   readonly bar?: number
 }
 
@@ -19,20 +19,20 @@ export interface FortyOptions {
   readonly onFigure: (figure: Figure) => void
 }
 
-/** Whoever has not come to agree by then never will: the run fails, and says who sees what. */
+/** If the daemons have not converged after this time, the run fails and lists those that disagree. */
 const AGREE_MS_MAX = 180_000
 const POLL_MS = 250
-/** Daemons that are started again at the same time: each takes a second or two of a core. */
+/** Number of concurrent restarts. Each uses 1 to 2 s of CPU. */
 const STARTS_AT_ONCE = 4
 
-/** Bars for forty daemons on one machine. */
+/** Convergence targets for 40 daemons on one machine. */
 const GATHERED_MS_MAX = 30_000
 const AGREED_MS_MAX = 15_000
 
 /**
- * Starts daemons; kills half of them at once; starts those again; takes the first, by which all of the others joined, away for good, and
- * starts some that then have nobody but those whom they remember. Each time every daemon must come to see just those that live, and
- * queries must return them and nobody else. Rejects where that does not come.
+ * Starts a grid, kills half of its daemons at once and restarts them. Then permanently removes the bootstrap node and
+ * restarts some daemons, which must rejoin through remembered peers. After each step, every daemon's member list and
+ * query results must converge to exactly the live daemons. Rejects if they do not.
  */
 export async function forty(options: FortyOptions): Promise<void> {
   const grid = await LiveGrid.start(options.daemonCount, options.say)
@@ -48,7 +48,7 @@ class Forty {
   readonly #options: FortyOptions
   readonly #rng: Rng
   readonly #living: Set<number>
-  /** By number; what is killed keeps its name. */
+  /** Peer ids by daemon number. A daemon keeps its id across restarts. */
   readonly #ids = new Map<number, string>()
 
   constructor(grid: LiveGrid, options: FortyOptions) {
@@ -62,28 +62,28 @@ class Forty {
     const { daemonCount } = this.#options
     for (const { number, id } of await this.#grid.daemons()) this.#ids.set(number, id)
     const gatheredMs = await this.#agreed()
-    this.#tell({ what: 'all in each other’s view after the last start', value: gatheredMs, bar: GATHERED_MS_MAX })
-    this.#figure({ what: 'processor time of one daemon so far', value: await this.#cpuSecondsOfOne(), unit: 's' })
-    await this.#findOnlyTheLiving('all live')
+    this.#tell({ what: 'convergence after the last start', value: gatheredMs, bar: GATHERED_MS_MAX })
+    this.#figure({ what: 'mean CPU time per daemon so far', value: await this.#cpuSecondsOfOne(), unit: 's' })
+    await this.#findOnlyTheLiving('all running')
 
     const dead = sample([...this.#living].slice(1), Math.floor(daemonCount / 2), this.#rng)
     await this.#die(dead, `${dead.length} killed at once`)
     await this.#comeBack(dead, 'restarted')
 
-    await this.#die([1], 'the first gone for good')
+    await this.#die([1], 'bootstrap node removed')
     const orphans = sample([...this.#living], Math.ceil(daemonCount / 8), this.#rng)
     await this.#die(orphans, `${orphans.length} more killed`)
-    await this.#comeBack(orphans, 'restarted without the first')
+    await this.#comeBack(orphans, 'restarted without the bootstrap node')
   }
 
   async #die(numbers: readonly number[], what: string): Promise<void> {
     const startedMs = performance.now()
     for (const number of numbers) this.#living.delete(number)
     await Promise.all(numbers.map((number) => this.#grid.kill(number)))
-    // Live attributes are asked for, so that this holds from the first moment, whatever membership believes.
+    // The query needs live attributes, so it must omit dead nodes even before membership detects them.
     await this.#findNobodyDead(what)
     await this.#agreed()
-    this.#tell({ what: `${what}: survivors agree`, value: performance.now() - startedMs, bar: AGREED_MS_MAX })
+    this.#tell({ what: `${what}: survivors converge`, value: performance.now() - startedMs, bar: AGREED_MS_MAX })
     await this.#findOnlyTheLiving(what)
   }
 
@@ -97,13 +97,13 @@ class Forty {
     }
     const startedMs = performance.now()
     await Promise.all(Array.from({ length: STARTS_AT_ONCE }, startOn))
-    this.#tell({ what: `${numbers.length} ${what}: all of them answer`, value: performance.now() - startedMs })
+    this.#tell({ what: `${numbers.length} ${what}: all respond`, value: performance.now() - startedMs })
     const agreedMs = await this.#agreed()
-    this.#tell({ what: `${numbers.length} ${what}: all see all`, value: agreedMs, bar: GATHERED_MS_MAX })
+    this.#tell({ what: `${numbers.length} ${what}: all converge`, value: agreedMs, bar: GATHERED_MS_MAX })
     await this.#findOnlyTheLiving(what)
   }
 
-  /** Waits until each living daemon sees as alive those that live, and nobody as suspect. Gives how long it took. */
+  /** Waits until every live daemon lists exactly the live daemons and suspects none. Returns the elapsed time. */
   async #agreed(): Promise<number> {
     const startedMs = performance.now()
     let differing = [...this.#living]
@@ -112,7 +112,7 @@ class Forty {
       for (const number of differing) if (!(await this.#seesJustTheLiving(number))) still.push(number)
       differing = still
       if (performance.now() - startedMs > AGREE_MS_MAX)
-        throw new Error(`daemons ${differing.join(', ')} do not see just the ${this.#living.size} that live`)
+        throw new Error(`daemons ${differing.join(', ')} did not converge on the ${this.#living.size} live daemons`)
       if (differing.length > 0) await sleep(POLL_MS)
     }
     return performance.now() - startedMs
@@ -130,19 +130,19 @@ class Forty {
     return [...this.#living].map((number) => this.#ids.get(number)!).toSorted()
   }
 
-  /** Whom some daemons find now: nobody who is dead, at any time. */
+  /** Checks that queries from a sample of daemons return no dead node. */
   async #findNobodyDead(when: string): Promise<void> {
     for (const number of sample(this.#living, FINDERS_COUNT, this.#rng)) await this.#foundCount(number, when)
   }
 
-  /** Those who live are all found, in the end: who is too busy to answer a query in time is left out of it. */
+  /** Repeats queries until they return all live nodes. A single query may omit a node that is too busy to reply. */
   async #findOnlyTheLiving(when: string): Promise<void> {
     const startedMs = performance.now()
     for (const number of sample(this.#living, FINDERS_COUNT, this.#rng))
       for (let count = 0; count < this.#living.size;) {
         count = await this.#foundCount(number, when)
         if (performance.now() - startedMs > AGREE_MS_MAX)
-          throw new Error(`${when}: daemon ${number} found ${count} where ${this.#living.size} live`)
+          throw new Error(`${when}: daemon ${number} found ${count} of ${this.#living.size} live nodes`)
       }
   }
 
@@ -150,7 +150,7 @@ class Forty {
     const living = new Set(this.#livingIds())
     const { nodes } = await this.#grid.find(number, 'FreeMemory > 1MiB', this.#options.daemonCount)
     const dead = nodes.filter(({ id }) => !living.has(id))
-    if (dead.length > 0) throw new Error(`${when}: daemon ${number} found ${dead.length} that are dead`)
+    if (dead.length > 0) throw new Error(`${when}: daemon ${number} found ${dead.length} dead nodes`)
     return nodes.length
   }
 
@@ -168,5 +168,5 @@ class Forty {
   }
 }
 
-/** Daemons that are asked each time. */
+/** Number of daemons queried in each check. */
 const FINDERS_COUNT = 5

@@ -14,19 +14,22 @@ import {
   type TestCluster,
 } from './test-cluster.ts'
 
-/** What is missing for a Grid Engine of the test's own; undefined where nothing is. Debian has it in `gridengine-master`, `-exec` and `-client`. */
+/**
+ * Returns why Grid Engine cannot run here, or undefined if it can. The Debian packages are `gridengine-master`,
+ * `gridengine-exec` and `gridengine-client`.
+ */
 export const lackForGridEngine = (): string | undefined => lackOf(['sge_qmaster', 'sge_execd', 'qsub'])
 
-/** Where Debian has its programs and what a new cell begins with. */
+/** Debian's locations for the Grid Engine programs and the templates for a new cell. */
 const PROGRAMS = '/usr/lib/gridengine'
 const TEMPLATES = '/usr/share/gridengine'
 
-/** The only host. Grid Engine knows hosts by the names of their addresses. */
+/** The only host. Grid Engine identifies hosts by reverse lookup of their addresses. */
 const HOST = 'localhost'
 
 /**
- * A Grid Engine cell of one host on this machine, with eight slots in `all.q` and, for a second each, in `short`. It has a directory and ports
- * of its own. `SGE_ROOT` and others lead to it from this process on, and what it starts.
+ * A local single-host Grid Engine cell with its own directory and ports. The queues `all.q` and `short` have eight
+ * slots each, and `short` limits jobs to 1 s. Sets `SGE_ROOT` and related variables for this process and its children.
  */
 export class GridEngineCluster implements TestCluster {
   readonly system = 'gridengine'
@@ -41,32 +44,32 @@ export class GridEngineCluster implements TestCluster {
       SGE_CELL: 'test',
       SGE_QMASTER_PORT: String(masterPort),
       SGE_EXECD_PORT: String(hostPort),
-      // What Debian has on the PATH asks at length what machine this is, each time.
+      // Bypass Debian's wrappers, which run a slow architecture check on every call.
       PATH: `${PROGRAMS}:${process.env['PATH']}`,
       // Daemons stay in the foreground.
       SGE_ND: '1',
     })
     this.#makeCell()
     await this.startController()
-    await until('its host is known', () => says(/localhost/, 'qconf', '-sel'))
+    await until('the execution host is registered', () => says(/localhost/, 'qconf', '-sel'))
     this.#configure()
-    await until('its queue is open', () => says(/all\.q +BIP +0\/0\/8 *$/m, 'qhost', '-q'))
+    await until('the queue is open', () => says(/all\.q +BIP +0\/0\/8 *$/m, 'qhost', '-q'))
   }
 
-  /** Its host is started anew, too, since it would wait half a minute until it looks for another master. */
+  /** Starts the master. Also restarts the execution daemon, which would otherwise take 30 s to reconnect. */
   async startController({ forgetful = false } = {}): Promise<void> {
     const jobs = this.#file('master/jobs')
     if (forgetful) rmSync(jobs, { recursive: true })
     mkdirSync(jobs, { recursive: true })
-    // It would forget how far it has counted, and its host takes no job with the number of another.
+    // The master would lose its job counter, and the execution host rejects reused job numbers.
     writeFileSync(this.#file('master/jobseqnum'), `${1_000 * ++this.#startsCount}\n`)
     await this.#daemons.end('sge_execd')
     this.#daemons.run('sge_qmaster', [])
-    await until(`Grid Engine answers, whose messages are in ${this.directory}/master`, () => says(/./, 'qconf', '-sh'))
+    await until(`Grid Engine responds (logs: ${this.directory}/master)`, () => says(/./, 'qconf', '-sh'))
     this.#daemons.run('sge_execd', [])
   }
 
-  /** At once: asked politely it takes eight seconds. */
+  /** Kills the master, because a graceful shutdown takes 8 s. */
   async stopController(): Promise<void> {
     await this.#daemons.end('sge_qmaster', 'SIGKILL')
   }
@@ -89,17 +92,17 @@ export class GridEngineCluster implements TestCluster {
 
   async stop(): Promise<void> {
     this.clear()
-    await until('no job is left, or it is down', () => !says(/./, 'qstat', '-u', '*'))
+    await until('Grid Engine has no jobs left or is down', () => !says(/./, 'qstat', '-u', '*'))
     for (const name of ['sge_execd', 'sge_qmaster']) await this.#daemons.end(name, 'SIGKILL')
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
   }
 
-  /** What has to be there before its master can start, in plain files. */
+  /** Creates the files that the master needs in order to start. */
   #makeCell(): void {
     for (const directory of ['test/common', 'master/job_scripts', 'host'])
       mkdirSync(this.#file(directory), { recursive: true })
     symlinkSync(join(TEMPLATES, 'util'), this.#file('util'))
-    // As this machine is called otherwise, which may be more than its short name.
+    // Alias the machine's other names, which may include a fully qualified one.
     const names = [hostname(), execFileSync(join(PROGRAMS, 'gethostname'), ['-name'], { encoding: 'utf8' }).trim()]
     writeFileSync(this.#file('test/common/host_aliases'), `${HOST} ${names.join(' ')}\n`)
     const spool = `${this.#file('test/common')};${this.#file('master')}`
@@ -174,7 +177,7 @@ accounting_summary FALSE
 qsort_args NONE
 `.trimStart()
 
-/** The same lines, each a name and a value, with other values. */
+/** Replaces values in a configuration that consists of `name value` lines. */
 function settingsOf(lines: string, changes: Readonly<Record<string, string>>): string {
   return lines.replace(/^(\w+)\s.*$/gm, (line, name: string) => (name in changes ? `${name} ${changes[name]}` : line))
 }

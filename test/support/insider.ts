@@ -10,14 +10,14 @@ import { readAuthority } from '../../node/vo/check.ts'
 import { makeOutsider } from '../node/net/outsider.ts'
 import type { Machine } from './machine.ts'
 
-/** The authority of a grid, with the key that its first machine keeps: to certify whom nobody invited. */
+/** Loads the grid's authority from its first machine, so that tests can issue certificates without an invitation. */
 export async function authorityOf(machine: Pick<Machine, 'dataDir'>): Promise<Authority> {
   const file = (name: string): string => join(machine.dataDir, 'vo', name)
   const certificate = readAuthority(Uint8Array.from(readFileSync(file('authority.crt'))), Date.now())
   return new Authority(loadKey(file('authority.key'))!, certificate)
 }
 
-/** A bare libp2p node with a valid certificate: what a member is who keeps no rules. */
+/** Creates a bare libp2p node with a valid certificate, to act as a misbehaving member. */
 export async function makeInsider(
   machine: Machine,
   address: string,

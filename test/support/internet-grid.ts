@@ -4,7 +4,7 @@ import { Machine, until } from './machine.ts'
 import { TestInternet, type TestHost } from './namespaces.ts'
 import { addNotes } from './notes-grid.ts'
 
-/** A real daemon on a host of its own. */
+/** A real daemon in its own network namespace. */
 export interface Inhabitant {
   readonly name: string
   readonly host: TestHost
@@ -14,12 +14,12 @@ export interface Inhabitant {
   readonly daemon: ChildProcess
 }
 
-/** Joining costs both sides some CPU; more at once only wait for one another. */
+/** Number of concurrent joins. Joining is CPU-bound on both sides, so more would not be faster. */
 const JOINING_AT_ONCE = 2
 
 /**
- * Real daemons in network namespaces, each on a host with public addresses of its own, with the plugin that keeps notes in replica
- * groups. They are asked over their sockets, which no cut reaches.
+ * A grid of real daemons with the notes plugin, each in a network namespace with its own public addresses. Tests reach
+ * the daemons through Unix sockets, which partitions do not affect.
  */
 export class InternetGrid {
   readonly internet = new TestInternet()
@@ -37,7 +37,7 @@ export class InternetGrid {
         )
         await Promise.all(numbers.map((each) => grid.join(`n${each}`, grid.internet.publicHost(), first)))
       }
-      await until('all know all', () => grid.isConverged(), 60_000)
+      await until('all daemons know each other', () => grid.isConverged(), 60_000)
       return grid
     } catch (thrown) {
       await grid.end()
@@ -45,7 +45,7 @@ export class InternetGrid {
     }
   }
 
-  /** A machine that has no daemon yet. */
+  /** Creates a machine on a host without starting its daemon. */
   machineOn(name: string, { through }: TestHost, settings: Readonly<Record<string, string>> = {}): Machine {
     const network = { ROOST_NAME: name, ROOST_LISTEN: '0.0.0.0,::', ROOST_PORT: '7667' }
     const machine = new Machine({ ...network, ...settings }, through)
@@ -53,7 +53,7 @@ export class InternetGrid {
     return machine
   }
 
-  /** Starts a daemon, in the grid of `by`, or in a new one. */
+  /** Starts a daemon that joins the grid of `by`, or creates a new grid if `by` is omitted. */
   async join(name: string, host: TestHost, by?: Inhabitant): Promise<Inhabitant> {
     const machine = this.machineOn(name, host)
     addNotes(machine)
@@ -65,25 +65,25 @@ export class InternetGrid {
     return member
   }
 
-  /** Whether every daemon has all of them as alive, and nobody else. */
+  /** Returns whether every daemon lists exactly the grid's members as alive. */
   async isConverged(): Promise<boolean> {
     return this.agree(this.members)
   }
 
-  /** Whether everybody is found by a query to any of them. */
+  /** Returns whether a query from each daemon finds all members. */
   async answersWhole(): Promise<boolean> {
     const found = await Promise.all(this.members.map((member) => this.found(member)))
     return found.every((names) => names.join() === namesOf(this.members).join())
   }
 
-  /** Whether each of these daemons has just these as alive. */
+  /** Returns whether each daemon in `among` lists exactly those daemons as alive. */
   async agree(among: readonly Inhabitant[]): Promise<boolean> {
     const expected = namesOf(among)
     const views = await Promise.all(among.map(({ client }) => client.names('alive')))
     return views.every((view) => view.join() === expected.join())
   }
 
-  /** Who answers a query for everybody. */
+  /** Queries for all nodes from one member and returns the sorted names. */
   async found({ machine }: Inhabitant): Promise<string[]> {
     const { nodes } = await machine.ask('/find', { where: 'true', count: this.members.length, timeoutMs: 5_000 })
     return nodes.map((node: any) => node.name).sort()

@@ -13,14 +13,17 @@ import type { Member } from './machines.ts'
 import { askRaw, socketOf } from './raw-http.ts'
 import { submissionForm } from './statements.ts'
 
-/** Many jobs of several users on real daemons, each watched from the start, late, and with connections that break. */
+/**
+ * Options for running many jobs from several users on real daemons. Each job has three watchers: one that starts
+ * immediately, one that starts late, and one that keeps reconnecting.
+ */
 
 export interface CrowdOptions {
   readonly daemonCount: number
   readonly userCount: number
   readonly jobCount: number
   readonly seed: number
-  /** From submitting the first job to the end of the last. */
+  /** Time limit for a watcher to see the end of its job. */
   readonly limitMs: number
   readonly say?: (line: string) => void
 }
@@ -28,16 +31,16 @@ export interface CrowdOptions {
 export interface CrowdReport {
   readonly tookMs: number
   readonly eventCount: number
-  /** Watchers that did not end with exactly the job's log, each with what it had instead. */
+  /** One description for each watcher whose events differ from the job's log. */
   readonly faults: readonly string[]
-  /** From an event's time at its controller to its arrival at a reader elsewhere who was there before it; one clock. */
+  /** Delay from an event's creation to its arrival at an already connected watcher on another node (same clock). */
   readonly latencyMs: Percentiles
-  /** From asking any node to follow a job that was submitted just now, to the answer's head. */
+  /** Time to the response headers when following a newly submitted job from a random node. */
   readonly openMs: Percentiles
-  /** Breaks that watchers went on after. */
+  /** Number of times that watchers reconnected. */
   readonly breakCount: number
   readonly listedByUser: readonly number[]
-  /** Highest and sum over all daemons, as `/metrics` had them at the busiest moment that was looked at. */
+  /** For each metric, the highest sampled value on one daemon and the highest sampled sum over all daemons. */
   readonly metrics: Readonly<Record<string, { readonly max: number; readonly sum: number }>>
 }
 
@@ -49,7 +52,7 @@ interface Percentiles {
 
 type Event = { readonly number: number; readonly type: string; readonly atMs: number }
 
-/** Each watches at a node of its own; who breaks off does so after every second event. */
+/** Each watcher picks its node independently. A `broken` watcher disconnects after every second event. */
 type WatcherKind = 'early' | 'late' | 'broken'
 
 interface CrowdJob {
@@ -57,13 +60,13 @@ interface CrowdJob {
   readonly controller: Member
 }
 
-/** Long enough for watchers to be there before the end. */
+/** Minimum job duration, long enough for watchers to connect before the job ends. */
 const SLEEP_S_MIN = 2
-/** Jobs that are there at once, each with its watchers. */
+/** Number of concurrent jobs, each with its watchers. */
 const JOBS_AT_ONCE = 8
-/** How late the late are: by then a job of a moment is over, or well under way. */
+/** Delay before a late watcher connects. By then a short job has ended or is well under way. */
 const LATE_MS = 2_000
-/** Between two looks at all metrics, for each daemon: a look costs more than a job. */
+/** Metrics polling interval, multiplied by the number of daemons. A scrape costs more than a job. */
 const LOOK_MS = 400
 const PROGRESS_MS = 10_000
 const METRICS: readonly string[] = [
@@ -92,7 +95,7 @@ export async function crowd(options: CrowdOptions): Promise<CrowdReport> {
   }
 }
 
-/** As `gridOf`, on a machine that may be so busy that a daemon does not come in at the first try. */
+/** Starts a grid like `gridOf`, but retries joins, which can fail on a busy machine. */
 async function patientGrid({ daemonCount, say = () => {} }: CrowdOptions, machines: Machine[]): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < daemonCount; index++) {
@@ -104,7 +107,7 @@ async function patientGrid({ daemonCount, say = () => {} }: CrowdOptions, machin
         return await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
       } catch (thrown) {
         if (triesCount === 1) throw thrown
-        say(`daemon ${index + 1} did not come in: again`)
+        say(`daemon ${index + 1} failed to join; retrying`)
         return await up(triesCount - 1)
       }
     }
@@ -112,12 +115,16 @@ async function patientGrid({ daemonCount, say = () => {} }: CrowdOptions, machin
     members.push({ machine, daemon, id: (await machine.ask('/status')).id })
   }
   for (const { machine } of members)
-    await until('all know all', async () => (await machine.ask('/status')).nodes.alive === daemonCount, KNOWN_MS_MAX)
+    await until(
+      'all daemons know each other',
+      async () => (await machine.ask('/status')).nodes.alive === daemonCount,
+      KNOWN_MS_MAX,
+    )
   say(`${daemonCount} daemons know each other`)
   return members
 }
 
-/** Asked for without a process: on a machine that is busy a command takes long. */
+/** Requests a ticket over the Unix socket, because starting the CLI is slow on a busy machine. */
 async function ticketOf(machine: Machine): Promise<string> {
   const socket = join(machine.dataDir, SOCKET_NAME)
   const fetch = socketFetch(socket, { signal: AbortSignal.timeout(TICKET_MS_MAX), unreachableHint: '' })
@@ -168,12 +175,12 @@ class BatchedProtocol {
     const looking = new AbortController()
     const looks = this.#lookAtMetrics(looking.signal)
     const progress = setInterval(
-      () => say(`${seconds(startMs)}: ${this.#jobs.length} jobs submitted, ${this.#seenCount} watchers at their end`),
+      () => say(`${seconds(startMs)}: ${this.#jobs.length} jobs submitted, ${this.#seenCount} watchers finished`),
       PROGRESS_MS,
     )
     await Promise.all(Array.from({ length: JOBS_AT_ONCE }, submitter))
     const tookMs = performance.now() - startMs
-    say(`${this.#seenCount} watchers have seen the end after ${seconds(startMs)}`)
+    say(`${this.#seenCount} watchers finished after ${seconds(startMs)}`)
     const listedByUser = await this.#listed(users)
     looking.abort()
     clearInterval(progress)
@@ -201,31 +208,31 @@ class BatchedProtocol {
     )
     const socket = socketOf(controller.machine.dataDir)
     const answer = await askRaw(socket, '/aem/jobs', { method: 'POST', body: form, headers })
-    if (answer.status !== 200) throw new Error(`not submitted: ${answer.text}`)
+    if (answer.status !== 200) throw new Error(`submission failed: ${answer.text}`)
     return { id: answer.body.id, controller }
   }
 
-  /** What was wrong with what a watcher saw; undefined where it is the job's log. */
+  /** Watches a job to its end. Returns undefined if the events match the job's log, or else describes the problem. */
   async #watch(job: CrowdJob, kind: WatcherKind, limitMs: number): Promise<string | undefined> {
     const at = this.#member(job.controller)
     const deadlineMs = performance.now() + limitMs
     const seen: Event[] = []
     if (kind === 'late') await sleep(LATE_MS)
     while (seen.at(-1)?.type !== 'ended') {
-      if (performance.now() > deadlineMs) return `${kind} watcher of ${job.id}: no end after ${seen.length} events`
+      if (performance.now() > deadlineMs) return `${kind} watcher of ${job.id} timed out after ${seen.length} events`
       const before = seen.length
       await this.#follow(at, job.id, { kind, seen, deadlineMs })
       if (seen.at(-1)?.type === 'ended') break
       this.#breakCount++
-      // Its daemon has not heard of the job yet, or is too busy: as the command line does, it asks again.
+      // The daemon does not know the job yet, or is busy. Retry, as the CLI does.
       if (seen.length === before) await sleep(250)
     }
     const log = await this.#log(job)
     const [had, is] = [seen, log].map((events) => JSON.stringify(events))
-    return had === is ? undefined : `${kind} watcher of ${job.id} had ${had} where the log is ${is}`
+    return had === is ? undefined : `${kind} watcher of ${job.id} saw ${had}, but the log is ${is}`
   }
 
-  /** Reads one stream of events to its end, or to where it breaks off. */
+  /** Reads one event stream until it ends or disconnects. */
   #follow(
     at: Member,
     id: string,
@@ -264,7 +271,7 @@ class BatchedProtocol {
     })
   }
 
-  /** A whole log. Where its daemon is too busy it is asked again, as the command line does. */
+  /** Reads a job's full log. Retries if the daemon is busy, as the CLI does. */
   async #log({ id, controller }: CrowdJob): Promise<Event[]> {
     let text = ''
     const socket = socketOf(controller.machine.dataDir)
@@ -277,7 +284,7 @@ class BatchedProtocol {
       return answer.status === 200
     }
     await until(`the log of ${id} is read`, isRead).catch((error: Error) => {
-      throw new Error(`${error.message}, but: ${text}`)
+      throw new Error(`${error.message}; last response: ${text}`)
     })
     return text
       .trim()
@@ -285,7 +292,7 @@ class BatchedProtocol {
       .map((line) => JSON.parse(line) as Event)
   }
 
-  /** How many jobs each user has, asked at any node. */
+  /** Returns the number of jobs listed for each user, querying random nodes. */
   async #listed(users: readonly User[]): Promise<number[]> {
     const expected = (index: number): number => Math.ceil((this.#options.jobCount - index) / this.#options.userCount)
     const counts: number[] = []

@@ -11,7 +11,7 @@ import { gridOf, type Member } from './machines.ts'
 import { askRaw, socketOf } from './raw-http.ts'
 import { submissionForm } from './statements.ts'
 
-/** Real daemons that are killed one after another while jobs are submitted to all of them and run on all of them. */
+/** Options for killing real daemons one at a time while all of them accept and run jobs. */
 
 export interface KilledGridOptions {
   readonly daemonCount: number
@@ -22,15 +22,15 @@ export interface KilledGridOptions {
 
 export interface KilledGridReport {
   readonly killsCount: number
-  /** Kills after which the daemon was away for longer than a lease. */
+  /** Number of kills after which the daemon stayed down for longer than a lease. */
   readonly longAbsencesCount: number
   readonly acknowledgedCount: number
   readonly unacknowledgedCount: number
-  /** Jobs that began anew, since their node was gone for longer than their lease. */
+  /** Number of jobs that were restarted because their node was down for longer than the lease. */
   readonly begunAnewCount: number
-  /** How long a submission took that was acknowledged at the first try. */
+  /** Latency of the submissions that were acknowledged on the first attempt. */
   readonly acknowledgedMs: { readonly p50: number; readonly max: number }
-  /** Empty where every promise was kept. */
+  /** Violated guarantees. Empty if the run passed. */
   readonly faults: readonly string[]
 }
 
@@ -41,23 +41,26 @@ interface Submitted {
 }
 
 const SUBMITTED_AT_ONCE = 4
-/** Short, so that many run out. */
+/** A short lease, so that many leases expire. */
 const LEASE_MS = 10_000
-/** By then the units of a node that is away have begun anew elsewhere. */
+/** Downtime after which a node's units have been restarted elsewhere. */
 const BEGUN_ANEW_MS = LEASE_MS + LEASE_STOP_MS + 5_000
-/** Between two kills. */
+/** Maximum pause between two kills. */
 const PEACE_MS_MAX = 8_000
-/** How long killed daemons are away, in turn: until their units run elsewhere, or only until these are stopped, and between for less than a lease. */
+/**
+ * Downtime ranges, used round-robin. The first lets units restart elsewhere, the third only lets them be stopped, and
+ * the others are shorter than a lease.
+ */
 const ABSENCES_MS = [
   { min: BEGUN_ANEW_MS, max: BEGUN_ANEW_MS + LEASE_MS },
   { min: 0, max: 6_000 },
   { min: LEASE_MS + 1, max: BEGUN_ANEW_MS },
   { min: 0, max: 6_000 },
 ] as const
-/** One job in so many lasts long enough to meet its next attempt, if nothing stopped it. */
+/** Every nth job runs long enough to overlap with its next attempt unless it is stopped. */
 const LONG_JOB_EVERY = 20
 const LONG_JOB_MS = BEGUN_ANEW_MS + LEASE_MS
-/** From the last submission to the end of the last job, while the killing goes on. */
+/** Time allowed from the last submission to the end of the last job. Kills continue during this time. */
 const SETTLED_MS_MAX = 1_200_000
 
 export async function killedGrid(options: KilledGridOptions): Promise<KilledGridReport> {
@@ -74,7 +77,7 @@ class KilledGrid {
   readonly #members: readonly Member[]
   readonly #options: KilledGridOptions
   readonly #rng: Rng
-  /** Where units leave their marks. */
+  /** Directory for the marker files that units write. */
   readonly #marks: string
   readonly #jobs: Submitted[] = []
   readonly #acknowledgedMs: number[] = []
@@ -118,9 +121,9 @@ class KilledGrid {
       this.#killAgainAndAgain(() => isOver),
       work().finally(() => (isOver = true)),
     ])
-    // Only now that all daemons are back: one might have begun a unit of a job that had ended.
+    // Check only after all daemons are back, because a returning one might start a unit of a finished job.
     for (const { id, token } of this.#jobs)
-      if (this.#read(token, 'twice').length > 0) faults.push(`${id} (${token}) ran at two places at once`)
+      if (this.#read(token, 'twice').length > 0) faults.push(`${id} (${token}) ran twice concurrently`)
     if (this.#unacknowledgedCount > this.#jobs.length) faults.push('most jobs were never acknowledged')
     const times = this.#acknowledgedMs.toSorted((one, other) => one - other)
     return {
@@ -134,9 +137,9 @@ class KilledGrid {
     }
   }
 
-  /** One at a time: any one of those who keep a job may die. Gives how long each was away. */
+  /** Kills and restarts daemons one at a time, since a job log tolerates one failed replica. Returns the downtimes. */
   async #killAgainAndAgain(isOver: () => boolean): Promise<readonly number[]> {
-    // Its own, so that a seed gives the same kills however often the others draw.
+    // Use a separate generator, so that the kills depend only on the seed.
     const rng = seededRng(this.#options.seed + 1)
     const absencesMs: number[] = []
     while (!isOver()) {
@@ -152,14 +155,14 @@ class KilledGrid {
     return absencesMs
   }
 
-  /** The same statement again and again, as a client would, until the node that it is for is back. */
+  /** Submits a job. Like a client, resends the same signed request until the target node is back. */
   async #submit(user: User, fingerprint: string, index: number): Promise<void> {
     const token = `job${index}`
     const { machine, id: controller } = pick(this.#members, this.#rng)!
     const exitCode = this.#rng.below(100)
     const lasts = (index % LONG_JOB_EVERY === 0 ? LONG_JOB_MS : this.#rng.below(3_000)) / 1_000
     const marks = join(this.#marks, token)
-    // The kernel gives the lock back when the last process of the unit is gone, however it went.
+    // The kernel releases the lock when the unit's last process exits, for whatever reason.
     const script = `exec 9>>${marks}.lock; flock -n 9 || { echo x >> ${marks}.twice; exit 111; }; echo x >> ${marks}.begun; sleep ${lasts}; exit ${exitCode}`
     const description = { name: token, run: ['sh', '-c', script], retry: { 'node-loss': RETRIES_COUNT_MAX } }
     const body = { controller, description, inputs: [] }
@@ -192,7 +195,9 @@ class KilledGrid {
     await until(what, isEnded, Math.max(1_000, untilMs - performance.now())).catch(() => {})
     const expected = exitCode === 0 ? 'done' : 'failed'
     if (job.state === expected && job.exitCode === exitCode) return []
-    return [`${what} should be ${expected} with ${exitCode}, and is ${job.state} with ${job.exitCode}: ${job.reason}`]
+    return [
+      `${what}: expected ${expected} with exit code ${exitCode}, got ${job.state} with ${job.exitCode}: ${job.reason}`,
+    ]
   }
 
   #read(token: string, mark: 'begun' | 'twice'): string[] {
@@ -201,5 +206,5 @@ class KilledGrid {
   }
 }
 
-/** A second apart: the longest absence fits in, and a slow start after it. */
+/** Attempts are 1 s apart, so this covers the longest downtime plus a slow start. */
 const SUBMIT_TRIES = 90

@@ -11,9 +11,12 @@ const DAEMONS_COUNT = 5
 const USERS_COUNT = 4
 const NAMES_COUNT = 40
 const REST_MS_MAX = 400
-/** Changes that must be acknowledged, of all operations: half of those that are tried, while one daemon of five is away at most. */
+/**
+ * Minimum acknowledged writes as a fraction of all operations. This is half of the attempted writes, with at most one
+ * of five daemons down.
+ */
 const CHANGED_SHARE_MIN = 1 / 3
-/** For each kill: with fewer, hardly any has struck a change. */
+/** Minimum acknowledged writes per kill. With fewer, kills would rarely interrupt a write. */
 const CHANGED_COUNT_MIN = 5
 const CHANGES = ['PUT', 'POST', 'PATCH', 'remove'] as const
 const MENDED_MS_MAX = 180_000
@@ -27,13 +30,13 @@ export interface KilledStoresOptions {
 }
 
 export interface KilledStoresReport {
-  /** Operations by what they were, or what they failed with. */
+  /** Number of operations by type or, for failed operations, by error code. */
   readonly counts: Record<string, number>
-  /** Each read that gave what the file cannot have had; and that too little was acknowledged to tell. */
+  /** Reads that returned impossible content, plus one entry if the run was inconclusive. */
   readonly faults: string[]
 }
 
-/** Users write, append, overwrite, remove and read at any daemon, while one after another is killed and started again. */
+/** Kills and restarts daemons one at a time while users write, append, overwrite, remove and read at random daemons. */
 export async function killedStores({
   killsCount,
   lastingMs,
@@ -58,12 +61,12 @@ export async function killedStores({
       await grid.kill(number)
       await sleep(rng.real() * 0.5 * turnMs)
       await Promise.all([grid.restart(number), turn])
-      say(`kill ${count}, of daemon ${number}: ${JSON.stringify(report.counts)}`)
+      say(`kill ${count} (daemon ${number}): ${JSON.stringify(report.counts)}`)
     }
     load.abort()
     await working
     await until(
-      'everything has its copies',
+      'all files are fully replicated',
       async () => {
         const [{ byCopies }] = (await grid.command(1, (context) => health(context, volume, { now: true }))).volumes
         return byCopies.slice(0, 3).every((count: number) => count === 0)
@@ -80,19 +83,22 @@ export async function killedStores({
   }
 }
 
-/** Where hardly anything was acknowledged nothing can have been lost: that, in words. */
+/** Returns a message if too few writes were acknowledged for the run to reveal data loss, or else undefined. */
 export function idlenessOf(counts: KilledStoresReport['counts'], killsCount: number): string | undefined {
   const triedCount = Object.values(counts).reduce((sum, count) => sum + count, 0)
   const changedCount = CHANGES.reduce((sum, kind) => sum + (counts[kind] ?? 0), 0)
   const wantedCount = Math.max(CHANGED_COUNT_MIN * killsCount, Math.ceil(CHANGED_SHARE_MIN * triedCount))
   if (changedCount >= wantedCount) return undefined
-  return `${changedCount} of ${triedCount} operations were changes that were acknowledged; ${wantedCount} are to be`
+  return `only ${changedCount} of ${triedCount} operations were acknowledged writes; expected at least ${wantedCount}`
 }
 
-/** Undefined where there is no such file. */
+/** A file's content, or undefined if the file does not exist. */
 type Content = Buffer | undefined
 
-/** Has files that nobody else touches, and knows what each may hold: one thing, or two after a change that got no answer. Such a file is changed no more. */
+/**
+ * A client with private files that tracks their expected content. After an unacknowledged write, both the old and the
+ * new content are valid, and the file is not written again.
+ */
 class User {
   readonly #means: { readonly grid: LiveGrid; readonly report: KilledStoresReport; readonly rng: Rng }
   readonly #paths: string[]
@@ -152,7 +158,7 @@ class User {
       const found = (await files.find({ volume, path })) && (await (await files.read({ volume, path })).bytes())
       const expected = (this.#files.get(path) ?? [undefined]).map(sumOf)
       if (!expected.includes(sumOf(found)))
-        this.#means.report.faults.push(`${path} has ${sumOf(found)}, and not ${expected.join(' or ')}`)
+        this.#means.report.faults.push(`${path}: read ${sumOf(found)}, expected ${expected.join(' or ')}`)
     })
     return 'read'
   }

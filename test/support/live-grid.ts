@@ -23,19 +23,19 @@ import { ENTRY } from './entry.ts'
 import { installNotes, NOTES_PACKAGE } from './notes-grid.ts'
 import type { FindReply, NodeReport, Status } from '../../node/surface/index.ts'
 
-/** A question to one daemon is given up after this. */
+/** Timeout for one request to a daemon. */
 const ASK_MS_MAX = 30_000
-/** A job whose node is killed begins anew when its lease is over. */
+/** Timeout for a job. Allows for a restart after its node is killed and its lease expires. */
 const JOB_MS_MAX = 120_000
 const COMMAND_MS_MAX = 60_000
 
-/** Real daemons on loopback, many of them, for scripts that break them and their tests. Numbers are from 1. */
+/** A grid of real daemons on loopback, for fault injection scripts and their tests. Daemons are numbered from 1. */
 export class LiveGrid {
   readonly dir: string
   readonly #home: string
   readonly #tools: DevTools
 
-  /** Starts so many daemons, with the plugin that keeps notes in replica groups where that is wanted. */
+  /** Starts `count` daemons, with the notes plugin if `options.notes` is set. */
   static async start(
     count: number,
     say: (line: string) => void,
@@ -67,13 +67,13 @@ export class LiveGrid {
     return (await readGrid(this.dir))!.daemons
   }
 
-  /** HTTP to a daemon over its socket. */
+  /** Returns an HTTP client for a daemon's Unix socket. */
   fetchOf(number: number): Fetch {
     const options = { signal: AbortSignal.timeout(ASK_MS_MAX), unreachableHint: '' }
     return socketFetch(join(this.dir, String(number), SOCKET_NAME), options)
   }
 
-  /** Has its user run a command at a daemon, and gives its JSON document, where it has one. */
+  /** Runs a command in this process against a daemon, as the grid's user. Returns its JSON output, if any. */
   async command(
     number: number,
     run: (context: CommandContext) => Promise<unknown>,
@@ -111,7 +111,7 @@ export class LiveGrid {
     return (await (await this.fetchOf(number)('/find', { method: 'POST', headers, body })).json()) as FindReply
   }
 
-  /** Submits a job of one unit that does nothing; resolves with its id once it is acknowledged. */
+  /** Submits a job (default: one unit of `true`) and resolves with its id once it is acknowledged. */
   async submit(number: number, description: Plain = { name: 'nothing', run: ['true'], nodes: 1 }): Promise<string> {
     const fetch = this.fetchOf(number)
     const { id: controller } = await this.status(number)
@@ -134,7 +134,7 @@ export class LiveGrid {
     return JSON.parse(events.trim().split('\n').at(-1)!) as { state: string; reason: string }
   }
 
-  /** All that a daemon has on `/metrics`, by name; what has labels is left out. */
+  /** Returns a daemon's unlabelled metrics by name. */
   async metrics(number: number): Promise<ReadonlyMap<string, number>> {
     return metricsOf(this.fetchOf(number))
   }
@@ -143,12 +143,12 @@ export class LiveGrid {
     return killDaemon(this.dir, number)
   }
 
-  /** In order where it runs, and with what it has on disk. */
+  /** Restarts a daemon with its existing data, stopping it gracefully first if it is running. */
   restart(number: number): Promise<DevDaemon> {
     return restartDaemon(this.dir, number, this.#tools)
   }
 
-  /** By another machine with a key of its own. */
+  /** Replaces a daemon with a new one that has a different key. */
   replace(number: number): Promise<DevDaemon> {
     return replaceDaemon(this.dir, number, this.#tools)
   }

@@ -6,9 +6,9 @@ import { createInterface } from 'node:readline'
 import { socketFetch } from '../../node/client/index.ts'
 import { SOCKET_NAME } from '../../node/data/index.ts'
 
-/** Commands of a test end within this; a command that hangs fails its test and not the run. */
+/** Command timeout, so that a hung command fails its test instead of blocking the whole run. */
 const COMMAND_MS_MAX = 90_000
-/** A daemon starts in a second or two; several at once, on a machine that others use, take turns. */
+/** A daemon normally starts in 1 to 2 s, but concurrent starts on a busy machine take much longer. */
 const START_MS_MAX = 90_000
 
 export interface Outcome {
@@ -20,19 +20,19 @@ export interface Outcome {
 const launcher = join(import.meta.dirname, '../../roost')
 
 /**
- * A machine of a test: a home of its own with data, user and configuration directories, on which the real command line runs
- * and starts the real daemon, on loopback.
+ * A test machine: a temporary home with its own data, user and configuration directories, in which the real CLI and
+ * daemon run on loopback.
  */
 export class Machine {
   readonly home: string
   readonly env: NodeJS.ProcessEnv
-  /** The lines of the log about errors that nobody in the daemons caught: each is a mistake of ours. */
+  /** Daemon log lines that report uncaught errors. Each one indicates a bug. */
   readonly uncaught: string[] = []
   readonly #daemons = new Set<ChildProcess>()
 
   readonly #command: readonly string[]
 
-  /** `through`: a command that runs what is written after it, as somewhere else in the network. */
+  /** `through` is a command prefix, such as `ip netns exec NAME`, under which all commands run. */
   constructor(settings: Readonly<Record<string, string>> = {}, through: readonly string[] = []) {
     this.#command = [...through, launcher]
     this.home = mkdtempSync(join(tmpdir(), 'roost-test-'))
@@ -52,18 +52,18 @@ export class Machine {
     return this.env['ROOST_DATA']!
   }
 
-  /** The user's key and certificates. */
+  /** The directory that holds the user's key and certificates. */
   get userDir(): string {
     return join(this.home, '.config', 'roost')
   }
 
-  /** What stands in the configuration file. */
+  /** Writes the configuration file. */
   configure(yaml: string): void {
     mkdirSync(this.userDir, { recursive: true })
     writeFileSync(join(this.userDir, 'config.yaml'), yaml)
   }
 
-  /** Runs a command to its end. */
+  /** Runs a roost command and waits for it to exit. */
   run(...args: string[]): Promise<Outcome> {
     return this.runWith({}, ...args)
   }
@@ -90,14 +90,14 @@ export class Machine {
     })
   }
 
-  /** The one document that a command gives with `--json`; a command that fails throws what it said. */
+  /** Runs a command with `--json` and parses its output. Throws with the command's stderr if it fails. */
   async json(...args: string[]): Promise<any> {
     const { status, stdout, stderr } = await this.run('--json', ...args)
-    if (status !== 0) throw new Error(`roost ${args.join(' ')} ended with ${status}: ${stderr}`)
+    if (status !== 0) throw new Error(`roost ${args.join(' ')} exited with status ${status}: ${stderr}`)
     return JSON.parse(stdout)
   }
 
-  /** JSON from the daemon's own routes, over its socket: what a test asks again and again costs no process. */
+  /** Calls a JSON route over the daemon's socket, with POST if there is a body. Cheap enough for polling. */
   async ask(path: string, body?: unknown): Promise<any> {
     const fetch = socketFetch(join(this.dataDir, SOCKET_NAME), {
       signal: AbortSignal.timeout(COMMAND_MS_MAX),
@@ -108,7 +108,7 @@ export class Machine {
     return (await fetch(path, init)).json()
   }
 
-  /** Starts the daemon, in a process that this test owns, and waits until it is ready. */
+  /** Starts the daemon as a child process and waits until it is ready. */
   async up(...args: string[]): Promise<ChildProcess> {
     const [program, ...before] = this.#command
     const child = spawn(program!, [...before, ...this.#settings(), 'up', ...args], {
@@ -123,14 +123,14 @@ export class Machine {
       log = `${log}${line}\n`.slice(-20_000)
     })
     const ended = new Promise<never>((_, reject) =>
-      child.once('close', (status) => reject(new Error(`the daemon ended with ${status}:\n${log}`))),
+      child.once('close', (status) => reject(new Error(`the daemon exited with status ${status}:\n${log}`))),
     )
     ended.catch(() => {})
     await Promise.race([this.#ready(), ended])
     return child
   }
 
-  /** Waits for the process that `up` gave to be gone. */
+  /** Signals a daemon started by `up` and waits for it to exit. */
   async kill(daemon: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     if (daemon.exitCode !== null || daemon.signalCode !== null) return
     const gone = new Promise((resolve) => daemon.once('exit', resolve))
@@ -144,7 +144,10 @@ export class Machine {
     rmSync(this.home, { recursive: true, force: true })
   }
 
-  /** Where nothing is configured: units write where the test looks, also those of other machines' users on a daemon that is root. */
+  /**
+   * Returns the flags for a default configuration, unless the test wrote its own. The default turns off separate
+   * accounts for units, so that other users' units can write to the test's directories under a root daemon.
+   */
   #settings(): readonly string[] {
     if (existsSync(join(this.userDir, 'config.yaml'))) return []
     const file = join(this.home, 'daemon.yaml')
@@ -154,7 +157,7 @@ export class Machine {
 
   async #ready(): Promise<void> {
     await until(
-      'the daemon answers',
+      'the daemon responds',
       async () => {
         try {
           await this.ask('/status')
@@ -168,12 +171,12 @@ export class Machine {
   }
 }
 
-/** Waits for something that real processes do, with a bound; asks again and again, since there is no event to wait for. */
+/** Polls a condition every 100 ms, for cases with no event to wait for. Throws after `limitMs`. */
 export async function until(what: string, holds: () => Promise<boolean> | boolean, limitMs = 60_000): Promise<void> {
   const deadlineMs = performance.now() + limitMs
   for (;;) {
     if (await holds()) return
-    if (performance.now() > deadlineMs) throw new Error(`not within ${limitMs / 1000} s: ${what}`)
+    if (performance.now() > deadlineMs) throw new Error(`timed out after ${limitMs / 1000} s waiting until ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
 }

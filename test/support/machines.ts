@@ -4,7 +4,7 @@ import { createNetwork, type Network } from '../../node/net/index.ts'
 import { authorityOf } from './insider.ts'
 import { Machine, until } from './machine.ts'
 
-/** A machine with its daemon, in a grid. */
+/** A grid member: a test machine and its daemon. */
 export interface Member {
   readonly machine: Machine
   readonly id: string
@@ -32,11 +32,11 @@ export async function gridOf(
     members.push({ machine, daemon, id: (await machine.ask('/status')).id })
   }
   for (const { machine } of members)
-    await until('all know all', async () => (await machine.ask('/status')).nodes.alive === count)
+    await until('all daemons know each other', async () => (await machine.ask('/status')).nodes.alive === count)
   return members
 }
 
-/** A node that the grid of a machine has admitted, in this process: what a member is who keeps no rules. It knows that machine's daemon. */
+/** Creates an in-process node with a valid certificate and the given daemon's addresses, to act as a rogue member. */
 export async function networkIn(grid: Member): Promise<Network> {
   const key = generateKey()
   const authority = await authorityOf(grid.machine)

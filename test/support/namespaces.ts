@@ -1,21 +1,21 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 
 /**
- * Networks of a test, made of network namespaces: a public one whose hosts reach each other, and homes behind a router with NAT, which
- * lets out whatever asks to and nobody in. The public one is cut in two, cables are pulled out, and hosts get other addresses, as the
- * test says. All of it exists inside this machine alone, under addresses for documentation (RFC 5737, 3849), and goes when the test
- * ends. Takes root, `ip` and `nft`.
+ * Test networks built from network namespaces: a public network whose hosts can reach each other, and home networks
+ * behind NAT routers that allow only outbound connections. Tests can partition the public network, unplug hosts and
+ * change their addresses. Everything stays on this machine, uses documentation addresses (RFC 5737, RFC 3849) for the
+ * public network, and is removed afterwards. Requires root, `ip` and `nft`.
  */
 
-/** A host of a test's network. */
+/** A host in a test network. */
 export interface TestHost {
-  /** The command that runs another there. */
+  /** The command prefix that runs a program on this host. */
   readonly through: readonly string[]
-  /** Tells hosts apart, and stands in their public addresses. */
+  /** A unique number, which is also the last part of the host's public addresses. */
   readonly number: number
 }
 
-/** Why there are none on this machine; undefined where there are. */
+/** Returns why network namespaces are unavailable, or undefined if they work. */
 export function whyNoNamespaces(): string | undefined {
   const probe = `roost-probe-${process.pid}`
   try {
@@ -27,11 +27,11 @@ export function whyNoNamespaces(): string | undefined {
     }
     return undefined
   } catch (thrown) {
-    return `no network namespaces with nftables here: ${(thrown as Error).message.split('\n')[0]}`
+    return `network namespaces with nftables are unavailable: ${(thrown as Error).message.split('\n')[0]}`
   }
 }
 
-/** All homes are numbered alike, as real ones are. */
+/** All home networks use the same private prefix, as real ones often do. */
 const HOME = '192.168.1'
 
 export class TestInternet {
@@ -47,14 +47,14 @@ export class TestInternet {
     inside(this.#hub, 'ip', 'link', 'set', 'bridge', 'up')
   }
 
-  /** A host with public addresses of both versions. */
+  /** Adds a host with public IPv4 and IPv6 addresses. */
   publicHost(): TestHost {
     const namespace = this.#add('public')
     this.#join(namespace)
     return this.#host(namespace)
   }
 
-  /** A host behind a router of its own. */
+  /** Adds a host behind its own NAT router. */
   hiddenHost(): TestHost {
     const router = this.#add('router')
     const namespace = this.#add('hidden')
@@ -75,7 +75,7 @@ export class TestInternet {
     return this.#host(namespace)
   }
 
-  /** Loses whatever public hosts of the one side send to those of the other, without a word to anybody, until `heal`. */
+  /** Silently drops all traffic between two sets of public hosts until `heal` is called. */
   cut(one: readonly TestHost[], other: readonly TestHost[]): void {
     this.heal()
     const ports = (hosts: readonly TestHost[]): string => hosts.map(({ number }) => `"${portOf(number)}"`).join(', ')
@@ -93,12 +93,12 @@ export class TestInternet {
     inside(this.#hub, 'nft', 'add table bridge cut; delete table bridge cut')
   }
 
-  /** Pulls a public host's cable out at the far end, where it does not see it, or plugs it in again. */
+  /** Disconnects or reconnects a public host at the bridge, without touching the host's own interface. */
   plug({ number }: TestHost, isIn: boolean): void {
     inside(this.#hub, 'ip', 'link', 'set', portOf(number), isIn ? 'up' : 'down')
   }
 
-  /** Gives a public host other addresses, as DHCP and a new prefix do; those that it had are gone. */
+  /** Replaces a public host's addresses, like a new DHCP lease and IPv6 prefix. */
   readdress({ through, number }: TestHost): void {
     const namespace = through.at(-1)!
     inside(namespace, 'ip', 'addr', 'flush', 'dev', 'eth', 'scope', 'global')
@@ -121,7 +121,7 @@ export class TestInternet {
     return { through: ['ip', 'netns', 'exec', namespace], number: this.#count }
   }
 
-  /** A cable from the public network, and public addresses. */
+  /** Connects a namespace to the public network and assigns its addresses. */
   #join(namespace: string): void {
     const port = portOf(this.#count)
     link(this.#hub, port, namespace, 'eth')
@@ -130,7 +130,7 @@ export class TestInternet {
   }
 }
 
-/** Takes away what a test left that was killed. */
+/** Removes namespaces left behind by killed test processes. */
 function sweep(): void {
   for (const [name, pid] of execFileSync('ip', ['netns', 'list'], { encoding: 'utf8' }).matchAll(
     /^roost-(\d+)-\S+/gm,
@@ -138,7 +138,7 @@ function sweep(): void {
     try {
       process.kill(Number(pid), 0)
     } catch {
-      // Another test that begins now may have been quicker.
+      // Ignore failure: a concurrent test may have removed it already.
       spawnSync('ip', ['netns', 'del', name])
     }
   }
@@ -148,7 +148,7 @@ function portOf(number: number): string {
   return `port${number}`
 }
 
-/** Numbers of hosts stay below. */
+/** Offset for changed addresses. Host numbers must stay below it. */
 const RENUMBERED = 100
 
 function address(namespace: string, number: number): void {

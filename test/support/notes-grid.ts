@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Machine, until } from './machine.ts'
 import type { Member } from './machines.ts'
 
-/** Real daemons on loopback that all know each other, with the plugin that keeps notes in replica groups. */
+/** Starts real daemons with the notes plugin on loopback, and waits until they know each other. */
 export async function notesGridOf(count: number, machines: Machine[]): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < count; index++) {
@@ -13,16 +13,16 @@ export async function notesGridOf(count: number, machines: Machine[]): Promise<M
     const ticket = index === 0 ? undefined : (await members[0]!.machine.json('invite')).ticket
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
     const { id, addresses } = await machine.ask('/status')
-    // All may be ended at once: who comes back is found where it was.
+    // Pin the port, so that the daemons find each other again even if all of them are stopped at once.
     machine.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec(addresses[0])![1]
     members.push({ machine, daemon, id })
   }
   for (const { machine } of members)
-    await until('all know all', async () => (await machine.ask('/status')).nodes.alive === count)
+    await until('all daemons know each other', async () => (await machine.ask('/status')).nodes.alive === count)
   return members
 }
 
-/** The plugin as a package that only the configuration names. */
+/** Installs the notes plugin as an external package and enables it in the machine's configuration. */
 export function addNotes({ home }: Machine): void {
   installNotes(home)
   const config = join(home, '.config', 'roost')
@@ -32,7 +32,7 @@ export function addNotes({ home }: Machine): void {
 
 export const NOTES_PACKAGE = 'roost-plugin-notes'
 
-/** Puts the package where daemons whose data lies below this directory find it. */
+/** Installs the notes plugin for all daemons whose data directories are under `home`. */
 export function installNotes(home: string): void {
   const folder = join(home, 'node_modules', NOTES_PACKAGE)
   mkdirSync(folder, { recursive: true })

@@ -8,10 +8,10 @@ type BlobGroup = GroupAsker<BlobCommand, number | BlobDigest, null>
 type NoteGroup = GroupAsker<NoteCommand, string, NoteQuery>
 
 const TEXT = shape.text(1_048_576)
-/** Its own groups are of these kinds. A daemon takes part in others too, such as boards of jobs. */
+/** The group kinds that belong to this plugin. A daemon also has others, such as job log groups. */
 const KINDS: readonly string[] = ['notes', 'blobs']
 
-/** A plugin that keeps notes in replica groups, for tests and benches: its routes ask groups by their names. */
+/** A plugin for tests and benchmarks that stores notes in replica groups. Its routes address groups by name. */
 export const plugin: Plugin = {
   name: 'notes',
   version: '1.0.0',
@@ -66,7 +66,7 @@ export const plugin: Plugin = {
   },
 }
 
-/** Commands one after another in each of `inFlight` rows; how long each took, and all together. */
+/** Executes `count` commands with concurrency `inFlight`. Returns each latency and the total time. */
 async function load(group: NoteGroup, { count, inFlight, text }: { count: number; inFlight: number; text: string }) {
   const latenciesMs: number[] = []
   let left = count
@@ -82,7 +82,7 @@ async function load(group: NoteGroup, { count, inFlight, text }: { count: number
   return { elapsedMs: performance.now() - sinceMs, latenciesMs }
 }
 
-/** So many rows of so many bytes, by so many commands at once; how long each took. */
+/** Writes `count` rows of `bytes` each with concurrency `inFlight`. Returns each latency. */
 async function fill(
   group: BlobGroup,
   {

@@ -3,22 +3,25 @@ import { InternetGrid, namesOf, type Inhabitant } from './internet-grid.ts'
 import { until } from './machine.ts'
 import { AppendHistory } from './append-history.ts'
 
-/** What a run of partition found; `faults` is empty where every promise was kept. */
+/** Results of a partition run. `faults` is empty if the run passed. */
 export interface PartitionReport {
   readonly daemonsCount: number
   readonly cutMs: number
-  /** From the cut until each half believed the other gone, and from the healing until all saw all, in views and in answers. */
+  /**
+   * Time from the partition until each half declared the other dead. `wholeMs` and `answeredMs` are the times from
+   * healing until member lists and query results were complete again.
+   */
   readonly partedMs: number
   readonly wholeMs: number
   readonly answeredMs: number
-  /** Commands that the group acknowledged during the cut, and jobs that ran. */
+  /** Number of writes that the replica group acknowledged. */
   readonly acknowledgedCount: number
   readonly jobsCount: number
   readonly faults: readonly string[]
 }
 
 export interface PartitionOptions {
-  /** Daemons in each half; 3 at the least. */
+  /** Number of daemons in each half, at least 3. */
   readonly halfCount: number
   readonly cutMs: number
   readonly say?: (line: string) => void
@@ -29,15 +32,15 @@ const HANG_MS = 90_000
 /** The cut lasts until this much work is done, however slow the machine is. */
 const WRITES_COUNT_MIN = 11
 const JOBS_COUNT_MIN = 3
-/** What a command to the group may take where its majority is, and how long one is tried where it is not. */
+/** Command timeout on the majority side. `REFUSED_MS` is the timeout on the minority side. */
 const COMMAND_MS = 10_000
 const REFUSED_MS = 3_000
 const PAUSE_MS = 1_000
 
 /**
- * Cuts a grid of real daemons in two halves for a while. Each half goes on by itself: it finds and runs jobs on its own nodes, and the
- * group that has three of five members in the one half commits there, and refuses in the other. Healed, all see all again, and the group has
- * one history: all that was acknowledged, in its order.
+ * Partitions a grid of real daemons into two halves. Each half must keep answering queries and running jobs on its own
+ * nodes. A five-member replica group must commit on the side with three members and refuse requests on the other. After
+ * healing, membership must converge, and the group must have one history with all acknowledged writes in order.
  */
 export async function partition(options: PartitionOptions): Promise<PartitionReport> {
   const grid = await InternetGrid.of(2 * options.halfCount)
@@ -69,24 +72,26 @@ class Partition {
     await this.#makeGroup([...one.slice(0, 3), ...other.slice(0, 2)])
     await this.#append(one[0]!, 'before')
 
-    this.#say(`${members.length} daemons are one grid; cut`)
+    this.#say(`${members.length} daemons joined; partitioning`)
     const cutAtMs = performance.now()
     const end = cutAtMs + this.#options.cutMs
     internet.cut(
       one.map(({ host }) => host),
       other.map(({ host }) => host),
     )
-    const parted = this.#halves.map((half) => until('each half is by itself', () => this.#grid.agree(half), 60_000))
+    const parted = this.#halves.map((half) =>
+      until('each half lists only its own members', () => this.#grid.agree(half), 60_000),
+    )
     await Promise.all(parted)
     const partedMs = performance.now() - cutAtMs
-    this.#say(`parted after ${seconds(partedMs)}`)
+    this.#say(`partition detected after ${seconds(partedMs)}`)
     await Promise.all([...this.#halves.map((half) => this.#work(half, end)), this.#commit(end), this.#beRefused(end)])
 
     internet.heal()
     const healedAtMs = performance.now()
     this.#say('healed')
-    const wholeMs = await this.#untilOf('all see all', healedAtMs, () => this.#grid.isConverged())
-    const answeredMs = await this.#untilOf('queries return all', healedAtMs, () => this.#grid.answersWhole())
+    const wholeMs = await this.#untilOf('membership converges', healedAtMs, () => this.#grid.isConverged())
+    const answeredMs = await this.#untilOf('queries return all nodes', healedAtMs, () => this.#grid.answersWhole())
     await this.#compareHistories()
     return {
       daemonsCount: members.length,
@@ -109,7 +114,7 @@ class Partition {
     })
   }
 
-  /** Queries and jobs of one half. */
+  /** Runs queries and jobs in one half. */
   async #work(half: readonly Inhabitant[], untilMs: number): Promise<void> {
     for (let turn = 0; performance.now() < untilMs || turn < JOBS_COUNT_MIN; turn++) {
       const member = half[turn % half.length]!
@@ -121,7 +126,7 @@ class Partition {
       })
       const { status, stderr } = await member.machine.run('run', '--', 'true')
       this.#jobsCount++
-      if (status !== 0) this.#fault(`a job at ${member.name} ended with ${status}: ${stderr}`)
+      if (status !== 0) this.#fault(`a job at ${member.name} exited with status ${status}: ${stderr}`)
       await sleep(PAUSE_MS)
     }
   }
@@ -148,7 +153,7 @@ class Partition {
     })
   }
 
-  /** Asks where most members are not: every answer is an error of the group's. */
+  /** Checks that reads and writes on the minority side fail with `GROUP_UNREACHABLE`. */
   async #beRefused(untilMs: number): Promise<void> {
     const [, half] = this.#halves
     for (let turn = 0; turn === 0 || performance.now() + REFUSED_MS < untilMs; turn++) {
@@ -171,7 +176,7 @@ class Partition {
       if (text?.startsWith(previous) && this.#history.allows(text.trim().split(' '))) previous = text
       else this.#fault(`${name} read ${text}; acknowledged: ${this.#history.acknowledged.join(' ')}`)
     }
-    await until('all members have applied the same', async () => {
+    await until('all members have the same applied index', async () => {
       const lists = await Promise.all(this.#grid.members.map(({ machine }) => machine.ask('/notes/list', {})))
       const indices = lists.flatMap(({ groups }) => groups.map(({ appliedIndex }: any) => appliedIndex))
       return indices.length === 5 && new Set(indices).size === 1

@@ -3,11 +3,11 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { SOCKET_NAME } from '../../node/data/index.ts'
 
-/** What a daemon answers to HTTP as no client of ours would send it. */
+/** A daemon's response to a raw HTTP request. */
 export interface Answer {
   readonly status: number
   readonly text: string
-  /** The body as JSON; undefined where it is none. */
+  /** The parsed body, or undefined if it is not JSON. */
   readonly body: any
 }
 
@@ -15,7 +15,7 @@ export interface Asked {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: Uint8Array | string
-  /** Sends the body in pieces of this many bytes with no length said before. */
+  /** Sends the body in chunks of this size, without a Content-Length. */
   readonly chunkBytes?: number
 }
 
@@ -30,7 +30,7 @@ export function loopbackOf(api: string): Place {
   return { host: hostname, port: Number(port) }
 }
 
-/** One request, its path sent as it is written. */
+/** Sends one HTTP request without normalising its path. */
 export function askRaw(place: Place, path: string, asked: Asked = {}): Promise<Answer> {
   const { method = 'GET', headers = {}, body, chunkBytes } = asked
   return new Promise((resolve, reject) => {
@@ -44,7 +44,7 @@ export function askRaw(place: Place, path: string, asked: Asked = {}): Promise<A
         resolve({ status: incoming.statusCode!, text, body: parsed(text) })
       })
     })
-    // Refused early, a long body is not read to its end: then the answer counts, and not that writing failed.
+    // The server may reject a long body before reading all of it. Ignore write errors once it has responded.
     outgoing.on('response', () => (isAnswered = true))
     outgoing.on('error', (error) => (isAnswered ? undefined : reject(error)))
     if (chunkBytes === undefined || body === undefined) outgoing.end(body)
@@ -56,7 +56,7 @@ export function askRaw(place: Place, path: string, asked: Asked = {}): Promise<A
   })
 }
 
-/** A connection on which nothing is sent yet. */
+/** Opens a connection without sending anything. */
 export function openRaw(place: Place): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect('socketPath' in place ? { path: place.socketPath } : place)
@@ -65,7 +65,7 @@ export function openRaw(place: Place): Promise<Socket> {
   })
 }
 
-/** What comes back for these very bytes until the other side ends or `waitMs` are over. */
+/** Sends raw bytes and returns everything received until the connection closes or `waitMs` has passed. */
 export async function sendRaw(place: Place, bytes: string | Uint8Array, waitMs = 5_000): Promise<string> {
   const socket = await openRaw(place)
   let text = ''

@@ -9,26 +9,26 @@ export interface RollingUpgradeOptions {
 }
 
 export interface RollingUpgradeReport {
-  /** By what was asked. */
+  /** Number of successful requests by type. */
   readonly answered: Readonly<Record<string, number>>
-  /** Questions that the first node asked would not take, and another answered. */
+  /** Number of times that a client failed over to another node. */
   readonly movedOnCount: number
   readonly failures: readonly string[]
   readonly restartsMs: readonly number[]
 }
 
-/** Members of the group that is written to; a majority of them is up while any one is restarted. */
+/** Size of the replica group. It keeps a majority while any one member restarts. */
 const MEMBERS_COUNT = 3
 const COMMIT_MS_MAX = 10_000
-/** Between two questions of one client. */
+/** Pause between two requests from one client. */
 const PAUSE_MS = 50
 const SETTLED_MS_MAX = 120_000
 const POLL_MS = 200
 
 /**
- * Restarts a grid node by node, as an upgrade does, while clients query, submit, look and commit through all of its nodes. A client that
- * a node certainly did not serve (it is down, or says that it goes down) asks another one, as any client of a grid does; everything
- * else that goes wrong is a failure.
+ * Restarts a grid node by node, as in an upgrade, while clients query, submit jobs, read status and commit through all
+ * nodes. If a node certainly did not handle a request, because it is down or shutting down, the client tries another
+ * node. Any other error counts as a failure.
  */
 export async function rollingUpgrade(options: RollingUpgradeOptions): Promise<RollingUpgradeReport> {
   const grid = await LiveGrid.start(options.daemonCount, options.say, { notes: true })
@@ -106,7 +106,7 @@ class RollingUpgrade {
     }
   }
 
-  /** Each node is asked once at most. */
+  /** Sends a request to random nodes until one handles it, trying each node at most once. */
   async #askAround(ask: (number: number) => Promise<void>): Promise<void> {
     const left = new Set(this.#numbers)
     for (;;) {
@@ -122,7 +122,7 @@ class RollingUpgrade {
     }
   }
 
-  /** Each appends a mark of its own, so that one that was lost, or counted twice, shows. */
+  /** Appends a unique marker, so that lost or duplicated commits can be detected. */
   async #commit(number: number): Promise<void> {
     const mark = `<${this.#committed.length}>`
     await this.#post(number, '/notes/execute', {
@@ -143,7 +143,7 @@ class RollingUpgrade {
 
   /** Waits until all members are voters and have applied the same entries. */
   async #groupIsWhole(): Promise<void> {
-    await this.#until('the group is whole', async () => {
+    await this.#until('all replicas have caught up', async () => {
       const members = this.#numbers.slice(0, MEMBERS_COUNT)
       const replies = await Promise.all(members.map((number) => this.#post(number, '/notes/list', {})))
       const states = replies.flatMap(({ groups }) => groups).filter(({ name }) => name === GROUP)
@@ -158,16 +158,17 @@ class RollingUpgrade {
   }
 
   async #allSeeAll(): Promise<void> {
-    await this.#until('all see all', async () => {
+    await this.#until('all daemons know each other', async () => {
       const all = await Promise.all(this.#numbers.map((number) => this.#grid.status(number)))
       return all.every(({ nodes }) => nodes.alive === this.#numbers.length)
     })
   }
 
-  /** What was acknowledged is there: every mark once and in order, every job ended well. */
+  /** Checks that every acknowledged marker appears once and in order, and that every acknowledged job succeeded. */
   async #checkPromises(): Promise<void> {
     const { text } = await this.#post(1, '/notes/read', { name: GROUP, key: 'marks' })
-    if (text !== this.#committed.join('')) this.#failures.push(`committed marks are not what is read: ${text}`)
+    if (text !== this.#committed.join(''))
+      this.#failures.push(`the stored markers differ from the committed ones: ${text}`)
     for (const { id, number } of this.#jobs) {
       const { state } = await this.#grid.ended(number, id)
       if (state !== 'done') this.#failures.push(`job ${id} of daemon ${number} is ${state}`)
@@ -185,14 +186,15 @@ class RollingUpgrade {
   async #until(what: string, holds: () => Promise<boolean>): Promise<void> {
     const deadlineMs = performance.now() + SETTLED_MS_MAX
     while (!(await holds().catch(() => false))) {
-      if (performance.now() > deadlineMs) throw new Error(`not within ${SETTLED_MS_MAX / 1000} s: ${what}`)
+      if (performance.now() > deadlineMs)
+        throw new Error(`timed out after ${SETTLED_MS_MAX / 1000} s waiting until ${what}`)
       await sleep(POLL_MS)
     }
   }
 }
 
 const GROUP = 'upgraded'
-/** Entries that a member may be behind while others write. */
+/** Number of entries by which a replica may lag while clients are writing. */
 const APPLIED_BEHIND_MAX = 10
-/** With these a node says that it did not, and will not, do what it was asked. */
+/** Error codes which mean that the node did not and will not handle the request. */
 const MOVE_ON_CODES: readonly string[] = ['DAEMON_UNREACHABLE', 'NODE_LEAVING']

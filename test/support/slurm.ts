@@ -15,10 +15,10 @@ import {
   type TestCluster,
 } from './test-cluster.ts'
 
-/** What is missing for a Slurm of the test's own; undefined where nothing is. Debian has it in `slurm-wlm` and `munge`. */
+/** Returns why Slurm cannot run here, or undefined if it can. The Debian packages are `slurm-wlm` and `munge`. */
 export const lackForSlurm = (): string | undefined => lackOf(['munged', 'slurmctld', 'slurmd', 'sbatch'])
 
-/** Where Slurm can hold the memory of jobs without systemd: control groups of version 1. */
+/** The cgroup v1 memory hierarchy, which lets Slurm enforce memory limits without systemd. */
 const MEMORY_GROUPS = '/sys/fs/cgroup/memory'
 export const HOLDS_MEMORY = isWritable(MEMORY_GROUPS)
 
@@ -27,8 +27,8 @@ const HOSTS = ['n1', 'n2']
 const PHASES: Readonly<Record<string, JobPhase>> = { PENDING: 'waits', RUNNING: 'runs', COMPLETING: 'runs' }
 
 /**
- * A Slurm cluster of two hosts on this machine, with four processors each for the asking, in the partitions `main` and, of the first alone,
- * `short`. It has a directory, ports and a key of its own. `SLURM_CONF` leads to it from this process on, and what it starts.
+ * A local Slurm cluster with its own directory, ports and key. It has two hosts that each advertise four CPUs. The
+ * partition `main` has both hosts, and `short` has the first. Sets `SLURM_CONF` for this process and its children.
  */
 export class SlurmCluster implements TestCluster {
   readonly system = 'slurm'
@@ -43,7 +43,7 @@ export class SlurmCluster implements TestCluster {
     this.#daemons.run('munged', ['--force', '--foreground', '--num-threads=1', ...options])
     await this.startController()
     for (const node of HOSTS) this.#daemons.run(node, ['-D', '-N', node], 'slurmd')
-    await until(`Slurm is up, whose logs are in ${this.directory}`, () =>
+    await until(`Slurm is up (logs: ${this.directory})`, () =>
       says(/^idle 2$/m, 'sinfo', '--noheader', '--partition=main', '--format=%T %D'),
     )
   }
@@ -71,11 +71,11 @@ export class SlurmCluster implements TestCluster {
 
   async stop(): Promise<void> {
     this.clear()
-    await until('no job is left, or it is down', () => !says(/./, 'squeue', '--noheader'))
+    await until('Slurm has no jobs left or is down', () => !says(/./, 'squeue', '--noheader'))
     for (const name of [...HOSTS, 'slurmctld', 'munged']) await this.#daemons.end(name)
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
     for (const group of HOSTS.map((host) => join(MEMORY_GROUPS, `slurm_${host}`)))
-      await until(`nobody is in ${group}`, () => !existsSync(group) || isRemoved(group))
+      await until(`cgroup ${group} is empty`, () => !existsSync(group) || isRemoved(group))
   }
 
   async #configure(): Promise<void> {
@@ -125,7 +125,7 @@ PartitionName=short Nodes=n1 MaxTime=10
   }
 }
 
-/** Control groups are removed from the innermost on, as soon as nobody is in them. */
+/** Removes a cgroup tree depth-first. Returns false if it still contains processes. */
 function isRemoved(group: string): boolean {
   return spawnSync('find', [group, '-type', 'd', '-delete']).status === 0
 }

@@ -7,7 +7,7 @@ export const NO_MOUNT = 'this machine does not allow mounting a small disk'
 
 const FILLER = 'filler'
 
-/** A disk of a test, a tmpfs: it can be filled, and freed again. */
+/** A small tmpfs that a test can fill up and free again. */
 export class SmallDisk {
   readonly path: string
 
@@ -15,7 +15,7 @@ export class SmallDisk {
     this.path = path
   }
 
-  /** Undefined where this machine does not let us mount one. */
+  /** Mounts a disk of `kib` KiB. Returns undefined if mounting is not allowed. */
   static mount(kib: number): SmallDisk | undefined {
     const path = mkdtempSync(join(tmpdir(), 'roost-disk-'))
     try {

@@ -4,17 +4,17 @@ import { pick, seededRng, type Rng } from '../../overlay/index.ts'
 import { residentMib } from '../../bench/support/process.ts'
 import { LiveGrid } from './live-grid.ts'
 
-/** What the daemons that lived all the time have at the end of one minute: the median of them, and the most. */
+/** Resource use at the end of one minute, as the median and maximum over the daemons that are never restarted. */
 export interface SoakMinute {
   readonly minute: number
   readonly rssMib: Spread
-  /** The least of the heap that was seen in the minute: what is left when V8 has just collected. */
+  /** The smallest heap size sampled in the minute, which approximates the size after garbage collection. */
   readonly heapMib: Spread
   /** Buffers and other memory outside the heap. */
   readonly externalMib: Spread
   readonly connections: Spread
   readonly streams: Spread
-  /** Of this minute, all of one's own making together. */
+  /** Number of restarts in this minute, over the whole grid. The counts below have the same scope. */
   readonly restarts: number
   readonly finds: number
   readonly jobs: number
@@ -30,7 +30,7 @@ export interface SoakOptions {
   readonly daemonCount: number
   readonly minutes: number
   readonly seed: number
-  /** Told at the end of each minute; the parts of a spread are by daemon. */
+  /** Called at the end of each minute with the summary and the values for each daemon. */
   readonly onMinute: (minute: SoakMinute, byDaemon: readonly DaemonMinute[]) => void
   readonly say: (line: string) => void
 }
@@ -45,15 +45,15 @@ export interface DaemonMinute {
 }
 
 const SAMPLE_MS = 5_000
-/** From the end of one change to the next. */
+/** Pause between two churn events. */
 const CHURN_PAUSE_MS = 10_000
 const FIND_PAUSE_MS = 500
 const JOB_PAUSE_MS = 5_000
 const HISTORY_AT_ONCE = 4
 
 /**
- * Runs daemons for as long as asked. Half of them live all the time, and are the ones that are measured; the others are killed and
- * started again, stopped in order, or replaced by machines that nobody knows. All the while somebody queries and submits.
+ * Runs a grid under continuous queries and job submissions. Half of the daemons stay up and are measured. The others
+ * are repeatedly killed and restarted, restarted gracefully, or replaced by new nodes.
  */
 export async function soak(options: SoakOptions): Promise<readonly SoakMinute[]> {
   const grid = await LiveGrid.start(options.daemonCount, options.say)
@@ -105,10 +105,10 @@ class Soak {
     return minutes
   }
 
-  /** A node remembers its last thousand jobs. Until it has so many it grows by design, which would look like a leak, or hide one. */
+  /** Fills the job history. Until it is full, memory grows by design, which could mimic or hide a leak. */
   async #fillHistory(): Promise<void> {
     let leftCount = JOB_RETENTION.countMax
-    this.#options.say(`${leftCount} jobs first: as many as a node remembers`)
+    this.#options.say(`running ${leftCount} jobs to fill the job history`)
     const runSome = async (): Promise<void> => {
       while (leftCount-- > 0) await this.#runJob()
     }

@@ -7,18 +7,18 @@ import { until } from './machine.ts'
 
 const SSHD = ['/usr/sbin/sshd', '/usr/bin/sshd', '/usr/local/sbin/sshd'].find(existsSync)
 
-/** Whether this machine has what `startSshd` needs. */
+/** Whether an OpenSSH server is installed. */
 export const hasSshd = SSHD !== undefined
 
 export interface SshHost {
   /** `sftp://USER@HOST:PORT`. */
   readonly url: string
-  /** To stand first in `PATH`: its `ssh` knows the key of this host, and has one that it takes. */
+  /** A directory to prepend to `PATH`. Its `ssh` wrapper trusts this host and uses an authorised key. */
   readonly path: string
   end(): void
 }
 
-/** An OpenSSH server on loopback for the user of this process, with keys that are made for it. */
+/** Starts an OpenSSH server on loopback for the current user, with newly generated keys. */
 export async function startSshd(): Promise<SshHost> {
   const home = mkdtempSync(join(tmpdir(), 'roost-sshd-'))
   for (const key of ['host', 'user'])
@@ -39,7 +39,7 @@ export async function startSshd(): Promise<SshHost> {
   }
   const text = Object.entries(settings).map(([name, value]) => `${name} ${value}\n`)
   writeFileSync(join(home, 'sshd_config'), text.join(''))
-  // What it asks for when root starts it.
+  // sshd needs this directory when it runs as root.
   if (process.getuid?.() === 0) mkdirSync('/run/sshd', { recursive: true })
   const sshd = spawn(SSHD!, ['-D', '-f', join(home, 'sshd_config'), '-E', join(home, 'log')], {
     stdio: 'ignore',
@@ -49,7 +49,7 @@ export async function startSshd(): Promise<SshHost> {
   mkdirSync(join(home, 'bin'))
   const options = `-F none -i '${home}/user' -o IdentitiesOnly=yes -o UserKnownHostsFile='${home}/known_hosts'`
   writeFileSync(join(home, 'bin/ssh'), `#!/bin/sh\nexec ${which('ssh')} ${options} "$@"\n`, { mode: 0o755 })
-  await until('sshd answers', () => answers(port))
+  await until('sshd responds', () => answers(port))
   return {
     url: `sftp://${username}@127.0.0.1:${port}`,
     path: join(home, 'bin'),

@@ -5,7 +5,7 @@ import type { SignedStatement } from '../../overlay/contract/index.ts'
 import type { Plain } from '../../overlay/index.ts'
 import type { Machine } from './machine.ts'
 
-/** The user of a machine of a test, to sign in its name what its command line never would. */
+/** Loads a test machine's user, so that tests can sign requests that the CLI would never send. */
 export async function userOf(machine: Machine): Promise<User> {
   return openUser(machine.userDir)
 }
@@ -23,7 +23,7 @@ export function encoded(statement: SignedStatement): Uint8Array<ArrayBuffer> {
   return encode(statement as unknown as Plain) as Uint8Array<ArrayBuffer>
 }
 
-/** A submission as the surface takes it: the bytes of the form, and their content type. */
+/** Encodes a job submission as a multipart form. Returns the body and its Content-Type header. */
 export async function submissionForm(
   statement: SignedStatement | Uint8Array<ArrayBuffer>,
   files: readonly Uint8Array<ArrayBuffer>[] = [],

@@ -6,29 +6,32 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findProgram } from '../../aem/execution/system/programs.ts'
 
-/** A cluster on this machine, run by a real batch system that the test starts and ends. Its programs find it from this process on, and what it starts. */
+/**
+ * A local cluster of a real batch system, started and stopped by the test. It sets environment variables so that the
+ * batch system's commands work in this process and its children.
+ */
 export interface TestCluster {
-  /** As the configuration calls it. */
+  /** The batch system's name in roost's configuration. */
   readonly system: string
-  /** What belongs to it alone, and goes with it. */
+  /** The cluster's private directory, which is removed when it stops. */
   readonly directory: string
   start(): Promise<void>
-  /** While it is closed no job begins where units go. */
+  /** Enables or disables the queue that units are submitted to. No job starts while it is disabled. */
   open(isOpen: boolean): void
-  /** How its jobs stand whose names begin so, ended ones included. */
+  /** Returns the phases of all jobs whose names have the given prefix, including finished jobs. */
   jobsOf(beginning: string): readonly JobPhase[]
-  /** Cancels all its jobs. */
+  /** Cancels all jobs in the cluster. */
   clear(): void
-  /** `forgetful`: it has lost all jobs. */
+  /** Starts the batch system's controller. With `forgetful`, it starts without its previous jobs. */
   startController(options?: { readonly forgetful?: boolean }): Promise<void>
   stopController(): Promise<void>
-  /** Also after a start that failed halfway. */
+  /** Stops the cluster. Safe to call after a failed start. */
   stop(): Promise<void>
 }
 
 export type JobPhase = 'waits' | 'runs' | 'ended'
 
-/** The daemons of a batch system, without whatever starts them on other machines. Each ends by its own process id. */
+/** Runs a batch system's daemons as child processes, without an init system, and stops them by process id. */
 export class ClusterDaemons {
   readonly #daemons = new Map<string, ChildProcess>()
 
@@ -45,24 +48,24 @@ export class ClusterDaemons {
   }
 }
 
-/** Where a cluster is to lie, once it is started. */
+/** Returns a unique path for a cluster's directory, without creating it. */
 export function placeFor(system: string): string {
   return join(tmpdir(), `roost-${system}-${randomBytes(4).toString('hex')}`)
 }
 
-/** What is missing for a batch system that needs these programs, and to be started by root; undefined where nothing is. */
+/** Returns why a batch system that needs root and these programs cannot run here, or undefined if it can. */
 export function lackOf(programs: readonly string[]): string | undefined {
-  if (process.getuid?.() !== 0) return 'its daemons run units as root alone'
+  if (process.getuid?.() !== 0) return 'the batch system must run as root'
   const missing = programs.find((program) => findProgram(program) === undefined)
-  return missing && `${missing} is missing`
+  return missing && `${missing} is not installed`
 }
 
-/** What one of the programs of a batch system prints. */
+/** Runs a batch system command and returns its standard output. */
 export function ask(program: string, ...words: string[]): string {
   return execFileSync(program, words, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
-/** Whether a program prints such a thing; those that fail have nothing to tell. */
+/** Returns whether a command succeeds and its output matches `pattern`. */
 export function says(pattern: RegExp, program: string, ...words: string[]): boolean {
   try {
     return pattern.test(ask(program, ...words))
@@ -71,7 +74,7 @@ export function says(pattern: RegExp, program: string, ...words: string[]): bool
   }
 }
 
-/** Of loopback. Somebody else may take one before it is used, but the system gives them out in turn. */
+/** Returns unused loopback ports. Another process could take one before it is used, but that is unlikely. */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
   await Promise.all(servers.map((server) => once(server, 'listening')))

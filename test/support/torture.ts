@@ -6,7 +6,7 @@ import { seededRng, type Rng } from '../../overlay/index.ts'
 import { DaemonClient } from './daemon.ts'
 import { Machine, until } from './machine.ts'
 
-/** What a run of torture found; `faults` is empty where every promise was kept. */
+/** Results of a crash loop run. `faults` is empty if the run passed. */
 export interface TortureReport {
   readonly kills: number
   readonly acknowledged: number
@@ -20,7 +20,7 @@ export interface TortureOptions {
   readonly say?: (line: string) => void
 }
 
-/** How long a daemon lives before it is killed: often less than a job takes to be placed. */
+/** Maximum uptime before a kill. The uptime is often shorter than the time needed to place a job. */
 const LIFE_MS_MAX = 1_500
 const JOBS_AT_ONCE = 3
 const SETTLED_MS_MAX = 60_000
@@ -28,13 +28,13 @@ const SETTLED_MS_MAX = 60_000
 interface Submitted {
   readonly token: string
   readonly exitCode: number
-  /** Where the submission was acknowledged. */
+  /** Set if the submission was acknowledged. */
   id?: string
 }
 
 /**
- * Kills a daemon with SIGKILL at random moments while jobs are submitted to it and run on it. Afterwards every acknowledged job
- * has ended with its own exit code, or says why it is lost, and no unit has begun twice: each appends its token to one file.
+ * Kills a daemon with SIGKILL at random times while it accepts and runs jobs. Then checks that every acknowledged job
+ * ended with its expected exit code and that no unit started twice. Units record their start in a shared file.
  */
 export async function torture(options: TortureOptions): Promise<TortureReport> {
   const machine = new Machine()
@@ -100,13 +100,13 @@ class Torture {
     const known = new Set<string>(jobs.map(({ id }: { id: string }) => id))
     for (const { id, exitCode } of this.#jobs) {
       if (id === undefined) continue
-      if (!known.has(id)) faults.push(`${id} was acknowledged and is not there`)
+      if (!known.has(id)) faults.push(`${id} was acknowledged but is missing`)
       else faults.push(...(await this.#faultsOf(id, exitCode)))
     }
-    // Also of jobs whose acknowledgement was lost: they may have run, once.
+    // This includes jobs whose acknowledgement was lost. They may have run, but at most once.
     const started = existsSync(this.#starts) ? readFileSync(this.#starts, 'utf8').trim().split('\n') : []
     const counts = Map.groupBy(started, (token) => token)
-    for (const [token, starts] of counts) if (starts.length > 1) faults.push(`${token} began ${starts.length} times`)
+    for (const [token, starts] of counts) if (starts.length > 1) faults.push(`${token} started ${starts.length} times`)
     return faults
   }
 
@@ -114,14 +114,16 @@ class Torture {
     const isOver = async (): Promise<boolean> =>
       ['done', 'failed', 'cancelled', 'timeout', 'lost'].includes((await this.#client.job(id)).state)
     try {
-      await until(`${id} is over`, isOver, SETTLED_MS_MAX)
+      await until(`${id} has ended`, isOver, SETTLED_MS_MAX)
     } catch {
       const { state, reason } = await this.#client.job(id)
-      return [`${id} is ${state} still: ${reason}`]
+      return [`${id} is still ${state}: ${reason}`]
     }
     const job = await this.#client.job(id)
     const expected = exitCode === 0 ? 'done' : 'failed'
     if (job.state === expected && job.exitCode === exitCode) return []
-    return [`${id} should be ${expected} with ${exitCode}, and is ${job.state} with ${job.exitCode}: ${job.reason}`]
+    return [
+      `${id}: expected ${expected} with exit code ${exitCode}, got ${job.state} with ${job.exitCode}: ${job.reason}`,
+    ]
   }
 }

@@ -2,7 +2,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { onTestFinished } from 'vitest'
 
-/** A web server on this machine that ends with the test: the URL of a file, and for each request its `Range` and `If-Range`. */
+/** Starts a local web server for one test. Returns a file URL and each request's `Range` and `If-Range` headers. */
 export async function serveFile(answer: RequestListener): Promise<{ url: string; asked: string[] }> {
   const asked: string[] = []
   const server = createServer((request, response) => {

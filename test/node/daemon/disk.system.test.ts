@@ -170,7 +170,7 @@ describe('damage', () => {
     } catch (error) {
       const lines = (error as Error).message.split('\n').filter((line) => line !== '' && !line.startsWith('{'))
       const [ended, what, hint, ...more] = lines
-      expect(ended).toMatch(/^the daemon ended with [1-7]:$/)
+      expect(ended).toMatch(/^the daemon exited with status [1-7]:$/)
       expect(what).toMatch(/^roost: .+\([A-Z_]+/)
       expect(hint).toMatch(/\S/)
       expect(more).toEqual([])
