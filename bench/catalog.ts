@@ -30,11 +30,7 @@ row('create a file, large directory', times(write), 'µs', summary(few).median)
 row('list 100 entries, small directory (1,000)', fewListed, 'µs')
 row('list 100 entries, large directory', times(list), 'µs', summary(fewListed).median)
 
-row(
-  'create a volume snapshot',
-  [msOf(() => void fixture.execute({ type: 'make-snapshot', name: 'all' }))],
-  'ms',
-)
+row('create a volume snapshot', [msOf(() => void fixture.execute({ type: 'make-snapshot', name: 'all' }))], 'ms')
 row('create a file after the snapshot', times(write), 'µs', summary(few).median)
 const first = fixture.query({ type: 'list', place: { path: '/.snap/all' }, after: '' })
 const names = first.type === 'entries' ? first.entries.map(({ name }) => name) : []

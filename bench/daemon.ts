@@ -58,11 +58,11 @@ await withGrid(daemonCount, async ({ daemons, fetchOf }) => {
   console.log(`  ${''.padEnd(44)} target: at most 2000 B/s`)
   console.log(`  all ${daemonCount} daemons together: ${(summary(idle.mib).median * daemonCount) | 0} MiB`)
 
-  function compare(what: string, of: (idle: Idle) => number[], unit: string, bar = ''): void {
+  function compare(what: string, of: (idle: Idle) => number[], unit: string, target = ''): void {
     row(`bare libp2p node: ${what}`, of(bare!), unit)
     row(`daemon: ${what}`, of(idle), unit, summary(of(bare!)).median)
     const more = summary(of(idle)).median - summary(of(bare!)).median
-    console.log(`  ${''.padEnd(44)} ${more >= 0 ? '+' : ''}${more.toFixed(2)} ${unit}  ${bar}`)
+    console.log(`  ${''.padEnd(44)} ${more >= 0 ? '+' : ''}${more.toFixed(2)} ${unit}  ${target}`)
   }
 })
 

@@ -15,7 +15,7 @@ const roundCount = quick ? 2 : 3
 const singleCount = quick ? 100 : 1_000
 const manyCount = quick ? 500 : 10_000
 const inFlight = 64
-const takeoverCount = quick ? 1 : 3
+const failoverCount = quick ? 1 : 3
 const textBytes = 100
 
 header('Commit rate of a three-daemon replica group compared with its disk, and failover time', {
@@ -32,9 +32,9 @@ const machines: Machine[] = []
 const directory = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 try {
   const grid = await notesGridOf(daemonCount, machines)
-  const [founder] = grid as [Member, Member, Member]
-  await founder.machine.ask('/notes/create', { name: 'bench', members: grid.map(({ id }) => id) })
-  await votersOf(founder)
+  const [creator] = grid as [Member, Member, Member]
+  await creator.machine.ask('/notes/create', { name: 'bench', members: grid.map(({ id }) => id) })
+  await votersOf(creator)
   // Interleave the disk and group measurements so that background load affects them equally.
   const [syncs, together, batches, singles, many]: number[][] = [[], [], [], [], []]
   const [singleCpuMs, manyCpuMs]: number[][] = [[], []]
@@ -47,7 +47,7 @@ try {
       [{ count: manyCount, inFlight }, many!, manyCpuMs!],
     ] as const) {
       const before = cpuOf(grid)
-      rates.push(await commitsPerSecond(founder, load))
+      rates.push(await commitsPerSecond(creator, load))
       cpuMs.push((1_000 * (cpuOf(grid) - before)) / load.count)
     }
   }
@@ -60,9 +60,9 @@ try {
   row(`commits, ${inFlight} in flight (target 5,000)`, many!, '/s', batchMedian)
   row('CPU per commit, all daemons, sequential', singleCpuMs!, 'ms')
   row(`CPU per commit, all daemons, ${inFlight} in flight`, manyCpuMs!, 'ms')
-  const takeovers: number[] = []
-  for (let round = 0; round < takeoverCount; round++) takeovers.push(await takeoverMs(grid))
-  row('leader kill to next commit (target 3,000)', takeovers, 'ms')
+  const failovers: number[] = []
+  for (let round = 0; round < failoverCount; round++) failovers.push(await failoverMs(grid))
+  row('leader kill to next commit (target 3,000)', failovers, 'ms')
 } finally {
   await Promise.all(machines.map((machine) => machine.end()))
   rmSync(directory, { recursive: true, force: true })
@@ -120,7 +120,7 @@ async function commitsPerSecond(at: Member, load: { count: number; inFlight: num
 }
 
 /** Kills the leader and returns the time until a surviving member sees the next commit. */
-async function takeoverMs(grid: readonly Member[]): Promise<number> {
+async function failoverMs(grid: readonly Member[]): Promise<number> {
   const leader = await leaderOf(grid)
   const asking = grid.find((member) => member !== leader)!
   await commitsPerSecond(asking, { count: 10, inFlight: 1 })

@@ -71,13 +71,13 @@ await run.play({
   },
 })
 
-tell(`${WANTED} wanted (targets: satisfied 0.999, wrong 0, steps p99 ${STEP_COUNT_MAX})`, forSome)
-if (forAll.length > 0) tell('all wanted (targets: settled recall 0.999, wrong 0)', forAll)
+printResults(`${WANTED} wanted (targets: satisfied 0.999, wrong 0, steps p99 ${STEP_COUNT_MAX})`, forSome)
+if (forAll.length > 0) printResults('all wanted (targets: settled recall 0.999, wrong 0)', forAll)
 console.log(`${run.questions.lostCount} querying nodes died before their query finished`)
 const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
 console.log(`${((userCPUTime + systemCPUTime) / 1e6).toFixed(0)} s of CPU, ${(maxRSS / 2 ** 20).toFixed(2)} GiB`)
 
-function tell(title: string, questions: readonly Question[]): void {
+function printResults(title: string, questions: readonly Question[]): void {
   const outcomes = run.questions.outcomes.filter(({ question }) => questions.includes(question))
   console.log(title)
   for (const [name, figure] of Object.entries(judged(outcomes)))

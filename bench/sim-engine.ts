@@ -135,14 +135,18 @@ class Shuffling implements Protocol<Shuffle, null, never> {
   }
 }
 
-interface Word {
+interface EmptyMessage {
   readonly type: 'ask' | 'answer'
 }
 
-const emptyWire: Wire<Word> = { id: '/roost/bench-empty/1', messageBytesMax: 64, parse: (value) => value as Word }
+const emptyWire: Wire<EmptyMessage> = {
+  id: '/roost/bench-empty/1',
+  messageBytesMax: 64,
+  parse: (value) => value as EmptyMessage,
+}
 
 /** A minimal protocol: sends requests to its contacts round-robin, replies to requests and stores nothing. */
-class Asking implements Protocol<Word, null, never> {
+class Asking implements Protocol<EmptyMessage, null, never> {
   readonly #contacts: readonly PeerId[]
   #askedCount = 0
 
@@ -150,16 +154,16 @@ class Asking implements Protocol<Word, null, never> {
     this.#contacts = contacts
   }
 
-  start(env: Env<Word, null, never>): void {
+  start(env: Env<EmptyMessage, null, never>): void {
     env.wakeAfter(env.rng.real() * CYCLE_MS, null)
   }
 
-  wake(_timer: null, env: Env<Word, null, never>): void {
+  wake(_timer: null, env: Env<EmptyMessage, null, never>): void {
     env.wakeAfter(CYCLE_MS, null)
     env.send(this.#contacts[this.#askedCount++ % this.#contacts.length]!, { type: 'ask' })
   }
 
-  receive(from: PeerId, { type }: Word, env: Env<Word, null, never>): void {
+  receive(from: PeerId, { type }: EmptyMessage, env: Env<EmptyMessage, null, never>): void {
     if (type === 'ask') env.send(from, { type: 'answer' })
   }
 }

@@ -64,13 +64,13 @@ class Grid {
     const checker = new DescriptorChecker({ countMax: 1 << 20 })
     for (let first = 0; first < nodesCount; first += groupSize) {
       const group = { ids: [] as readonly PeerId[], upCount: Math.min(groupSize, nodesCount - first) }
-      const onEvent = (_: PeerId, event: MembershipEvent): void => this.#hear(event, group)
+      const onEvent = (_: PeerId, event: MembershipEvent): void => this.#recordEvent(event, group)
       group.ids = addGroup(this.simulation, group.upCount, onEvent, { checker, membership: DAEMON_PROBE_TIMEOUTS }).ids
       this.#groups.push(group)
     }
   }
 
-  isWell(id: PeerId): boolean {
+  isHealthy(id: PeerId): boolean {
     return !this.slow.has(id) && !this.stalling.has(id)
   }
 
@@ -78,7 +78,7 @@ class Grid {
     return this.simulation.traffic().get(membershipWire.id)?.bytes ?? 0
   }
 
-  makeUnwell({ slowShare = 0, stallingShare = 0 }: Conditions): void {
+  degradeNodes({ slowShare = 0, stallingShare = 0 }: Conditions): void {
     const { simulation } = this
     const stall = (id: PeerId): void => {
       simulation.pause(id, 'held')
@@ -100,7 +100,7 @@ class Grid {
     const turnCount = Math.max(1, Math.round(this.#groups[0]!.ids.length * KILLED_SHARE))
     for (let turn = 0; turn < turnCount; turn++) {
       for (const group of this.#groups) {
-        const candidates = group.ids.filter((id) => this.simulation.isUp(id) && this.isWell(id))
+        const candidates = group.ids.filter((id) => this.simulation.isUp(id) && this.isHealthy(id))
         const id = candidates[this.simulation.rng.below(candidates.length)]!
         const never = Number.POSITIVE_INFINITY
         this.deaths.set(id, { atMs: this.simulation.nowMs, firstMs: never, knownMs: never, knowingCount: 0 })
@@ -111,7 +111,7 @@ class Grid {
     }
   }
 
-  #hear(event: MembershipEvent, group: { readonly upCount: number }): void {
+  #recordEvent(event: MembershipEvent, group: { readonly upCount: number }): void {
     if (event.type !== 'changed') return
     const { peer, state, sequence } = event.member
     const death = this.deaths.get(peer)
@@ -137,7 +137,7 @@ async function measure(conditions: Conditions, seed: number, minutes: number): P
   const { nodesCount, groupSize } = conditions
   await simulation.run(SETTLE_MS)
   const rowBytes = (heapBytes() - heapBefore) / (nodesCount * (groupSize - 1))
-  grid.makeUnwell(conditions)
+  grid.degradeNodes(conditions)
   await simulation.run(SETTLE_MS)
   grid.falseDeaths.clear()
   grid.falseSuspicions.clear()
@@ -146,8 +146,8 @@ async function measure(conditions: Conditions, seed: number, minutes: number): P
   await simulation.run(minutes * 60_000)
   const { user, system } = process.cpuUsage(cpuBefore)
   const nodeSeconds = nodesCount * minutes * 60
-  const perHour = (peers: Iterable<PeerId>, isWell: boolean): string =>
-    (([...peers].filter((peer) => grid.isWell(peer) === isWell).length / nodeSeconds) * 3_600).toFixed(3)
+  const perHour = (peers: Iterable<PeerId>, isHealthy: boolean): string =>
+    (([...peers].filter((peer) => grid.isHealthy(peer) === isHealthy).length / nodeSeconds) * 3_600).toFixed(3)
   const bytesRate = (grid.bytesSent() - bytesBefore) / nodeSeconds
   const falseDeaths = [...grid.falseDeaths.values()]
   const suspicions = [...grid.falseSuspicions.values()]
@@ -201,12 +201,12 @@ const GRIDS = quick
       { nodesCount: 1_000, groupSize: 1_000 },
       { nodesCount: 10_000, groupSize: 500 },
     ]
-const TROUBLES = [
-  { trouble: 'no loss', lossShare: 0 },
-  { trouble: '1% loss', lossShare: 0.01 },
-  { trouble: '5% loss', lossShare: 0.05 },
-  { trouble: '1% loss, 5% slow', lossShare: 0.01, slowShare: 0.05 },
-  { trouble: '1% loss, 5% stalling', lossShare: 0.01, stallingShare: 0.05 },
+const FAULTS = [
+  { fault: 'no loss', lossShare: 0 },
+  { fault: '1% loss', lossShare: 0.01 },
+  { fault: '5% loss', lossShare: 0.05 },
+  { fault: '1% loss, 5% slow', lossShare: 0.01, slowShare: 0.05 },
+  { fault: '1% loss, 5% stalling', lossShare: 0.01, stallingShare: 0.05 },
 ]
 
 header('Failure detection time, false positive rate and cost of the membership protocol', {
@@ -219,8 +219,8 @@ header('Failure detection time, false positive rate and cost of the membership p
 console.log('  first, all: median and p99 time until one member, and 99% of the group, detect a failure')
 console.log('  false deaths, suspected: per node-hour, for healthy nodes (and for slow or stalling nodes)')
 for (const grid of GRIDS)
-  for (const { trouble, ...rest } of TROUBLES) {
-    const name = `${grid.nodesCount} in ${grid.groupSize}s, ${trouble}`
+  for (const { fault, ...rest } of FAULTS) {
+    const name = `${grid.nodesCount} in ${grid.groupSize}s, ${fault}`
     if (name.includes(values.only))
       await measure({ name, ...grid, ...rest }, Number(values.seed), Number(values.minutes))
   }

@@ -5,33 +5,33 @@ import { asRoostError, type Plain, type RoostError } from '../overlay/index.ts'
 import { encode } from '../node/codec/index.ts'
 import { growCorpus, readCorpus } from '../test/fuzz/corpus.ts'
 import { Fuzzer, type Fault } from '../test/fuzz/fuzzer.ts'
-import { MANY_CELLS, Siege } from '../test/fuzz/siege.ts'
+import { MANY_CELLS, ProtocolFuzzer } from '../test/fuzz/protocol-fuzzer.ts'
 import { JOB_FILES } from '../test/fuzz/job-files.ts'
 import { TARGETS, type Target } from '../test/fuzz/targets.ts'
 
-const SIEGE = 'siege'
+const PROTOCOLS = 'siege'
 const FILES = 'job-files'
 const USAGE = `node scripts/fuzz.ts [--inputs N] [--seed S] [--wire ID]... [--hex INPUT] [--no-keep] [--json]
   --inputs  total number of inputs; 10% go to running protocols and the rest to parsers
   --wire    fuzz only this target, which is one of:
             a protocol id, such as /roost/sampling/1
-            ${SIEGE} (running protocols on a simulated grid)
+            ${PROTOCOLS} (running protocols on a simulated grid)
             a parser: ${TARGETS.map(({ name }) => name).join(', ')}
             a job file format (not fuzzed by default): ${JOB_FILES.map(({ name }) => name).join(', ')}, or ${FILES} for all
   --hex     replay one input, as printed by a failed run
   --no-keep do not update test/fuzz/corpus`
 /** Fraction of all inputs that is sent to running protocols. */
-const LIES_SHARE = 0.1
-const LIES_AT_ONCE = 2_500
+const FORGERIES_SHARE = 0.1
+const FORGERIES_PER_GRID = 2_500
 /** Every nth grid is large enough to have many cells, which makes it ten times as expensive. */
 const MANY_CELLS_EVERY = 8
 /** Number of inputs for one target before switching to the next. */
 const TURN_COUNT = 500
-const SAY_MS = 5_000
+const PROGRESS_MS = 5_000
 /** Memory limit for the process. It covers the retained inputs and the parsing of one input. */
 const RSS_BYTES_MAX = 2 ** 30
 
-interface Trouble {
+interface Failure {
   readonly what: string
   readonly replay: string
 }
@@ -42,82 +42,82 @@ const options = readOptions()
 const fuzzers = options.targets.map(
   (target, index) => new Fuzzer(target, { seed: options.seed + index, corpus: readCorpus(target.name) }),
 )
-const siege = { inputs: 0, grids: 0, echoesPerLie: 0, refusedBy: new Map<string, number>() }
+const protocolRuns = { inputs: 0, grids: 0, amplification: 0, refusedBy: new Map<string, number>() }
 const startMs = performance.now()
-let saidMs = startMs
+let reportedMs = startMs
 
-if (options.hex !== undefined) finish(troubleOf(fuzzers[0]!.take(new Uint8Array(Buffer.from(options.hex, 'hex')))))
+if (options.hex !== undefined) finish(failureOf(fuzzers[0]!.take(new Uint8Array(Buffer.from(options.hex, 'hex')))))
 console.error(`node scripts/fuzz.ts --inputs ${options.inputs} --seed ${options.seed}`)
-const liesShare = !options.besieges ? 0 : fuzzers.length === 0 ? 1 : LIES_SHARE
-const liesCount = Math.floor(options.inputs * liesShare)
-finish((await feedReal()) ?? feed(options.inputs - liesCount) ?? (await lie(liesCount)))
+const forgeriesShare = !options.fuzzesProtocols ? 0 : fuzzers.length === 0 ? 1 : FORGERIES_SHARE
+const forgeriesCount = Math.floor(options.inputs * forgeriesShare)
+finish((await feedReal()) ?? feed(options.inputs - forgeriesCount) ?? (await forge(forgeriesCount)))
 
 /** Seeds the fuzzers with real messages of every type, captured from a simulated grid with many cells. */
-async function feedReal(): Promise<Trouble | undefined> {
+async function feedReal(): Promise<Failure | undefined> {
   if (fuzzers.every(({ target }) => target.channel === undefined)) return undefined
-  const grid = new Siege({ ...MANY_CELLS, seed: options.seed })
+  const grid = new ProtocolFuzzer({ ...MANY_CELLS, seed: options.seed })
   await grid.settle()
   for (const fuzzer of fuzzers)
     for (const message of grid.templates.of(fuzzer.target.channel ?? '')) {
       const fault = fuzzer.take(encode(message as Plain))
-      if (fault !== undefined) return troubleOf(fault)
+      if (fault !== undefined) return failureOf(fault)
     }
   return undefined
 }
 
-function feed(inputsCount: number): Trouble | undefined {
+function feed(inputsCount: number): Failure | undefined {
   for (let inputs = 0; inputs < inputsCount;) {
     for (const fuzzer of fuzzers) {
       for (let turn = Math.min(TURN_COUNT, inputsCount - inputs); turn > 0; turn--, inputs++) {
         const fault = fuzzer.step()
-        if (fault !== undefined) return troubleOf(fault)
+        if (fault !== undefined) return failureOf(fault)
       }
-      const tooMuch = memoryTrouble(`--wire ${fuzzer.target.name}`)
+      const tooMuch = checkMemory(`--wire ${fuzzer.target.name}`)
       if (tooMuch !== undefined) return tooMuch
     }
-    say(inputs)
+    reportProgress(inputs)
   }
   return undefined
 }
 
-async function lie(count: number): Promise<Trouble | undefined> {
-  while (siege.inputs < count) {
-    const seed = options.seed + siege.grids++
-    const lies = Math.min(LIES_AT_ONCE, count - siege.inputs)
-    const replay = `node scripts/fuzz.ts --wire ${SIEGE} --inputs ${lies} --seed ${seed}`
-    const grid = new Siege({ seed, ...(seed % MANY_CELLS_EVERY === 0 && MANY_CELLS) })
+async function forge(count: number): Promise<Failure | undefined> {
+  while (protocolRuns.inputs < count) {
+    const seed = options.seed + protocolRuns.grids++
+    const batchCount = Math.min(FORGERIES_PER_GRID, count - protocolRuns.inputs)
+    const replay = `node scripts/fuzz.ts --wire ${PROTOCOLS} --inputs ${batchCount} --seed ${seed}`
+    const grid = new ProtocolFuzzer({ seed, ...(seed % MANY_CELLS_EVERY === 0 && MANY_CELLS) })
     try {
       await grid.settle()
-      await grid.lie(lies)
+      await grid.forge(batchCount)
       await grid.heal()
     } catch (thrown) {
       return { what: reasonsOf(asRoostError(thrown)), replay }
     }
-    siege.inputs += lies
-    siege.echoesPerLie = Math.max(siege.echoesPerLie, grid.echoesPerLie)
+    protocolRuns.inputs += batchCount
+    protocolRuns.amplification = Math.max(protocolRuns.amplification, grid.amplification)
     for (const [reason, times] of grid.refusedBy)
-      siege.refusedBy.set(reason, (siege.refusedBy.get(reason) ?? 0) + times)
-    const tooMuch = memoryTrouble(`--wire ${SIEGE}`)
+      protocolRuns.refusedBy.set(reason, (protocolRuns.refusedBy.get(reason) ?? 0) + times)
+    const tooMuch = checkMemory(`--wire ${PROTOCOLS}`)
     if (tooMuch !== undefined) return tooMuch
-    say(options.inputs - count + siege.inputs)
+    reportProgress(options.inputs - count + protocolRuns.inputs)
   }
   return undefined
 }
 
-function say(inputs: number): void {
-  if (performance.now() - saidMs < SAY_MS) return
-  saidMs = performance.now()
-  console.error(`${inputs} inputs, ${Math.round((inputs * 1_000) / (saidMs - startMs))} per second`)
+function reportProgress(inputs: number): void {
+  if (performance.now() - reportedMs < PROGRESS_MS) return
+  reportedMs = performance.now()
+  console.error(`${inputs} inputs, ${Math.round((inputs * 1_000) / (reportedMs - startMs))} per second`)
 }
 
-function memoryTrouble(where: string): Trouble | undefined {
+function checkMemory(where: string): Failure | undefined {
   const rssBytes = process.memoryUsage.rss()
   if (rssBytes <= RSS_BYTES_MAX) return undefined
   const replay = `node scripts/fuzz.ts ${where} --inputs ${options.inputs} --seed ${options.seed}`
   return { what: `memory limit exceeded: ${rssBytes} bytes resident`, replay }
 }
 
-function troubleOf(fault: Fault | undefined): Trouble | undefined {
+function failureOf(fault: Fault | undefined): Failure | undefined {
   if (fault === undefined) return undefined
   const hex = Buffer.from(fault.input).toString('hex')
   return { what: `${fault.target}: ${fault.what}`, replay: `node scripts/fuzz.ts --wire ${fault.target} --hex ${hex}` }
@@ -131,10 +131,12 @@ function reasonsOf(error: RoostError): string {
 }
 
 /** Prints the report and exits. */
-function finish(trouble: Trouble | undefined): never {
+function finish(failure: Failure | undefined): never {
   const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
-  const inputs = fuzzers.reduce((sum, { inputsCount }) => sum + inputsCount, siege.inputs)
-  const { refusedBy, ...besieged } = siege
+  const inputs = fuzzers.reduce((sum, { inputsCount }) => sum + inputsCount, protocolRuns.inputs)
+  const { refusedBy, amplification, ...protocolCounts } = protocolRuns
+  // In the JSON report, `siege` covers the running protocols, `echoesPerLie` is their highest amplification, and
+  // `fates` is the number of distinct outcomes.
   const report = {
     seed: options.seed,
     inputs,
@@ -143,30 +145,31 @@ function finish(trouble: Trouble | undefined): never {
     inputsPerCpuSecond: Math.round(inputs / ((userCPUTime + systemCPUTime) / 1e6)),
     peakRssMiB: Math.round(maxRSS / 1_024),
     refusedBy: countsByCode(),
-    siege: { ...besieged, refusedBy: Object.fromEntries(refusedBy) },
-    targets: fuzzers.map(({ target, inputsCount, acceptedCount, fates }) => ({
+    siege: { ...protocolCounts, echoesPerLie: amplification, refusedBy: Object.fromEntries(refusedBy) },
+    targets: fuzzers.map(({ target, inputsCount, acceptedCount, outcomes }) => ({
       target: target.name,
       inputs: inputsCount,
       accepted: acceptedCount,
-      fates: fates.size,
-      newInCorpus: options.keeps && !target.isText ? growCorpus(target.name, fates) : 0,
+      fates: outcomes.size,
+      newInCorpus: options.keeps && !target.isText ? growCorpus(target.name, outcomes) : 0,
     })),
   }
   if (options.json) console.log(JSON.stringify(report, undefined, 2))
   else {
-    const { targets, refusedBy: byCode, siege: told, ...sums } = report
-    for (const table of [targets, byCode, told.refusedBy, sums]) if (Object.keys(table).length > 0) console.table(table)
+    const { targets, refusedBy: byCode, siege: protocols, ...sums } = report
+    for (const table of [targets, byCode, protocols.refusedBy, sums])
+      if (Object.keys(table).length > 0) console.table(table)
   }
-  if (trouble === undefined) process.exit(0)
-  console.error(`fault: ${trouble.what}\nreplay: ${trouble.replay}`)
+  if (failure === undefined) process.exit(0)
+  console.error(`fault: ${failure.what}\nreplay: ${failure.replay}`)
   process.exit(1)
 }
 
 function countsByCode(): Record<string, number> {
   const counts: Record<string, number> = {}
-  for (const { fates } of fuzzers)
-    for (const [fate, { count }] of fates) {
-      const code = fate.split(' ')[0]!
+  for (const { outcomes } of fuzzers)
+    for (const [outcome, { count }] of outcomes) {
+      const code = outcome.split(' ')[0]!
       if (code !== 'accepted') counts[code] = (counts[code] ?? 0) + count
     }
   return counts
@@ -176,7 +179,7 @@ interface Options {
   readonly inputs: number
   readonly seed: number
   readonly targets: readonly Target[]
-  readonly besieges: boolean
+  readonly fuzzesProtocols: boolean
   readonly hex: string | undefined
   readonly keeps: boolean
   readonly json: boolean
@@ -202,7 +205,7 @@ function readOptions(): Options {
     const targets = wire === undefined ? TARGETS : wire.flatMap(targetsOf)
     if (hex !== undefined && targets.length !== 1)
       throw new Error('--hex requires a --wire that selects exactly one target')
-    return { inputs, seed, targets, besieges: wire?.includes(SIEGE) ?? true, hex, keeps: keep, json }
+    return { inputs, seed, targets, fuzzesProtocols: wire?.includes(PROTOCOLS) ?? true, hex, keeps: keep, json }
   } catch (thrown) {
     console.error(`${(thrown as Error).message}\n${USAGE}`)
     process.exit(2)
@@ -210,7 +213,7 @@ function readOptions(): Options {
 }
 
 function targetsOf(wire: string): readonly Target[] {
-  if (wire === SIEGE) return []
+  if (wire === PROTOCOLS) return []
   if (wire === FILES) return JOB_FILES
   const short = wire.startsWith('/') ? wire.split('/').slice(-2).join('-') : wire
   const found = [...TARGETS, ...JOB_FILES].filter(

@@ -1,7 +1,7 @@
 // Runs many short simulations of a replica group with injected faults.
 // Usage: node scripts/replica-seeds.ts --seeds N --from S
 import { parseArgs } from 'node:util'
-import { turmoil } from '../test/overlay/replica/fault-run.ts'
+import { runWithFaults } from '../test/overlay/replica/fault-run.ts'
 
 const { values } = parseArgs({ options: { seeds: { type: 'string' }, from: { type: 'string' } } })
 const count = Number(values.seeds ?? 1_000)
@@ -14,7 +14,7 @@ const totals: Record<string, number> = {}
 const failed: number[] = []
 for (let seed = from; seed < from + count; seed++) {
   try {
-    for (const [name, figure] of Object.entries(await turmoil(seed))) totals[name] = (totals[name] ?? 0) + figure
+    for (const [name, figure] of Object.entries(await runWithFaults(seed))) totals[name] = (totals[name] ?? 0) + figure
   } catch (thrown) {
     failed.push(seed)
     console.error(thrown instanceof Error ? (count === 1 ? thrown : thrown.message) : thrown)

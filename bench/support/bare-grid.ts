@@ -51,8 +51,8 @@ async function start(
   let text = ''
   child.stdout!.setEncoding('utf8').on('data', (part: string) => (text += part))
   while (!text.endsWith('\n\n')) {
-    const [news] = await Promise.race([once(child.stdout!, 'data'), once(child, 'exit')])
-    if (typeof news !== 'string') throw new Error('a bare libp2p node exited during start-up')
+    const [output] = await Promise.race([once(child.stdout!, 'data'), once(child, 'exit')])
+    if (typeof output !== 'string') throw new Error('a bare libp2p node exited during start-up')
   }
   return text.trim().split('\n')
 }

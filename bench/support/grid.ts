@@ -37,14 +37,14 @@ export async function withGrid(
   try {
     const { daemons } = await startGrid(dir, count, tools)
     // Clean up on signals too. The daemons are detached and would otherwise distort later measurements.
-    const told = Promise.withResolvers<never>()
-    const onSignal = (signal: string): void => told.reject(new Error(`interrupted by ${signal}`))
+    const interrupted = Promise.withResolvers<never>()
+    const onSignal = (signal: string): void => interrupted.reject(new Error(`interrupted by ${signal}`))
     process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
     try {
       const fetchOf = (daemon: DevDaemon): Fetch =>
         socketFetch(join(daemon.dataDir, SOCKET_NAME), { signal: never, unreachableHint: '' })
       const gathered = Promise.all(daemons.map((daemon) => allAlive(fetchOf(daemon), count)))
-      await Promise.race([gathered.then(() => run({ dir, daemons, fetchOf })), told.promise])
+      await Promise.race([gathered.then(() => run({ dir, daemons, fetchOf })), interrupted.promise])
     } finally {
       // Keep the handlers until the grid has stopped, because `timeout` sends its signal twice.
       await stopGrid(dir, tools).finally(() => process.off('SIGINT', onSignal).off('SIGTERM', onSignal))

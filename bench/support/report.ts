@@ -24,12 +24,12 @@ export function header(question: string, parameters: Readonly<Record<string, str
   process.once('exit', () => {
     const after = processorTicks()
     const share = (after.stolen - before.stolen) / (after.all - before.all)
-    if (share >= STOLEN_SHARE_TOLD) console.log(`  CPU steal time during the run: ${(100 * share).toFixed(0)}%`)
+    if (share >= STEAL_WARNING_SHARE) console.log(`  CPU steal time during the run: ${(100 * share).toFixed(0)}%`)
   })
 }
 
 /** Steal time at which to warn. Above it, latency-bound rates such as sequential commits mostly reflect the host. */
-const STOLEN_SHARE_TOLD = 0.02
+const STEAL_WARNING_SHARE = 0.02
 
 /** Returns CPU ticks since boot. `stolen` is the time that the hypervisor gave to other machines (proc(5)). */
 function processorTicks(): { readonly all: number; readonly stolen: number } {

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Fate } from './fuzzer.ts'
+import type { OutcomeStats } from './fuzzer.ts'
 
 /**
  * The corpus has one file per target. Each line holds a distinct outcome and the shortest input known to produce it.
@@ -13,7 +13,7 @@ const INPUT_BYTES_MAX = 640
 const ACCEPTED_BYTES_MAX = 2_048
 const LINES_COUNT_MAX = 48
 /** Identifies codec errors. They are the same for every target, so they are saved only for `CODEC_TARGET`. */
-const CODEC_WORDS = 'not a value'
+const CODEC_MESSAGE = 'not a value'
 const CODEC_TARGET = 'envelope'
 
 export function readCorpus(name: string): Map<string, Uint8Array> {
@@ -24,33 +24,37 @@ export function readCorpus(name: string): Map<string, Uint8Array> {
     .filter((line) => line !== '')
   return new Map(
     lines.map((line) => {
-      const [fate = '', hex = ''] = line.split('\t')
-      return [fate, new Uint8Array(Buffer.from(hex, 'hex'))]
+      const [outcome = '', hex = ''] = line.split('\t')
+      return [outcome, new Uint8Array(Buffer.from(hex, 'hex'))]
     }),
   )
 }
 
 /** Saves new outcomes, and shorter inputs for known ones. Returns the number of lines added. */
-export function growCorpus(name: string, fates: ReadonlyMap<string, Fate>): number {
+export function growCorpus(name: string, outcomes: ReadonlyMap<string, OutcomeStats>): number {
   const corpus = readCorpus(name)
   const before = corpus.size
   // Accepted inputs take priority, because the others can be derived from them.
-  const inOrder = [...fates].toSorted(([one], [other]) => Number(isAccepted(other)) - Number(isAccepted(one)))
-  for (const [fate, { input }] of inOrder) {
-    const known = corpus.get(fate)
-    if (fate.includes(CODEC_WORDS) && name !== CODEC_TARGET) continue
+  const inOrder = [...outcomes].toSorted(([one], [other]) => Number(isAccepted(other)) - Number(isAccepted(one)))
+  for (const [outcome, { input }] of inOrder) {
+    const known = corpus.get(outcome)
+    if (outcome.includes(CODEC_MESSAGE) && name !== CODEC_TARGET) continue
     const isWorthIt = known === undefined ? corpus.size < LINES_COUNT_MAX : input.length < known.length
-    if (isWorthIt && input.length <= (isAccepted(fate) ? ACCEPTED_BYTES_MAX : INPUT_BYTES_MAX)) corpus.set(fate, input)
+    if (isWorthIt && input.length <= (isAccepted(outcome) ? ACCEPTED_BYTES_MAX : INPUT_BYTES_MAX))
+      corpus.set(outcome, input)
   }
   if (corpus.size === 0) return 0
   const lines = [...corpus].toSorted(([one], [other]) => (one < other ? -1 : 1))
   mkdirSync(CORPUS_DIR, { recursive: true })
-  writeFileSync(fileOf(name), lines.map(([fate, input]) => `${fate}\t${Buffer.from(input).toString('hex')}\n`).join(''))
+  writeFileSync(
+    fileOf(name),
+    lines.map(([outcome, input]) => `${outcome}\t${Buffer.from(input).toString('hex')}\n`).join(''),
+  )
   return corpus.size - before
 }
 
-function isAccepted(fate: string): boolean {
-  return fate.startsWith('accepted')
+function isAccepted(outcome: string): boolean {
+  return outcome.startsWith('accepted')
 }
 
 function fileOf(name: string): string {

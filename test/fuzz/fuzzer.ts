@@ -31,14 +31,14 @@ export interface Fault {
 }
 
 /** The number of inputs that produced one outcome, and the shortest of them. */
-export interface Fate {
+export interface OutcomeStats {
   count: number
   input: Uint8Array
 }
 
 export class Fuzzer {
   readonly target: Target
-  readonly fates = new Map<string, Fate>()
+  readonly outcomes = new Map<string, OutcomeStats>()
   readonly #rng: Rng
   readonly #fields: ReadonlySet<string>
   readonly #pool: Uint8Array[]
@@ -51,7 +51,7 @@ export class Fuzzer {
     this.target = target
     this.#rng = seededRng(options.seed)
     const corpus = [...(options.corpus ?? [])]
-    const accepted = corpus.flatMap(([fate, input]) => (fate.startsWith('accepted') ? [input] : []))
+    const accepted = corpus.flatMap(([outcome, input]) => (outcome.startsWith('accepted') ? [input] : []))
     this.#fields = fieldsOf([...target.seeds, ...accepted])
     this.#pool = [...target.seeds, ...corpus.map(([, input]) => input)]
     if (this.#pool.length === 0) this.#pool.push(new Uint8Array())
@@ -65,9 +65,9 @@ export class Fuzzer {
   /** Tests the given input. */
   take(input: Uint8Array): Fault | undefined {
     this.inputsCount++
-    const { fate, what } = this.#try(input)
+    const { outcome, what } = this.#try(input)
     if (what !== undefined) return { target: this.target.name, input, what }
-    this.#note(fate, input)
+    this.#note(outcome, input)
     return undefined
   }
 
@@ -93,34 +93,34 @@ export class Fuzzer {
     return this.#trees.get(input)
   }
 
-  #try(input: Uint8Array): { readonly fate: string; readonly what?: string } {
+  #try(input: Uint8Array): { readonly outcome: string; readonly what?: string } {
     const startMs = performance.now()
-    const outcome = this.#read(input)
+    const result = this.#read(input)
     const msMax = this.target.isText ? READ_TEXT_MS_MAX : READ_MS_MAX
-    if (performance.now() - startMs > msMax && this.#ownMs(input) > msMax)
-      return { fate: '', what: `parsing took more than ${msMax} ms` }
-    for (const key in {}) return { fate: '', what: `prototype pollution: every object now has the property ${key}` }
-    return outcome
+    if (performance.now() - startMs > msMax && this.#cpuMs(input) > msMax)
+      return { outcome: '', what: `parsing took more than ${msMax} ms` }
+    for (const key in {}) return { outcome: '', what: `prototype pollution: every object now has the property ${key}` }
+    return result
   }
 
-  #read(input: Uint8Array): { readonly fate: string; readonly what?: string } {
+  #read(input: Uint8Array): { readonly outcome: string; readonly what?: string } {
     let value: unknown
     try {
       value = this.target.read(input)
     } catch (thrown) {
-      if (!(thrown instanceof RoostError)) return { fate: '', what: `the parser threw ${describe(thrown)}` }
+      if (!(thrown instanceof RoostError)) return { outcome: '', what: `the parser threw ${describe(thrown)}` }
       if (thrown.code === 'INTERNAL')
-        return { fate: '', what: `the parser reported an internal error: ${thrown.message}` }
-      return { fate: reasonOf(thrown, this.#fields) }
+        return { outcome: '', what: `the parser reported an internal error: ${thrown.message}` }
+      return { outcome: reasonOf(thrown, this.#fields) }
     }
     this.acceptedCount++
-    const fate = formOf(value)
-    const what = this.target.isMessage ? faultWhenSentOn(this.target, value) : undefined
-    return what === undefined ? { fate } : { fate, what }
+    const outcome = formOf(value)
+    const what = this.target.isMessage ? checkRoundTrip(this.target, value) : undefined
+    return what === undefined ? { outcome } : { outcome, what }
   }
 
   /** Returns the thread CPU time needed to parse an input, as the better of two runs. */
-  #ownMs(input: Uint8Array): number {
+  #cpuMs(input: Uint8Array): number {
     const tries = [1, 2].map(() => {
       const before = process.threadCpuUsage()
       this.#read(input)
@@ -130,15 +130,15 @@ export class Fuzzer {
     return Math.min(...tries)
   }
 
-  #note(fate: string, input: Uint8Array): void {
-    const name = this.fates.has(fate) || this.fates.size < REASONS_COUNT_MAX ? fate : 'other'
-    const known = this.fates.get(name)
+  #note(outcome: string, input: Uint8Array): void {
+    const name = this.outcomes.has(outcome) || this.outcomes.size < REASONS_COUNT_MAX ? outcome : 'other'
+    const known = this.outcomes.get(name)
     if (known !== undefined) {
       known.count++
       if (input.length < known.input.length) known.input = input
       return
     }
-    this.fates.set(name, { count: 1, input })
+    this.outcomes.set(name, { count: 1, input })
     if (input.length > (this.target.isText ? POOL_TEXT_BYTES_MAX : POOL_INPUT_BYTES_MAX)) return
     if (this.#pool.length < POOL_COUNT_MAX) this.#pool.push(input)
     else this.#replace(input)
@@ -152,7 +152,7 @@ export class Fuzzer {
 }
 
 /** Checks that an accepted message can be forwarded: it must survive encoding and parsing unchanged. */
-function faultWhenSentOn(target: Target, value: unknown): string | undefined {
+function checkRoundTrip(target: Target, value: unknown): string | undefined {
   try {
     const bytes = encode(value as Plain)
     const again = encode(target.read(bytes) as Plain)

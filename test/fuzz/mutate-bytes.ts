@@ -5,7 +5,7 @@ import { head, MAJOR } from './cbor.ts'
 export type ByteMutation = (bytes: Uint8Array, rng: Rng, others: readonly Uint8Array[]) => Uint8Array
 
 /** Maximum length of an inserted or repeated fragment. */
-const PIECE_BYTES_MAX = 64
+const FRAGMENT_BYTES_MAX = 64
 
 export const BYTE_MUTATIONS: readonly ByteMutation[] = [
   flipBit,
@@ -13,10 +13,10 @@ export const BYTE_MUTATIONS: readonly ByteMutation[] = [
   truncate,
   cutOut,
   insertRandom,
-  repeatPiece,
+  repeatFragment,
   splice,
   bombLength,
-  appendPiece,
+  appendFragment,
   allRandom,
 ]
 
@@ -54,14 +54,14 @@ function cutOut(bytes: Uint8Array, rng: Rng): Uint8Array {
 
 function insertRandom(bytes: Uint8Array, rng: Rng): Uint8Array {
   const start = rng.below(bytes.length + 1)
-  return replaced(bytes, { start, end: start }, randomBytes(1 + rng.below(PIECE_BYTES_MAX), rng))
+  return replaced(bytes, { start, end: start }, randomBytes(1 + rng.below(FRAGMENT_BYTES_MAX), rng))
 }
 
-function repeatPiece(bytes: Uint8Array, rng: Rng): Uint8Array {
+function repeatFragment(bytes: Uint8Array, rng: Rng): Uint8Array {
   const start = rng.below(bytes.length + 1)
-  const piece = bytes.slice(start, start + 1 + rng.below(PIECE_BYTES_MAX))
+  const fragment = bytes.slice(start, start + 1 + rng.below(FRAGMENT_BYTES_MAX))
   const times = 1 + rng.below(8)
-  return replaced(bytes, { start, end: start }, Buffer.concat(Array.from({ length: times }, () => piece)))
+  return replaced(bytes, { start, end: start }, Buffer.concat(Array.from({ length: times }, () => fragment)))
 }
 
 /** Joins a prefix of one input to a suffix of another. */
@@ -84,14 +84,14 @@ function bombLength(bytes: Uint8Array, rng: Rng): Uint8Array {
   return replaced(bytes, { start, end: Math.min(bytes.length, start + rng.below(2)) }, head(major, length))
 }
 
-function appendPiece(bytes: Uint8Array, rng: Rng): Uint8Array {
-  return Buffer.concat([bytes, randomBytes(1 + rng.below(PIECE_BYTES_MAX), rng)])
+function appendFragment(bytes: Uint8Array, rng: Rng): Uint8Array {
+  return Buffer.concat([bytes, randomBytes(1 + rng.below(FRAGMENT_BYTES_MAX), rng)])
 }
 
 function allRandom(bytes: Uint8Array, rng: Rng): Uint8Array {
   return randomBytes(rng.below(Math.max(1, Math.min(bytes.length, 512))), rng)
 }
 
-function replaced(bytes: Uint8Array, range: { start: number; end: number }, piece: Uint8Array): Uint8Array {
-  return Buffer.concat([bytes.subarray(0, range.start), piece, bytes.subarray(range.end)])
+function replaced(bytes: Uint8Array, range: { start: number; end: number }, fragment: Uint8Array): Uint8Array {
+  return Buffer.concat([bytes.subarray(0, range.start), fragment, bytes.subarray(range.end)])
 }

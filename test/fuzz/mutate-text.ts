@@ -85,24 +85,24 @@ export function mutateText(input: Uint8Array, rng: Rng, others: readonly Uint8Ar
 function changed(parts: string[], others: readonly Uint8Array[], by: string | RegExp, rng: Rng): string[] {
   const at = rng.below(parts.length + 1)
   const count = rng.below(4) === 0 ? rng.below(8) : 1
-  const piece = parts.slice(at, at + count)
+  const fragment = parts.slice(at, at + count)
   const other = Buffer.from(pick(others, rng) ?? []).toString()
   const foreign = typeof by === 'string' ? other.split(by) : (other.match(by) ?? [])
   const instead = [
     [],
-    [...piece, ...piece],
+    [...fragment, ...fragment],
     [pick(EDGES, rng)!],
     [pick(foreign, rng) ?? ''],
-    [pick(EDGES, rng)!, ...piece],
+    [pick(EDGES, rng)!, ...fragment],
   ]
   const next = parts.toSpliced(at, count, ...pick(instead, rng)!)
-  return rng.below(4) === 0 ? next.toSpliced(rng.below(next.length + 1), 0, ...piece) : next
+  return rng.below(4) === 0 ? next.toSpliced(rng.below(next.length + 1), 0, ...fragment) : next
 }
 
 /** Repeats a fragment, up to the maximum size of a job file. */
 function repeated(text: string, rng: Rng): string {
   const at = rng.below(text.length + 1)
-  const piece = rng.below(2) === 0 ? pick(EDGES, rng)! : text.slice(at, at + 1 + rng.below(64))
-  const left = Math.max(0, LENGTH_MAX - text.length) / Math.max(1, piece.length)
-  return text.slice(0, at) + piece.repeat(Math.floor(left ** rng.real())) + text.slice(at)
+  const fragment = rng.below(2) === 0 ? pick(EDGES, rng)! : text.slice(at, at + 1 + rng.below(64))
+  const left = Math.max(0, LENGTH_MAX - text.length) / Math.max(1, fragment.length)
+  return text.slice(0, at) + fragment.repeat(Math.floor(left ** rng.real())) + text.slice(at)
 }

@@ -273,11 +273,11 @@ function readFrames(bytes: Uint8Array): unknown {
   return whole.length
 }
 
-function framesOf(bytes: Uint8Array, pieceBytes: number): Uint8Array[] {
+function framesOf(bytes: Uint8Array, chunkBytes: number): Uint8Array[] {
   const reader = new FrameReader(FRAME_BYTES_MAX)
   const frames: Uint8Array[] = []
-  for (let start = 0; start < bytes.length; start += pieceBytes)
-    reader.push(bytes.subarray(start, start + pieceBytes), (frame) => frames.push(frame.slice()))
+  for (let start = 0; start < bytes.length; start += chunkBytes)
+    reader.push(bytes.subarray(start, start + chunkBytes), (frame) => frames.push(frame.slice()))
   return frames
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Plain } from '../../overlay/env/index.ts'
 import { addProbe } from './env-probe.ts'
-import type { EnvWorld } from './env.ts'
+import type { EnvHarness } from './env.ts'
 
 const VALUE: Plain = {
   name: 'node',
@@ -13,9 +13,9 @@ const VALUE: Plain = {
 }
 
 /** Defines the contract tests for hashes and signatures. */
-export function cryptoPromises(world: () => EnvWorld): void {
+export function cryptoContract(harness: () => EnvHarness): void {
   test('a signature is 64 bytes and verifies on any node', async () => {
-    const [ada, bob] = [await addProbe(world()), await addProbe(world())]
+    const [ada, bob] = [await addProbe(harness()), await addProbe(harness())]
     const signature = ada.probe.env.crypto.sign('test', VALUE)
     expect(signature).toBeInstanceOf(Uint8Array)
     expect(signature.length).toBe(64)
@@ -24,18 +24,18 @@ export function cryptoPromises(world: () => EnvWorld): void {
   })
 
   test('verification fails for a different signer, context or value', async () => {
-    const [ada, bob] = [await addProbe(world()), await addProbe(world())]
+    const [ada, bob] = [await addProbe(harness()), await addProbe(harness())]
     const { crypto } = bob.probe.env
     const signature = ada.probe.env.crypto.sign('test', VALUE)
     expect(crypto.verify(bob.id, 'test', VALUE, signature)).toBe(false)
-    expect(crypto.verify(world().stranger(), 'test', VALUE, signature)).toBe(false)
+    expect(crypto.verify(harness().unknownPeer(), 'test', VALUE, signature)).toBe(false)
     expect(crypto.verify(ada.id, 'tests', VALUE, signature)).toBe(false)
     expect(crypto.verify(ada.id, '', VALUE, signature)).toBe(false)
     for (const other of OTHER_VALUES) expect(crypto.verify(ada.id, 'test', other, signature)).toBe(false)
   })
 
   test('verification returns false for a tampered, truncated, oversized or invented signature', async () => {
-    const ada = await addProbe(world())
+    const ada = await addProbe(harness())
     const { crypto } = ada.probe.env
     const signature = crypto.sign('test', VALUE)
     for (let index = 0; index < signature.length; index++) {
@@ -46,12 +46,12 @@ export function cryptoPromises(world: () => EnvWorld): void {
     for (const length of [0, 1, 63, 65, 1_000])
       expect(crypto.verify(ada.id, 'test', VALUE, new Uint8Array(length))).toBe(false)
     expect(crypto.verify(ada.id, 'test', VALUE, signature.subarray(0, 63))).toBe(false)
-    for (const nobody of ['', 'nobody', '1'.repeat(52), '\u0000'])
-      expect(crypto.verify(nobody, 'test', VALUE, signature)).toBe(false)
+    for (const invalidId of ['', 'nobody', '1'.repeat(52), '\u0000'])
+      expect(crypto.verify(invalidId, 'test', VALUE, signature)).toBe(false)
   })
 
   test('hashes and signatures ignore field order and object identity', async () => {
-    const [ada, bob] = [await addProbe(world()), await addProbe(world())]
+    const [ada, bob] = [await addProbe(harness()), await addProbe(harness())]
     const turned: Plain = {
       note: null,
       key: Uint8Array.of(1, 2, 3),
@@ -65,7 +65,7 @@ export function cryptoPromises(world: () => EnvWorld): void {
   })
 
   test('a hash is 32 bytes, is the same on every node, and differs between values', async () => {
-    const [ada, bob] = [await addProbe(world()), await addProbe(world())]
+    const [ada, bob] = [await addProbe(harness()), await addProbe(harness())]
     const hash = ada.probe.env.crypto.hash(VALUE)
     expect(hash).toBeInstanceOf(Uint8Array)
     expect(hash.length).toBe(32)

@@ -1,6 +1,6 @@
 import type { CallWire, Env, PeerId, Protocol, ProtocolHost, Wire } from '../../overlay/env/index.ts'
 import { shape } from '../../overlay/env/index.ts'
-import type { EnvWorld, RunningNode } from './env.ts'
+import type { EnvHarness, RunningNode } from './env.ts'
 
 /** A protocol that records its messages, timers and events, and runs callbacks supplied by the test. */
 export class Probe implements Protocol<Note, number, string> {
@@ -72,12 +72,12 @@ export const noteWire: Wire<Note> = {
 }
 
 /** The probe's wire format without validation, for peers that misbehave. */
-export const lawlessWire: Wire<unknown> = { ...noteWire, messageBytesMax: 1_048_576, parse: (value) => value }
+export const uncheckedWire: Wire<unknown> = { ...noteWire, messageBytesMax: 1_048_576, parse: (value) => value }
 
 /** Adds a node that runs a `Probe`. */
-export async function addProbe(world: EnvWorld, also?: (node: ProtocolHost) => void): Promise<RunningProbe> {
+export async function addProbe(harness: EnvHarness, also?: (node: ProtocolHost) => void): Promise<RunningProbe> {
   const probe = new Probe()
-  const node = await world.addNode((mounting) => {
+  const node = await harness.addNode((mounting) => {
     mounting.mount(noteWire, probe, (event) => {
       probe.events.push(event)
       probe.onEvent?.(event)
@@ -94,23 +94,25 @@ export interface RunningProbe {
 }
 
 /** Adds a node that can send arbitrary values on the probe's protocol. */
-export async function addOutlaw(world: EnvWorld): Promise<{ node: RunningNode; env: Env<unknown, never, never> }> {
+export async function addRoguePeer(
+  harness: EnvHarness,
+): Promise<{ node: RunningNode; env: Env<unknown, never, never> }> {
   let env: Env<unknown, never, never> | undefined
   const silent: Protocol<unknown, never, never> = { start() {}, receive() {}, wake() {} }
-  const node = await world.addNode((mounting) => {
-    env = mounting.mount(lawlessWire, silent, () => {})
+  const node = await harness.addNode((mounting) => {
+    env = mounting.mount(uncheckedWire, silent, () => {})
   })
   return { node, env: env! }
 }
 
 /** Resends a message until it arrives, because delivery is best effort with every driver. */
-export async function deliver(world: EnvWorld, from: NoteEnv, to: RunningProbe, text: string): Promise<void> {
+export async function deliver(harness: EnvHarness, from: NoteEnv, to: RunningProbe, text: string): Promise<void> {
   for (let attempt = 0; attempt < DELIVER_ATTEMPTS_MAX; attempt++) {
     from.send(to.id, { text })
-    await world.advance(50)
+    await harness.advance(50)
     if (to.probe.texts.includes(text)) return
   }
-  await world.until(() => to.probe.texts.includes(text))
+  await harness.until(() => to.probe.texts.includes(text))
 }
 const DELIVER_ATTEMPTS_MAX = 20
 
@@ -130,7 +132,7 @@ export const questionWire: CallWire<Question, Answer> = {
 }
 
 /** A version of `questionWire` without validation. */
-export const lawlessQuestionWire: CallWire<unknown, unknown> = {
+export const uncheckedQuestionWire: CallWire<unknown, unknown> = {
   id: questionWire.id,
   messageBytesMax: 1_048_576,
   parseRequest: (value) => value,

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { PeerId, ProtocolHost } from '../../overlay/env/index.ts'
-import { callPromises } from './env-calls.ts'
-import { cryptoPromises } from './env-crypto.ts'
-import { messagePromises } from './env-messages.ts'
-import { timePromises } from './env-time.ts'
+import { callContract } from './env-calls.ts'
+import { cryptoContract } from './env-crypto.ts'
+import { messageContract } from './env-messages.ts'
+import { timeContract } from './env-time.ts'
 
 /**
  * Defines the contract tests for `Env` and `CallEnv` (see `overlay/env/env.ts`). Every driver must pass them, so that
@@ -12,39 +12,43 @@ import { timePromises } from './env-time.ts'
  * Some behaviour differs between drivers and is deliberately unspecified: message latency, duplicate delivery, and
  * whether `nowMs` advances within a handler (it may in the daemon, but not in the simulator). It never decreases.
  */
-export function envSuite(name: string, makeWorld: () => Promise<EnvWorld>): void {
+export function envSuite(name: string, makeHarness: () => Promise<EnvHarness>): void {
   describe(`Env, driven by ${name}`, () => {
-    let current: EnvWorld | undefined
-    const world = (): EnvWorld => current!
+    let current: EnvHarness | undefined
+    const harness = (): EnvHarness => current!
     beforeEach(async () => {
-      current = await makeWorld()
+      current = await makeHarness()
     })
     afterEach(async () => {
       await current?.close()
       current = undefined
     })
 
-    describe('messages', () => messagePromises(world))
-    describe('time', () => timePromises(world))
-    describe('crypto', () => cryptoPromises(world))
-    describe('RPC', () => callPromises(world))
+    describe('messages', () => messageContract(harness))
+    describe('time', () => timeContract(harness))
+    describe('crypto', () => cryptoContract(harness))
+    describe('RPC', () => callContract(harness))
 
     test('every node has a unique id', async () => {
-      const nodes = [await world().addNode(() => {}), await world().addNode(() => {}), await world().addNode(() => {})]
+      const nodes = [
+        await harness().addNode(() => {}),
+        await harness().addNode(() => {}),
+        await harness().addNode(() => {}),
+      ]
       expect(new Set(nodes.map((node) => node.id)).size).toBe(3)
     })
   })
 }
 
 /** A few nodes that can reach each other, on one driver. */
-export interface EnvWorld {
+export interface EnvHarness {
   /**
    * Generates a key, starts a node and calls `mount` once. Resolves when the node is reachable. The harness distributes
    * addresses, so nodes can reach each other by id alone.
    */
   addNode(mount: (node: ProtocolHost) => void): Promise<RunningNode>
   /** Returns a valid peer id that belongs to no node. */
-  stranger(): PeerId
+  unknownPeer(): PeerId
   /** Advances monotonic time by at least `ms` and runs everything that is due. Tests use less than 2 s in total. */
   advance(ms: number): Promise<void>
   /**

@@ -128,11 +128,11 @@ async function digestAt({ machine }: Member): Promise<BlobDigest> {
 }
 
 async function writingMs({ home }: Machine, bytes: number): Promise<number> {
-  const piece = new Uint8Array(WRITE_BYTES)
+  const chunk = new Uint8Array(WRITE_BYTES)
   const sinceMs = performance.now()
   const file = await open(join(home, 'written'), 'w')
   for (let written = 0; written < bytes; written += WRITE_BYTES) {
-    await file.write(piece)
+    await file.write(chunk)
     await file.datasync()
   }
   await file.close()

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Machine, until } from './machine.ts'
-import { askRaw, socketOf, type Answer, type Asked } from './raw-http.ts'
+import { askRaw, socketOf, type Answer, type RawRequest } from './raw-http.ts'
 
 /** Queries a daemon over its Unix socket, which avoids starting a CLI process for each request. */
 export class DaemonClient {
@@ -10,7 +10,7 @@ export class DaemonClient {
     this.machine = machine
   }
 
-  ask(path: string, asked?: Asked): Promise<Answer> {
+  ask(path: string, asked?: RawRequest): Promise<Answer> {
     return askRaw(socketOf(this.machine.dataDir), path, asked)
   }
 

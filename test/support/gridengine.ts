@@ -7,9 +7,9 @@ import {
   ask,
   ClusterDaemons,
   freePorts,
-  lackOf,
-  placeFor,
-  says,
+  whyUnavailable,
+  clusterDirectory,
+  outputMatches,
   type JobPhase,
   type TestCluster,
 } from './test-cluster.ts'
@@ -18,7 +18,7 @@ import {
  * Returns why Grid Engine cannot run here, or undefined if it can. The Debian packages are `gridengine-master`,
  * `gridengine-exec` and `gridengine-client`.
  */
-export const lackForGridEngine = (): string | undefined => lackOf(['sge_qmaster', 'sge_execd', 'qsub'])
+export const whyNoGridEngine = (): string | undefined => whyUnavailable(['sge_qmaster', 'sge_execd', 'qsub'])
 
 /** Debian's locations for the Grid Engine programs and the templates for a new cell. */
 const PROGRAMS = '/usr/lib/gridengine'
@@ -33,7 +33,7 @@ const HOST = 'localhost'
  */
 export class GridEngineCluster implements TestCluster {
   readonly system = 'gridengine'
-  readonly directory = placeFor('gridengine')
+  readonly directory = clusterDirectory('gridengine')
   readonly #daemons = new ClusterDaemons()
   #startsCount = 0
 
@@ -51,9 +51,9 @@ export class GridEngineCluster implements TestCluster {
     })
     this.#makeCell()
     await this.startController()
-    await until('the execution host is registered', () => says(/localhost/, 'qconf', '-sel'))
+    await until('the execution host is registered', () => outputMatches(/localhost/, 'qconf', '-sel'))
     this.#configure()
-    await until('the queue is open', () => says(/all\.q +BIP +0\/0\/8 *$/m, 'qhost', '-q'))
+    await until('the queue is open', () => outputMatches(/all\.q +BIP +0\/0\/8 *$/m, 'qhost', '-q'))
   }
 
   /** Starts the master. Also restarts the execution daemon, which would otherwise take 30 s to reconnect. */
@@ -65,7 +65,7 @@ export class GridEngineCluster implements TestCluster {
     writeFileSync(this.#file('master/jobseqnum'), `${1_000 * ++this.#startsCount}\n`)
     await this.#daemons.end('sge_execd')
     this.#daemons.run('sge_qmaster', [])
-    await until(`Grid Engine responds (logs: ${this.directory}/master)`, () => says(/./, 'qconf', '-sh'))
+    await until(`Grid Engine responds (logs: ${this.directory}/master)`, () => outputMatches(/./, 'qconf', '-sh'))
     this.#daemons.run('sge_execd', [])
   }
 
@@ -87,12 +87,12 @@ export class GridEngineCluster implements TestCluster {
   }
 
   clear(): void {
-    says(/./, 'qdel', '-u', '*')
+    outputMatches(/./, 'qdel', '-u', '*')
   }
 
   async stop(): Promise<void> {
     this.clear()
-    await until('Grid Engine has no jobs left or is down', () => !says(/./, 'qstat', '-u', '*'))
+    await until('Grid Engine has no jobs left or is down', () => !outputMatches(/./, 'qstat', '-u', '*'))
     for (const name of ['sge_execd', 'sge_qmaster']) await this.#daemons.end(name, 'SIGKILL')
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
   }
@@ -139,20 +139,20 @@ scheduler_threads 1
 
   #configure(): void {
     const schedule = { schedule_interval: '0:0:1', flush_submit_sec: '1', flush_finish_sec: '1' }
-    this.#tell('-Msconf', settingsOf(ask('qconf', '-ssconf'), { ...schedule, job_load_adjustments: 'none' }))
+    this.#applySettings('-Msconf', settingsOf(ask('qconf', '-ssconf'), { ...schedule, job_load_adjustments: 'none' }))
     ask('qconf', '-as', HOST)
     for (const [name, rule] of [
       ['smp', '$pe_slots'],
       ['mpi', '$fill_up'],
     ] as const)
-      this.#tell('-Ap', settingsOf(PARALLEL_ENVIRONMENT, { pe_name: name, allocation_rule: rule }))
+      this.#applySettings('-Ap', settingsOf(PARALLEL_ENVIRONMENT, { pe_name: name, allocation_rule: rule }))
     const queue = { hostlist: HOST, slots: '8', pe_list: 'smp mpi', load_thresholds: 'NONE' }
     const template = ask('qconf', '-sq')
-    this.#tell('-Aq', settingsOf(template, { qname: 'all.q', ...queue }))
-    this.#tell('-Aq', settingsOf(template, { qname: 'short', ...queue, h_rt: '0:0:1' }))
+    this.#applySettings('-Aq', settingsOf(template, { qname: 'all.q', ...queue }))
+    this.#applySettings('-Aq', settingsOf(template, { qname: 'short', ...queue, h_rt: '0:0:1' }))
   }
 
-  #tell(option: string, settings: string): void {
+  #applySettings(option: string, settings: string): void {
     writeFileSync(this.#file('settings'), settings)
     ask('qconf', option, this.#file('settings'))
   }

@@ -5,7 +5,7 @@ import { TestInternet, type TestHost } from './namespaces.ts'
 import { addNotes } from './notes-grid.ts'
 
 /** A real daemon in its own network namespace. */
-export interface Inhabitant {
+export interface NamespacedMember {
   readonly name: string
   readonly host: TestHost
   readonly machine: Machine
@@ -24,7 +24,7 @@ const JOINING_AT_ONCE = 2
 export class InternetGrid {
   readonly internet = new TestInternet()
   readonly machines: Machine[] = []
-  readonly members: Inhabitant[] = []
+  readonly members: NamespacedMember[] = []
 
   static async of(count: number): Promise<InternetGrid> {
     const grid = new InternetGrid()
@@ -54,7 +54,7 @@ export class InternetGrid {
   }
 
   /** Starts a daemon that joins the grid of `by`, or creates a new grid if `by` is omitted. */
-  async join(name: string, host: TestHost, by?: Inhabitant): Promise<Inhabitant> {
+  async join(name: string, host: TestHost, by?: NamespacedMember): Promise<NamespacedMember> {
     const machine = this.machineOn(name, host)
     addNotes(machine)
     const ticket = by === undefined ? undefined : (await by.machine.json('invite')).ticket
@@ -71,20 +71,20 @@ export class InternetGrid {
   }
 
   /** Returns whether a query from each daemon finds all members. */
-  async answersWhole(): Promise<boolean> {
+  async queriesFindAll(): Promise<boolean> {
     const found = await Promise.all(this.members.map((member) => this.found(member)))
     return found.every((names) => names.join() === namesOf(this.members).join())
   }
 
   /** Returns whether each daemon in `among` lists exactly those daemons as alive. */
-  async agree(among: readonly Inhabitant[]): Promise<boolean> {
+  async agree(among: readonly NamespacedMember[]): Promise<boolean> {
     const expected = namesOf(among)
     const views = await Promise.all(among.map(({ client }) => client.names('alive')))
     return views.every((view) => view.join() === expected.join())
   }
 
   /** Queries for all nodes from one member and returns the sorted names. */
-  async found({ machine }: Inhabitant): Promise<string[]> {
+  async found({ machine }: NamespacedMember): Promise<string[]> {
     const { nodes } = await machine.ask('/find', { where: 'true', count: this.members.length, timeoutMs: 5_000 })
     return nodes.map((node: any) => node.name).sort()
   }
@@ -95,6 +95,6 @@ export class InternetGrid {
   }
 }
 
-export function namesOf(members: readonly Inhabitant[]): string[] {
+export function namesOf(members: readonly NamespacedMember[]): string[] {
   return members.map(({ name }) => name).sort()
 }

@@ -5,7 +5,7 @@ import { LEASE_STOP_MS } from '../../aem/protocol/base/timing.ts'
 import { RETRIES_COUNT_MAX } from '../../aem/protocol/spec/retry.ts'
 import { signStatement, type User } from '../../node/keys/index.ts'
 import { pick, seededRng, type Rng } from '../../overlay/index.ts'
-import { makeUsers } from './crowd-users.ts'
+import { makeUsers } from './users.ts'
 import { Machine, until } from './machine.ts'
 import { gridOf, type Member } from './machines.ts'
 import { askRaw, socketOf } from './raw-http.ts'
@@ -44,22 +44,22 @@ const SUBMITTED_AT_ONCE = 4
 /** A short lease, so that many leases expire. */
 const LEASE_MS = 10_000
 /** Downtime after which a node's units have been restarted elsewhere. */
-const BEGUN_ANEW_MS = LEASE_MS + LEASE_STOP_MS + 5_000
+const RESTARTED_MS = LEASE_MS + LEASE_STOP_MS + 5_000
 /** Maximum pause between two kills. */
-const PEACE_MS_MAX = 8_000
+const PAUSE_MS_MAX = 8_000
 /**
  * Downtime ranges, used round-robin. The first lets units restart elsewhere, the third only lets them be stopped, and
  * the others are shorter than a lease.
  */
 const ABSENCES_MS = [
-  { min: BEGUN_ANEW_MS, max: BEGUN_ANEW_MS + LEASE_MS },
+  { min: RESTARTED_MS, max: RESTARTED_MS + LEASE_MS },
   { min: 0, max: 6_000 },
-  { min: LEASE_MS + 1, max: BEGUN_ANEW_MS },
+  { min: LEASE_MS + 1, max: RESTARTED_MS },
   { min: 0, max: 6_000 },
 ] as const
 /** Every nth job runs long enough to overlap with its next attempt unless it is stopped. */
 const LONG_JOB_EVERY = 20
-const LONG_JOB_MS = BEGUN_ANEW_MS + LEASE_MS
+const LONG_JOB_MS = RESTARTED_MS + LEASE_MS
 /** Time allowed from the last submission to the end of the last job. Kills continue during this time. */
 const SETTLED_MS_MAX = 1_200_000
 
@@ -117,10 +117,7 @@ class KilledGrid {
       const untilMs = performance.now() + SETTLED_MS_MAX
       for (const job of this.#jobs) faults.push(...(await this.#faultsOf(job, untilMs)))
     }
-    const [absencesMs] = await Promise.all([
-      this.#killAgainAndAgain(() => isOver),
-      work().finally(() => (isOver = true)),
-    ])
+    const [absencesMs] = await Promise.all([this.#killRepeatedly(() => isOver), work().finally(() => (isOver = true))])
     // Check only after all daemons are back, because a returning one might start a unit of a finished job.
     for (const { id, token } of this.#jobs)
       if (this.#read(token, 'twice').length > 0) faults.push(`${id} (${token}) ran twice concurrently`)
@@ -138,12 +135,12 @@ class KilledGrid {
   }
 
   /** Kills and restarts daemons one at a time, since a job log tolerates one failed replica. Returns the downtimes. */
-  async #killAgainAndAgain(isOver: () => boolean): Promise<readonly number[]> {
+  async #killRepeatedly(isOver: () => boolean): Promise<readonly number[]> {
     // Use a separate generator, so that the kills depend only on the seed.
     const rng = seededRng(this.#options.seed + 1)
     const absencesMs: number[] = []
     while (!isOver()) {
-      await sleep(rng.below(PEACE_MS_MAX))
+      await sleep(rng.below(PAUSE_MS_MAX))
       const victim = pick(this.#members, rng)!
       const { min, max } = ABSENCES_MS[absencesMs.length % ABSENCES_MS.length]!
       const awayMs = min + rng.below(max - min)

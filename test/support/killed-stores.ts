@@ -19,7 +19,7 @@ const CHANGED_SHARE_MIN = 1 / 3
 /** Minimum acknowledged writes per kill. With fewer, kills would rarely interrupt a write. */
 const CHANGED_COUNT_MIN = 5
 const CHANGES = ['PUT', 'POST', 'PATCH', 'remove'] as const
-const MENDED_MS_MAX = 180_000
+const REPAIRED_MS_MAX = 180_000
 const volume = 'home'
 
 export interface KilledStoresOptions {
@@ -71,11 +71,11 @@ export async function killedStores({
         const [{ byCopies }] = (await grid.command(1, (context) => health(context, volume, { now: true }))).volumes
         return byCopies.slice(0, 3).every((count: number) => count === 0)
       },
-      MENDED_MS_MAX,
+      REPAIRED_MS_MAX,
     )
     for (const user of users) await user.readAll()
-    const idleness = idlenessOf(report.counts, killsCount)
-    if (idleness !== undefined) report.faults.push(idleness)
+    const inconclusive = whyInconclusive(report.counts, killsCount)
+    if (inconclusive !== undefined) report.faults.push(inconclusive)
     return report
   } finally {
     load.abort()
@@ -84,7 +84,7 @@ export async function killedStores({
 }
 
 /** Returns a message if too few writes were acknowledged for the run to reveal data loss, or else undefined. */
-export function idlenessOf(counts: KilledStoresReport['counts'], killsCount: number): string | undefined {
+export function whyInconclusive(counts: KilledStoresReport['counts'], killsCount: number): string | undefined {
   const triedCount = Object.values(counts).reduce((sum, count) => sum + count, 0)
   const changedCount = CHANGES.reduce((sum, kind) => sum + (counts[kind] ?? 0), 0)
   const wantedCount = Math.max(CHANGED_COUNT_MIN * killsCount, Math.ceil(CHANGED_SHARE_MIN * triedCount))
@@ -100,20 +100,20 @@ type Content = Buffer | undefined
  * new content are valid, and the file is not written again.
  */
 class User {
-  readonly #means: { readonly grid: LiveGrid; readonly report: KilledStoresReport; readonly rng: Rng }
+  readonly #context: { readonly grid: LiveGrid; readonly report: KilledStoresReport; readonly rng: Rng }
   readonly #paths: string[]
   readonly #files = new Map<string, readonly Content[]>()
 
   constructor(
-    means: { readonly grid: LiveGrid; readonly report: KilledStoresReport; readonly rng: Rng },
+    context: { readonly grid: LiveGrid; readonly report: KilledStoresReport; readonly rng: Rng },
     prefix: string,
   ) {
-    this.#means = means
+    this.#context = context
     this.#paths = Array.from({ length: NAMES_COUNT }, (_, at) => prefix + at)
   }
 
   async work(signal: AbortSignal): Promise<void> {
-    const { rng, report } = this.#means
+    const { rng, report } = this.#context
     while (!signal.aborted) {
       const at = rng.below(NAMES_COUNT)
       const path = this.#paths[at]!
@@ -131,7 +131,7 @@ class User {
   }
 
   async #change(path: string): Promise<string> {
-    const { rng } = this.#means
+    const { rng } = this.#context
     const [before] = this.#files.get(path) ?? []
     const bytes = randomBytes(1 + rng.below(rng.below(4) === 0 ? 3_000_000 : 10_000))
     const from = rng.below(before?.length ?? 1)
@@ -158,13 +158,15 @@ class User {
       const found = (await files.find({ volume, path })) && (await (await files.read({ volume, path })).bytes())
       const expected = (this.#files.get(path) ?? [undefined]).map(sumOf)
       if (!expected.includes(sumOf(found)))
-        this.#means.report.faults.push(`${path}: read ${sumOf(found)}, expected ${expected.join(' or ')}`)
+        this.#context.report.faults.push(`${path}: read ${sumOf(found)}, expected ${expected.join(' or ')}`)
     })
     return 'read'
   }
 
   #anywhere(act: (files: GridFiles) => Promise<unknown>): Promise<void> {
-    return this.#means.grid.command(1 + this.#means.rng.below(DAEMONS_COUNT), (context) => act(new GridFiles(context)))
+    return this.#context.grid.command(1 + this.#context.rng.below(DAEMONS_COUNT), (context) =>
+      act(new GridFiles(context)),
+    )
   }
 }
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { InternetGrid, namesOf, type Inhabitant } from './internet-grid.ts'
+import { InternetGrid, namesOf, type NamespacedMember } from './internet-grid.ts'
 import { until } from './machine.ts'
 import { AppendHistory } from './append-history.ts'
 
@@ -54,7 +54,7 @@ export async function partition(options: PartitionOptions): Promise<PartitionRep
 class Partition {
   readonly #grid: InternetGrid
   readonly #options: PartitionOptions
-  readonly #halves: readonly [readonly Inhabitant[], readonly Inhabitant[]]
+  readonly #halves: readonly [readonly NamespacedMember[], readonly NamespacedMember[]]
   readonly #faults: string[] = []
   readonly #history = new AppendHistory()
   #jobsCount = 0
@@ -85,13 +85,17 @@ class Partition {
     await Promise.all(parted)
     const partedMs = performance.now() - cutAtMs
     this.#say(`partition detected after ${seconds(partedMs)}`)
-    await Promise.all([...this.#halves.map((half) => this.#work(half, end)), this.#commit(end), this.#beRefused(end)])
+    await Promise.all([
+      ...this.#halves.map((half) => this.#work(half, end)),
+      this.#commit(end),
+      this.#checkMinority(end),
+    ])
 
     internet.heal()
     const healedAtMs = performance.now()
     this.#say('healed')
     const wholeMs = await this.#untilOf('membership converges', healedAtMs, () => this.#grid.isConverged())
-    const answeredMs = await this.#untilOf('queries return all nodes', healedAtMs, () => this.#grid.answersWhole())
+    const answeredMs = await this.#untilOf('queries return all nodes', healedAtMs, () => this.#grid.queriesFindAll())
     await this.#compareHistories()
     return {
       daemonsCount: members.length,
@@ -105,7 +109,7 @@ class Partition {
     }
   }
 
-  async #makeGroup(members: readonly Inhabitant[]): Promise<void> {
+  async #makeGroup(members: readonly NamespacedMember[]): Promise<void> {
     const [first] = members
     await first!.machine.ask('/notes/create', { name: 'cut', members: members.map(({ id }) => id) })
     await until('all five are voters', async () => {
@@ -115,7 +119,7 @@ class Partition {
   }
 
   /** Runs queries and jobs in one half. */
-  async #work(half: readonly Inhabitant[], untilMs: number): Promise<void> {
+  async #work(half: readonly NamespacedMember[], untilMs: number): Promise<void> {
     for (let turn = 0; performance.now() < untilMs || turn < JOBS_COUNT_MIN; turn++) {
       const member = half[turn % half.length]!
       // A query may omit a node that answers late, but must never return one from the other half.
@@ -140,7 +144,7 @@ class Partition {
   }
 
   /** Writes until the group acknowledges. Each attempt has its own word, since one that timed out may still be applied. */
-  async #append({ name, machine }: Inhabitant, text: string): Promise<void> {
+  async #append({ name, machine }: NamespacedMember, text: string): Promise<void> {
     let attempt = 0
     await until(`the group accepts a write from ${name}`, async () => {
       const word = `${text}.${attempt++}`
@@ -154,7 +158,7 @@ class Partition {
   }
 
   /** Checks that reads and writes on the minority side fail with `GROUP_UNREACHABLE`. */
-  async #beRefused(untilMs: number): Promise<void> {
+  async #checkMinority(untilMs: number): Promise<void> {
     const [, half] = this.#halves
     for (let turn = 0; turn === 0 || performance.now() + REFUSED_MS < untilMs; turn++) {
       const { name, machine } = half[turn % half.length]!

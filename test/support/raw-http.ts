@@ -11,7 +11,7 @@ export interface Answer {
   readonly body: any
 }
 
-export interface Asked {
+export interface RawRequest {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: Uint8Array | string
@@ -31,7 +31,7 @@ export function loopbackOf(api: string): Place {
 }
 
 /** Sends one HTTP request without normalising its path. */
-export function askRaw(place: Place, path: string, asked: Asked = {}): Promise<Answer> {
+export function askRaw(place: Place, path: string, asked: RawRequest = {}): Promise<Answer> {
   const { method = 'GET', headers = {}, body, chunkBytes } = asked
   return new Promise((resolve, reject) => {
     let isAnswered = false

@@ -59,22 +59,22 @@ class RollingUpgrade {
   }
 
   async run(): Promise<RollingUpgradeReport> {
-    await this.#allSeeAll()
+    await this.#awaitConvergence()
     await this.#makeGroup()
     const clients = [
-      this.#again('find', async (number) => {
+      this.#repeat('find', async (number) => {
         const { nodes } = await this.#grid.find(number, 'FreeMemory > 1MiB', 2)
         if (nodes.length < 2) throw new Error(`${nodes.length} of 2 nodes were found`)
       }),
-      this.#again('status', async (number) => void (await this.#grid.status(number))),
-      this.#again('submit', async (number) => void this.#jobs.push({ id: await this.#grid.submit(number), number })),
-      this.#again('commit', (number) => this.#commit(number)),
+      this.#repeat('status', async (number) => void (await this.#grid.status(number))),
+      this.#repeat('submit', async (number) => void this.#jobs.push({ id: await this.#grid.submit(number), number })),
+      this.#repeat('commit', (number) => this.#commit(number)),
     ]
     const restartsMs: number[] = []
     for (const number of this.#numbers) restartsMs.push(await this.#restart(number))
     this.#isOver = true
     await Promise.all(clients)
-    await this.#checkPromises()
+    await this.#checkAcknowledged()
     return {
       answered: this.#answered,
       movedOnCount: this.#movedOnCount,
@@ -86,18 +86,18 @@ class RollingUpgrade {
   async #restart(number: number): Promise<number> {
     const startedMs = performance.now()
     await this.#grid.restart(number)
-    await this.#allSeeAll()
-    await this.#groupIsWhole()
+    await this.#awaitConvergence()
+    await this.#awaitReplicas()
     const tookMs = performance.now() - startedMs
     this.#options.say(`restarted ${number} of ${this.#numbers.length} in ${(tookMs / 1000).toFixed(1)} s`)
     return tookMs
   }
 
-  async #again(what: string, ask: (number: number) => Promise<void>): Promise<void> {
+  async #repeat(what: string, ask: (number: number) => Promise<void>): Promise<void> {
     this.#answered[what] = 0
     while (!this.#isOver) {
       try {
-        await this.#askAround(ask)
+        await this.#requestWithFailover(ask)
         this.#answered[what]!++
       } catch (thrown) {
         this.#failures.push(`${what}: ${String(thrown)} ${thrown instanceof RoostError ? thrown.code : ''}`)
@@ -107,7 +107,7 @@ class RollingUpgrade {
   }
 
   /** Sends a request to random nodes until one handles it, trying each node at most once. */
-  async #askAround(ask: (number: number) => Promise<void>): Promise<void> {
+  async #requestWithFailover(ask: (number: number) => Promise<void>): Promise<void> {
     const left = new Set(this.#numbers)
     for (;;) {
       const number = pick([...left], this.#rng)!
@@ -116,7 +116,7 @@ class RollingUpgrade {
         return await ask(number)
       } catch (thrown) {
         const { code, certain } = asRoostError(thrown)
-        if (!certain || !MOVE_ON_CODES.includes(code) || left.size === 0) throw thrown
+        if (!certain || !FAILOVER_CODES.includes(code) || left.size === 0) throw thrown
         this.#movedOnCount++
       }
     }
@@ -138,11 +138,11 @@ class RollingUpgrade {
       this.#numbers.slice(0, MEMBERS_COUNT).map(async (number) => (await this.#grid.status(number)).id),
     )
     await this.#post(1, '/notes/create', { name: GROUP, members })
-    await this.#groupIsWhole()
+    await this.#awaitReplicas()
   }
 
   /** Waits until all members are voters and have applied the same entries. */
-  async #groupIsWhole(): Promise<void> {
+  async #awaitReplicas(): Promise<void> {
     await this.#until('all replicas have caught up', async () => {
       const members = this.#numbers.slice(0, MEMBERS_COUNT)
       const replies = await Promise.all(members.map((number) => this.#post(number, '/notes/list', {})))
@@ -157,7 +157,7 @@ class RollingUpgrade {
     })
   }
 
-  async #allSeeAll(): Promise<void> {
+  async #awaitConvergence(): Promise<void> {
     await this.#until('all daemons know each other', async () => {
       const all = await Promise.all(this.#numbers.map((number) => this.#grid.status(number)))
       return all.every(({ nodes }) => nodes.alive === this.#numbers.length)
@@ -165,7 +165,7 @@ class RollingUpgrade {
   }
 
   /** Checks that every acknowledged marker appears once and in order, and that every acknowledged job succeeded. */
-  async #checkPromises(): Promise<void> {
+  async #checkAcknowledged(): Promise<void> {
     const { text } = await this.#post(1, '/notes/read', { name: GROUP, key: 'marks' })
     if (text !== this.#committed.join(''))
       this.#failures.push(`the stored markers differ from the committed ones: ${text}`)
@@ -197,4 +197,4 @@ const GROUP = 'upgraded'
 /** Number of entries by which a replica may lag while clients are writing. */
 const APPLIED_BEHIND_MAX = 10
 /** Error codes which mean that the node did not and will not handle the request. */
-const MOVE_ON_CODES: readonly string[] = ['DAEMON_UNREACHABLE', 'NODE_LEAVING']
+const FAILOVER_CODES: readonly string[] = ['DAEMON_UNREACHABLE', 'NODE_LEAVING']

@@ -8,19 +8,19 @@ import {
   ask,
   ClusterDaemons,
   freePorts,
-  lackOf,
-  placeFor,
-  says,
+  whyUnavailable,
+  clusterDirectory,
+  outputMatches,
   type JobPhase,
   type TestCluster,
 } from './test-cluster.ts'
 
 /** Returns why Slurm cannot run here, or undefined if it can. The Debian packages are `slurm-wlm` and `munge`. */
-export const lackForSlurm = (): string | undefined => lackOf(['munged', 'slurmctld', 'slurmd', 'sbatch'])
+export const whyNoSlurm = (): string | undefined => whyUnavailable(['munged', 'slurmctld', 'slurmd', 'sbatch'])
 
 /** The cgroup v1 memory hierarchy, which lets Slurm enforce memory limits without systemd. */
 const MEMORY_GROUPS = '/sys/fs/cgroup/memory'
-export const HOLDS_MEMORY = isWritable(MEMORY_GROUPS)
+export const ENFORCES_MEMORY = isWritable(MEMORY_GROUPS)
 
 const HOSTS = ['n1', 'n2']
 
@@ -32,7 +32,7 @@ const PHASES: Readonly<Record<string, JobPhase>> = { PENDING: 'waits', RUNNING: 
  */
 export class SlurmCluster implements TestCluster {
   readonly system = 'slurm'
-  readonly directory = placeFor('slurm')
+  readonly directory = clusterDirectory('slurm')
   readonly #daemons = new ClusterDaemons()
 
   async start(): Promise<void> {
@@ -44,7 +44,7 @@ export class SlurmCluster implements TestCluster {
     await this.startController()
     for (const node of HOSTS) this.#daemons.run(node, ['-D', '-N', node], 'slurmd')
     await until(`Slurm is up (logs: ${this.directory})`, () =>
-      says(/^idle 2$/m, 'sinfo', '--noheader', '--partition=main', '--format=%T %D'),
+      outputMatches(/^idle 2$/m, 'sinfo', '--noheader', '--partition=main', '--format=%T %D'),
     )
   }
 
@@ -66,12 +66,12 @@ export class SlurmCluster implements TestCluster {
   }
 
   clear(): void {
-    says(/./, 'scancel', '--me')
+    outputMatches(/./, 'scancel', '--me')
   }
 
   async stop(): Promise<void> {
     this.clear()
-    await until('Slurm has no jobs left or is down', () => !says(/./, 'squeue', '--noheader'))
+    await until('Slurm has no jobs left or is down', () => !outputMatches(/./, 'squeue', '--noheader'))
     for (const name of [...HOSTS, 'slurmctld', 'munged']) await this.#daemons.end(name)
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
     for (const group of HOSTS.map((host) => join(MEMORY_GROUPS, `slurm_${host}`)))
@@ -102,7 +102,7 @@ SlurmdPidFile=${this.#file('slurmd-%n.pid')}
 SlurmdLogFile=${this.#file('slurmd-%n.log')}
 SlurmdParameters=config_overrides
 ProctrackType=proctrack/linuxproc
-TaskPlugin=task/${HOLDS_MEMORY ? 'cgroup' : 'none'}
+TaskPlugin=task/${ENFORCES_MEMORY ? 'cgroup' : 'none'}
 SelectType=select/cons_tres
 SelectTypeParameters=CR_Core_Memory
 DefMemPerCPU=10
@@ -117,7 +117,7 @@ PartitionName=main Nodes=n1,n2 Default=YES
 PartitionName=short Nodes=n1 MaxTime=10
 `
     writeFileSync(this.#file('slurm.conf'), settings)
-    if (HOLDS_MEMORY) writeFileSync(this.#file('cgroup.conf'), 'CgroupPlugin=cgroup/v1\nConstrainRAMSpace=yes\n')
+    if (ENFORCES_MEMORY) writeFileSync(this.#file('cgroup.conf'), 'CgroupPlugin=cgroup/v1\nConstrainRAMSpace=yes\n')
   }
 
   #file(name: string): string {

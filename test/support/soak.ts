@@ -68,8 +68,8 @@ class Soak {
   readonly #grid: LiveGrid
   readonly #options: SoakOptions
   readonly #rng: Rng
-  readonly #lasting: readonly number[]
-  readonly #passing: readonly number[]
+  readonly #stable: readonly number[]
+  readonly #churning: readonly number[]
   #isOver = false
   #counts = { restarts: 0, finds: 0, jobs: 0, failures: 0 }
 
@@ -78,16 +78,16 @@ class Soak {
     this.#options = options
     this.#rng = seededRng(options.seed)
     const numbers = Array.from({ length: options.daemonCount }, (_, index) => index + 1)
-    this.#lasting = numbers.slice(0, Math.ceil(numbers.length / 2))
-    this.#passing = numbers.slice(this.#lasting.length)
+    this.#stable = numbers.slice(0, Math.ceil(numbers.length / 2))
+    this.#churning = numbers.slice(this.#stable.length)
   }
 
   async run(): Promise<readonly SoakMinute[]> {
     await this.#fillHistory()
     const work = [
-      this.#again(CHURN_PAUSE_MS, 'restarts', () => this.#churn()),
-      this.#again(FIND_PAUSE_MS, 'finds', () => this.#find()),
-      this.#again(JOB_PAUSE_MS, 'jobs', () => this.#runJob()),
+      this.#repeat(CHURN_PAUSE_MS, 'restarts', () => this.#churn()),
+      this.#repeat(FIND_PAUSE_MS, 'finds', () => this.#find()),
+      this.#repeat(JOB_PAUSE_MS, 'jobs', () => this.#runJob()),
     ]
     const minutes: SoakMinute[] = []
     try {
@@ -115,7 +115,7 @@ class Soak {
     await Promise.all(Array.from({ length: HISTORY_AT_ONCE }, runSome))
   }
 
-  async #again(pauseMs: number, count: 'restarts' | 'finds' | 'jobs', action: () => Promise<void>): Promise<void> {
+  async #repeat(pauseMs: number, count: 'restarts' | 'finds' | 'jobs', action: () => Promise<void>): Promise<void> {
     while (!this.#isOver) {
       try {
         await action()
@@ -129,7 +129,7 @@ class Soak {
   }
 
   async #churn(): Promise<void> {
-    const number = pick(this.#passing, this.#rng)!
+    const number = pick(this.#churning, this.#rng)!
     const way = this.#rng.below(3)
     if (way === 0) await this.#grid.restart(number)
     else if (way === 1) await this.#grid.replace(number)
@@ -141,7 +141,7 @@ class Soak {
   }
 
   async #find(): Promise<void> {
-    const { nodes } = await this.#grid.find(pick(this.#lasting, this.#rng)!, 'Cores >= 1 && FreeMemory > 1MiB', 3)
+    const { nodes } = await this.#grid.find(pick(this.#stable, this.#rng)!, 'Cores >= 1 && FreeMemory > 1MiB', 3)
     if (nodes.length < 3) throw new Error(`${nodes.length} of 3 nodes were found`)
   }
 
@@ -157,7 +157,7 @@ class Soak {
     while (performance.now() < endMs) {
       await sleep(Math.min(SAMPLE_MS, Math.max(0, endMs - performance.now())))
       last = []
-      for (const number of this.#lasting) {
+      for (const number of this.#stable) {
         const sample = measured(number, pids.get(number)!, await this.#grid.metrics(number))
         leastHeapMib.set(number, Math.min(sample.heapMib, leastHeapMib.get(number) ?? Infinity))
         last.push({ ...sample, heapMib: leastHeapMib.get(number)! })

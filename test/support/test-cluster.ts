@@ -49,12 +49,12 @@ export class ClusterDaemons {
 }
 
 /** Returns a unique path for a cluster's directory, without creating it. */
-export function placeFor(system: string): string {
+export function clusterDirectory(system: string): string {
   return join(tmpdir(), `roost-${system}-${randomBytes(4).toString('hex')}`)
 }
 
 /** Returns why a batch system that needs root and these programs cannot run here, or undefined if it can. */
-export function lackOf(programs: readonly string[]): string | undefined {
+export function whyUnavailable(programs: readonly string[]): string | undefined {
   if (process.getuid?.() !== 0) return 'the batch system must run as root'
   const missing = programs.find((program) => findProgram(program) === undefined)
   return missing && `${missing} is not installed`
@@ -66,7 +66,7 @@ export function ask(program: string, ...words: string[]): string {
 }
 
 /** Returns whether a command succeeds and its output matches `pattern`. */
-export function says(pattern: RegExp, program: string, ...words: string[]): boolean {
+export function outputMatches(pattern: RegExp, program: string, ...words: string[]): boolean {
   try {
     return pattern.test(ask(program, ...words))
   } catch {

@@ -21,7 +21,7 @@ export interface TortureOptions {
 }
 
 /** Maximum uptime before a kill. The uptime is often shorter than the time needed to place a job. */
-const LIFE_MS_MAX = 1_500
+const UPTIME_MS_MAX = 1_500
 const JOBS_AT_ONCE = 3
 const SETTLED_MS_MAX = 60_000
 
@@ -65,11 +65,11 @@ class Torture {
   async run(): Promise<TortureReport> {
     const { forMs, say = () => {} } = this.#options
     let daemon: ChildProcess = await this.#machine.up()
-    const submitting = Array.from({ length: JOBS_AT_ONCE }, () => this.#submitAgainAndAgain())
+    const submitting = Array.from({ length: JOBS_AT_ONCE }, () => this.#submitRepeatedly())
     const untilMs = performance.now() + forMs
     let kills = 0
     while (performance.now() < untilMs) {
-      await sleep(this.#rng.below(LIFE_MS_MAX))
+      await sleep(this.#rng.below(UPTIME_MS_MAX))
       await this.#machine.kill(daemon)
       kills++
       say(`killed ${kills} times, ${this.#jobs.filter(({ id }) => id).length} jobs acknowledged`)
@@ -82,7 +82,7 @@ class Torture {
     return { kills, acknowledged, unacknowledged: this.#jobs.length - acknowledged, faults }
   }
 
-  async #submitAgainAndAgain(): Promise<void> {
+  async #submitRepeatedly(): Promise<void> {
     while (!this.#isOver) {
       const job: Submitted = { token: `t${this.#jobs.length}`, exitCode: this.#rng.below(100) }
       this.#jobs.push(job)

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { InternetGrid, type Inhabitant } from '../../support/internet-grid.ts'
+import { InternetGrid, type NamespacedMember } from '../../support/internet-grid.ts'
 import { until } from '../../support/machine.ts'
 import { whyNoNamespaces } from '../../support/namespaces.ts'
 
@@ -34,7 +34,7 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
       return views.every(Boolean)
     }
     const isOver = async (): Promise<boolean> =>
-      (await isLearned()) && (await grid.isConverged()) && (await grid.answersWhole())
+      (await isLearned()) && (await grid.isConverged()) && (await grid.queriesFindAll())
     await until('all have learned them, and reach all', isOver, LEARNED_MS_MAX)
     for (const { machine, host } of movers) {
       const { state, addresses } = await machine.ask('/net/check', {})
@@ -47,10 +47,10 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
 
     await grid.join('n5', internet.publicHost(), members[0]!)
     await until('who comes later finds them too', () => grid.isConverged(), LEARNED_MS_MAX)
-    expect(await grid.answersWhole()).toBe(true)
+    expect(await grid.queriesFindAll()).toBe(true)
   })
 })
 
-async function addressesOf({ client }: Inhabitant): Promise<readonly string[]> {
+async function addressesOf({ client }: NamespacedMember): Promise<readonly string[]> {
   return (await client.status()).addresses
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { InternetGrid, namesOf, type Inhabitant } from '../../support/internet-grid.ts'
+import { InternetGrid, namesOf, type NamespacedMember } from '../../support/internet-grid.ts'
 import { until } from '../../support/machine.ts'
 import { whyNoNamespaces } from '../../support/namespaces.ts'
 
@@ -26,7 +26,7 @@ describe.skipIf(whyNot !== undefined)('a link that comes and goes', () => {
     const { internet, members } = grid
     const flapping = members[2]!
     const names = namesOf(members)
-    const known = async ({ client }: Inhabitant): Promise<string[]> =>
+    const known = async ({ client }: NamespacedMember): Promise<string[]> =>
       (await client.ask('/nodes')).body.nodes.map(({ name }: any) => name).sort()
     const before = members.map(residentBytes)
     for (let flap = 0; flap < FLAPS_COUNT; flap++) {
@@ -37,7 +37,7 @@ describe.skipIf(whyNot !== undefined)('a link that comes and goes', () => {
       }
     }
     await until('all agree', () => grid.isConverged())
-    expect(await grid.answersWhole()).toBe(true)
+    expect(await grid.queriesFindAll()).toBe(true)
 
     const connections = (): Promise<number[]> =>
       Promise.all(members.map(({ client }) => client.metric('roost_net_connections_count')))
@@ -50,7 +50,7 @@ describe.skipIf(whyNot !== undefined)('a link that comes and goes', () => {
   })
 })
 
-function residentBytes({ daemon }: Inhabitant): number {
+function residentBytes({ daemon }: NamespacedMember): number {
   const [, kibibytes] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${daemon.pid}/status`, 'utf8'))!
   return Number(kibibytes) * 1024
 }

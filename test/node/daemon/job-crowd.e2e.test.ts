@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { TOPICS_COUNT } from '../../../node/net/topics.ts'
-import { crowd } from '../../support/job-crowd.ts'
+import { runWatchedJobs } from '../../support/watched-jobs.ts'
 import { SEED } from '../../support/seed.ts'
 
 /** On two free cores 100 jobs, each with three watchers, take about a minute; `scripts/jobs-thousand.ts` runs more of them. */
@@ -13,7 +13,7 @@ test('many jobs of several users are watched from the start, late, and over conn
   const seed = SEED
   console.info(`replay: node scripts/jobs-thousand.ts ${DAEMON_COUNT} ${JOB_COUNT} ${USER_COUNT} ${seed}`)
   const options = { daemonCount: DAEMON_COUNT, userCount: USER_COUNT, jobCount: JOB_COUNT, seed, limitMs: LIMIT_MS }
-  const { faults, listedByUser, metrics, breakCount, eventCount } = await crowd(options)
+  const { faults, listedByUser, metrics, breakCount, eventCount } = await runWatchedJobs(options)
   expect(faults).toEqual([])
   expect(eventCount).toBeGreaterThanOrEqual(6 * JOB_COUNT)
   expect(breakCount).toBeGreaterThan(JOB_COUNT)

@@ -32,7 +32,7 @@ describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
 
     for (const { daemon } of [sleeper, mover]) daemon.kill('SIGCONT')
     await until('all see all', () => grid.isConverged())
-    await until('all reach all', () => grid.answersWhole())
+    await until('all reach all', () => grid.queriesFindAll())
     expect((await mover.machine.run('run', '--', 'true')).status).toBe(0)
   })
 })

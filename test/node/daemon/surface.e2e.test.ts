@@ -266,12 +266,12 @@ describe('many connections', () => {
   })
 
   test('beyond the bound are turned away on loopback, and the socket stays open to its owner', async () => {
-    const crowd: Socket[] = []
+    const runWatchedJobs: Socket[] = []
     for (let count = 0; count < LOOPBACK_CONNECTIONS_COUNT_MAX + 50; count++)
-      crowd.push((await openRaw(loopback)).on('error', () => {}).resume())
-    await until('the last are turned away', () => crowd.filter(({ closed }) => closed).length >= 50)
+      runWatchedJobs.push((await openRaw(loopback)).on('error', () => {}).resume())
+    await until('the last are turned away', () => runWatchedJobs.filter(({ closed }) => closed).length >= 50)
     expect((await askRaw(socket, '/status')).body.pid).toBe(pid)
-    crowd.forEach((connection) => connection.destroy())
+    runWatchedJobs.forEach((connection) => connection.destroy())
     await until(
       'there is room again',
       async () => (await askRaw(loopback, '/status', { headers: bearer }).catch(() => undefined))?.status === 200,

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import type { PeerId, ProtocolHost } from '../../../overlay/index.ts'
-import type { EnvWorld, RunningNode } from '../../suite/env.ts'
+import type { EnvHarness, RunningNode } from '../../suite/env.ts'
 import { TestGrid } from './grid.ts'
 
 const UNTIL_MS = 60_000
 
 /** The daemon's driver as a world for the promises of `Env`: real nodes, real time. */
-export async function makeNetworkWorld(): Promise<EnvWorld> {
+export async function makeNetworkWorld(): Promise<EnvHarness> {
   const grid = new TestGrid()
   return {
     async addNode(mount: (node: ProtocolHost) => void): Promise<RunningNode> {
@@ -29,7 +29,7 @@ export async function makeNetworkWorld(): Promise<EnvWorld> {
         stop: () => network.stop(),
       }
     },
-    stranger: (): PeerId => generateKey().id,
+    unknownPeer: (): PeerId => generateKey().id,
     advance: async (ms) => void (await sleep(ms + 1)),
     async until(done) {
       const deadlineMs = performance.now() + UNTIL_MS

@@ -13,7 +13,7 @@ const KEYS = ['a', 'b']
 /** Long enough for the longest sync, a few split votes and a snapshot. */
 const CALM_MS = 30_000
 
-export interface TurmoilReport {
+export interface FaultRunReport {
   readonly operationsCount: number
   readonly answeredCount: number
   readonly leadersCount: number
@@ -22,7 +22,7 @@ export interface TurmoilReport {
 }
 
 /** Rejects with the promise that was broken, and the command that shows it again. */
-export async function turmoil(seed: number, plants: Plants = {}): Promise<TurmoilReport> {
+export async function runWithFaults(seed: number, plants: Plants = {}): Promise<FaultRunReport> {
   const profile = profileOf(seed)
   const run = new GroupRun({
     seed,

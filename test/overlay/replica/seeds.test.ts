@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { RoostError } from '../../../overlay/index.ts'
 import { PROFILES } from './faults.ts'
 import { PLANTED, type PlantedBug } from './planted.ts'
-import { turmoil } from './fault-run.ts'
+import { runWithFaults } from './fault-run.ts'
 import { SEED, sweep } from '../../support/seed.ts'
 
 /** About 20 ms of processor time each. `scripts/replica-seeds.ts` runs as many as one likes. */
@@ -24,7 +24,7 @@ describe('a group under loss, doubling, crashes that tear its disks, partitions,
   })
 
   test('the same seed is the same run', async () => {
-    expect(await turmoil(7)).toEqual(await turmoil(7))
+    expect(await runWithFaults(7)).toEqual(await runWithFaults(7))
   })
 })
 
@@ -36,7 +36,7 @@ describe('the same seeds find, planted from outside:', () => {
 
 /** A failure says how to see it again. */
 async function told(seed: number): Promise<void> {
-  await turmoil(seed).catch((thrown: unknown) => {
+  await runWithFaults(seed).catch((thrown: unknown) => {
     throw new Error(`${String(thrown)}\n${thrown instanceof RoostError ? thrown.hint : ''}`, { cause: thrown })
   })
 }
@@ -55,7 +55,7 @@ async function seedThatFinds({ profile, plants, plant }: PlantedBug): Promise<nu
 /** A promise does not hold; a protocol that throws would be another mistake than the planted one. */
 async function isBroken(seed: number, plants: PlantedBug['plants']): Promise<boolean> {
   try {
-    await turmoil(seed, plants)
+    await runWithFaults(seed, plants)
     return false
   } catch (thrown) {
     const invariant = thrown instanceof RoostError ? thrown.data?.['invariant'] : undefined

@@ -1,6 +1,6 @@
 import { decode, encode } from '../../../node/codec/index.ts'
 import { Simulation, type SimulationOptions } from '../../../sim/engine/index.ts'
-import { envSuite, type EnvWorld } from '../../suite/env.ts'
+import { envSuite, type EnvHarness } from '../../suite/env.ts'
 
 const VIRTUAL_BOUND_MS = 120_000
 
@@ -10,14 +10,14 @@ envSuite('the simulator, on a network that doubles and delays', async () =>
   simulatedWorld({ seed: 3, passage: { encode, decode }, duplicateShare: 0.3 }),
 )
 
-function simulatedWorld(options: SimulationOptions): EnvWorld {
+function simulatedWorld(options: SimulationOptions): EnvHarness {
   const simulation = new Simulation(options)
   return {
     addNode: async (mount) => {
       const id = simulation.addNode({ mount })
       return { id, crash: async () => simulation.crash(id), stop: async () => simulation.stop(id) }
     },
-    stranger: () => simulation.drawId(),
+    unknownPeer: () => simulation.drawId(),
     advance: (ms) => simulation.run(ms),
     until: async (done) => {
       if (!(await simulation.until(done, VIRTUAL_BOUND_MS)))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { GridEngineCluster, lackForGridEngine } from '../../../support/gridengine.ts'
+import { GridEngineCluster, whyNoGridEngine } from '../../../support/gridengine.ts'
 import { until } from '../../../support/machine.ts'
 import { ask } from '../../../support/test-cluster.ts'
 import { orderFor } from '../fixture.ts'
@@ -8,7 +8,7 @@ import { testUnitsIn, withCluster } from './suite.ts'
 
 const cluster = new GridEngineCluster()
 
-withCluster(cluster, lackForGridEngine(), () => {
+withCluster(cluster, whyNoGridEngine(), () => {
   testUnitsIn(cluster, { submits: 'qsub', name: 'JOB_NAME', refusal: 'job requests unknown queue "absent"' })
 
   test('have no other programs beside them', async () => {

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Machine, until } from '../../../support/machine.ts'
-import { HOLDS_MEMORY, lackForSlurm, SlurmCluster } from '../../../support/slurm.ts'
+import { ENFORCES_MEMORY, whyNoSlurm, SlurmCluster } from '../../../support/slurm.ts'
 import { ask } from '../../../support/test-cluster.ts'
 import { beside, orderFor } from '../fixture.ts'
 import { runInBatch, startBatchLauncher } from './fixture.ts'
@@ -11,7 +11,7 @@ import { testUnitsIn, withCluster } from './suite.ts'
 const cluster = new SlurmCluster()
 const MIB = 1_048_576
 
-withCluster(cluster, lackForSlurm(), () => {
+withCluster(cluster, whyNoSlurm(), () => {
   const limited = { order: orderFor('sleep 300'), root: join(cluster.directory, 'limited') }
 
   // Slurm looks for such limits twice a minute: what comes of it is seen at the end.
@@ -39,7 +39,7 @@ withCluster(cluster, lackForSlurm(), () => {
     expect(await beside(started, order, 'stty size; exit 6', terminal)).toMatchObject({ said: '30 90\r\n', code: 6 })
   })
 
-  test.skipIf(!HOLDS_MEMORY)('tell a want of memory', async () => {
+  test.skipIf(!ENFORCES_MEMORY)('tell a want of memory', async () => {
     const started = await startBatchLauncher('slurm')
     // The shell ends of its own accord, with what its child died of.
     const order = orderFor('perl -e \'"a" x 200_000_000\'; exit 3', { limits: { memoryBytes: 50 * MIB } })

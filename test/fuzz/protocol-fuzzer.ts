@@ -18,7 +18,7 @@ import { EMPTY_LAYOUT } from '../../overlay/layout/layout.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'
 import { Simulation, uniformLatency, type NodeHost } from '../../sim/engine/index.ts'
-import { Liar } from './liar.ts'
+import { Forger } from './forger.ts'
 import { Templates } from './templates.ts'
 
 /**
@@ -28,10 +28,10 @@ import { Templates } from './templates.ts'
  * attackers have gone.
  */
 
-export interface SiegeOptions {
+export interface ProtocolFuzzerOptions {
   readonly seed: number
   readonly honestCount?: number
-  readonly liarCount?: number
+  readonly attackerCount?: number
   /** Number of extra identities that each attacker can sign as. */
   readonly sybilCount?: number
   readonly discovery?: Pick<DiscoveryOptions, 'selection' | 'membership' | 'sampling'>
@@ -51,10 +51,10 @@ export const MANY_CELLS = {
       attributesPerGrouping: 2,
     },
   },
-} satisfies Partial<SiegeOptions>
+} satisfies Partial<ProtocolFuzzerOptions>
 
 /** Rate of extra forgeries from all attackers. One in `CHANGED_SHARE` of their regular messages is altered too. */
-const LIES_PER_SECOND = 400
+const FORGERIES_PER_SECOND = 400
 const CHANGED_SHARE = 4
 /** Interval between honest queries during an attack. */
 const ASK_MS = 500
@@ -62,7 +62,7 @@ const CHECK_MS = 1_000
 /** Limit on pending timers and messages per honest node. Allows a few of each per known peer. */
 const PENDING_PER_NODE_MAX = 5_000
 /** Limit on extra messages caused by one forgery. A list of wanted items causes the most. */
-const ECHOES_PER_LIE_MAX = 40
+const AMPLIFICATION_MAX = 40
 /** Time allowed for the grid to converge or recover. */
 const HEAL_MS_MAX = 300_000
 /** Number of consecutive queries that must return the expected result. */
@@ -72,35 +72,35 @@ const EPOCH_MAX = 2 ** 31 + 1_000_000
 const WALL_START_MS = 1_893_456_000_000
 const LABEL = 'Honest'
 
-interface Besieger {
+interface Attacker {
   readonly id: PeerId
-  readonly liar: Liar
+  readonly forger: Forger
   readonly discovery: Discovery
   readonly envs: ReadonlyMap<string, Env<unknown, unknown, unknown>>
   readonly calls: ReadonlyMap<string, CallEnv<unknown, unknown>>
 }
 
-export class Siege {
+export class ProtocolFuzzer {
   readonly simulation: Simulation
   /** Number of rejected messages by protocol and reason. */
   readonly refusedBy = new Map<string, number>()
-  liesCount = 0
+  forgeriesCount = 0
   /** Amplification in the last attack: messages sent per forgery, above the normal traffic. */
-  echoesPerLie = 0
-  readonly #options: Required<SiegeOptions>
+  amplification = 0
+  readonly #options: Required<ProtocolFuzzerOptions>
   readonly #rng: Rng
   readonly #honest = new Map<PeerId, Discovery>()
-  readonly #besiegers: Besieger[] = []
+  readonly #attackers: Attacker[] = []
   readonly #templates = new Templates()
   /** Every descriptor ever signed, keyed by node, sequence number and content. */
   readonly #signed = new Set<string>()
-  #isLying = false
+  #isAttacking = false
   /** Forgeries that are scheduled but not yet sent. The simulator counts them as pending events. */
   #plannedCount = 0
 
-  constructor(options: SiegeOptions) {
-    this.#options = { honestCount: 10, liarCount: 2, sybilCount: 40, discovery: {}, ...options }
-    const { seed, honestCount, liarCount } = this.#options
+  constructor(options: ProtocolFuzzerOptions) {
+    this.#options = { honestCount: 10, attackerCount: 2, sybilCount: 40, discovery: {}, ...options }
+    const { seed, honestCount, attackerCount } = this.#options
     this.#rng = seededRng(seed)
     this.simulation = new Simulation({
       seed,
@@ -108,12 +108,12 @@ export class Siege {
       latency: uniformLatency({ minMs: 0.5, maxMs: 20 }),
       eventsPendingMax: 2_000_000,
       wallStartMs: WALL_START_MS,
-      replay: `ROOST_SEED=${seed} vitest run test/fuzz/siege.test.ts`,
+      replay: `ROOST_SEED=${seed} vitest run test/fuzz/protocols.test.ts`,
     })
     for (let index = 0; index < honestCount; index++) this.#addHonest(index)
-    for (let index = 0; index < liarCount; index++) this.#addLiar(index)
-    this.simulation.invariant('nodes store only signed descriptors', () => this.#unsigned(), { everyMs: CHECK_MS })
-    this.simulation.invariant('node state is bounded', () => this.#unbounded(), { everyMs: CHECK_MS })
+    for (let index = 0; index < attackerCount; index++) this.#addAttacker(index)
+    this.simulation.invariant('nodes store only signed descriptors', () => this.#findUnsigned(), { everyMs: CHECK_MS })
+    this.simulation.invariant('node state is bounded', () => this.#findUnbounded(), { everyMs: CHECK_MS })
   }
 
   /** Unaltered messages captured from each protocol. */
@@ -131,32 +131,33 @@ export class Siege {
     const { simulation } = this
     const isConverged = await this.#allFind(LABEL, this.#honest.size)
     simulation.require('the grid converges', isConverged, `not within ${HEAL_MS_MAX} ms`)
-    for (const { discovery } of this.#besiegers) await this.#ask(discovery, LABEL)
+    for (const { discovery } of this.#attackers) await this.#ask(discovery, LABEL)
   }
 
   /** Sends `count` forgeries at a steady rate while honest nodes keep running queries. */
-  async lie(count: number): Promise<void> {
+  async forge(count: number): Promise<void> {
     const { simulation } = this
     const quiet = await this.#sentIn(5_000)
     const before = simulation.counts.sent
     const startMs = simulation.nowMs
-    const forMs = (count * 1_000) / LIES_PER_SECOND
-    this.#isLying = true
+    const forMs = (count * 1_000) / FORGERIES_PER_SECOND
+    this.#isAttacking = true
     this.#plannedCount += count
-    for (let lie = 0; lie < count; lie++) simulation.act((lie * 1_000) / LIES_PER_SECOND, () => this.#lieOnce())
-    for (let atMs = 0; atMs < forMs; atMs += ASK_MS) simulation.act(atMs, () => this.#askSomeone())
+    for (let sent = 0; sent < count; sent++)
+      simulation.act((sent * 1_000) / FORGERIES_PER_SECOND, () => this.#sendForgery())
+    for (let atMs = 0; atMs < forMs; atMs += ASK_MS) simulation.act(atMs, () => this.#queryRandomNode())
     await simulation.run(forMs + 1_000)
-    this.#isLying = false
+    this.#isAttacking = false
     const usual = (quiet / 5_000) * (simulation.nowMs - startMs)
-    this.echoesPerLie = (simulation.counts.sent - before - usual) / count
-    const isCheap = this.echoesPerLie <= ECHOES_PER_LIE_MAX
-    simulation.require('amplification is bounded', isCheap, `${this.echoesPerLie} messages per forgery`)
+    this.amplification = (simulation.counts.sent - before - usual) / count
+    const isCheap = this.amplification <= AMPLIFICATION_MAX
+    simulation.require('amplification is bounded', isCheap, `${this.amplification} messages per forgery`)
   }
 
   /** Crashes the attackers, then checks that queries find all honest nodes and see a fresh attribute update. */
   async heal(): Promise<void> {
     const { simulation } = this
-    for (const { id } of this.#besiegers) simulation.crash(id)
+    for (const { id } of this.#attackers) simulation.crash(id)
     const [first] = this.#honest.values()
     first!.update({ attributes: { [LABEL]: true, Healed: true } })
     const late = `not within ${HEAL_MS_MAX} ms`
@@ -171,27 +172,27 @@ export class Siege {
     simulation.addNode({
       id,
       mount: (node) => {
-        const host = { ...hostOf(node), runtime: this.#noting(node.runtime) }
+        const host = { ...hostOf(node), runtime: this.#recordSignatures(node.runtime) }
         this.#honest.set(id, this.#discover(host, index, { [LABEL]: true, Cores: 1 + (index % 8) }, seedId))
       },
     })
   }
 
-  #addLiar(index: number): void {
+  #addAttacker(index: number): void {
     const { simulation } = this
     const { seed, sybilCount } = this.#options
     const [seedId] = this.#honest.keys()
     const sybilIds = Array.from({ length: sybilCount }, () => simulation.drawId())
     simulation.addNode({
       mount: (node) => {
-        const runtime = this.#noting(node.runtime)
-        const sybils = sybilIds.map((id) => this.#noting(runtimeOf(node, id, new SimulatedCrypto(id, seed))))
-        const liar = new Liar([runtime, ...sybils], seededRng(seed + index))
+        const runtime = this.#recordSignatures(node.runtime)
+        const sybils = sybilIds.map((id) => this.#recordSignatures(runtimeOf(node, id, new SimulatedCrypto(id, seed))))
+        const forger = new Forger([runtime, ...sybils], seededRng(seed + index))
         const envs = new Map<string, Env<unknown, unknown, unknown>>()
         const calls = new Map<string, CallEnv<unknown, unknown>>()
-        const host = this.#lyingHost(node, { liar, envs, calls, runtime })
+        const host = this.#tamperingHost(node, { forger, envs, calls, runtime })
         const discovery = this.#discover(host, 1_000 + index, { Liar: true, Cores: 4 }, seedId)
-        this.#besiegers.push({ id: node.self, liar, discovery, envs, calls })
+        this.#attackers.push({ id: node.self, forger, discovery, envs, calls })
       },
     })
   }
@@ -223,28 +224,28 @@ export class Siege {
   }
 
   /** Wraps a host so that its protocols run normally but some outgoing messages are altered. */
-  #lyingHost(
+  #tamperingHost(
     node: NodeHost,
     of: {
-      readonly liar: Liar
+      readonly forger: Forger
       readonly envs: Map<string, Env<unknown, unknown, unknown>>
       readonly calls: Map<string, CallEnv<unknown, unknown>>
       readonly runtime: Runtime
     },
   ): ProtocolHost {
-    const { liar, envs, calls, runtime } = of
+    const { forger, envs, calls, runtime } = of
     const changed = (message: unknown, to: PeerId): unknown =>
-      this.#isLying && this.#rng.below(CHANGED_SHARE) === 0 ? liar.lie(message, to) : message
+      this.#isAttacking && this.#rng.below(CHANGED_SHARE) === 0 ? forger.forge(message, to) : message
     const mount: ProtocolHost['mount'] = (wire, protocol, onEvent) => {
       const keep = (message: unknown): void => {
-        liar.hear(message)
+        forger.observe(message)
         this.#templates.keep(wire.id, message)
       }
       const receive: typeof protocol.receive = (from, message, env) => {
         keep(message)
         protocol.receive(from, message, env)
       }
-      const lying: typeof protocol = {
+      const tampering: typeof protocol = {
         start: (env) => protocol.start(sending(env)),
         receive: (from, message, env) => receive(from, message, sending(env)),
         wake: (timer, env) => protocol.wake(timer, sending(env)),
@@ -256,7 +257,7 @@ export class Siege {
             env.send(to, changed(message, to) as never)
           },
         })
-      const env = node.mount(wire, lying, onEvent)
+      const env = node.mount(wire, tampering, onEvent)
       envs.set(wire.id, env as unknown as Env<unknown, unknown, unknown>)
       return sending(env as never)
     }
@@ -280,24 +281,24 @@ export class Siege {
     return { self: node.self, runtime, mount, serve }
   }
 
-  #lieOnce(): void {
-    this.liesCount++
+  #sendForgery(): void {
+    this.forgeriesCount++
     this.#plannedCount--
     const rng = this.#rng
-    const { liar, envs, calls } = pick(this.#besiegers, rng)!
+    const { forger, envs, calls } = pick(this.#attackers, rng)!
     const victim = pick([...this.#honest.keys()], rng)!
-    liar.peers.add(victim)
+    forger.peers.add(victim)
     const id = pick([...envs.keys(), ...calls.keys()], rng)!
     const call = calls.get(id)
     const template = this.#templates.draw(call === undefined ? id : `${id} request`, rng)
     // Layout messages are rare, so a small grid may not have produced a template.
     const rare = { type: 'layout', layout: EMPTY_LAYOUT }
-    const message = liar.lie(id.includes('/selection/') && rng.below(10) === 0 ? rare : template, victim)
+    const message = forger.forge(id.includes('/selection/') && rng.below(10) === 0 ? rare : template, victim)
     if (call === undefined) envs.get(id)!.send(victim, message)
     else call.call(victim, message, { timeoutMs: 2_000 }).catch(() => {})
   }
 
-  #askSomeone(): void {
+  #queryRandomNode(): void {
     const discovery = pick([...this.#honest.values()], this.#rng)!
     const count = pick([1, 5, 1_000], this.#rng)!
     discovery.find({ where: LABEL, count }, { timeoutMs: 5_000 }).then(
@@ -330,7 +331,7 @@ export class Siege {
   }
 
   /** Wraps a runtime to record every descriptor that it signs. */
-  #noting(of: Runtime): Runtime {
+  #recordSignatures(of: Runtime): Runtime {
     const { crypto } = of
     const sign: typeof crypto.sign = (context, value) => {
       if (context === 'descriptor') this.#signed.add(contentOf(value as unknown as Descriptor))
@@ -339,7 +340,7 @@ export class Siege {
     return overridden(of, { crypto: overridden(crypto, { sign }) })
   }
 
-  #unsigned(): string | undefined {
+  #findUnsigned(): string | undefined {
     for (const [id, discovery] of this.#honest) {
       for (const node of discovery.list())
         if (!this.#signed.has(contentOf({ ...node, peer: node.id })))
@@ -351,9 +352,9 @@ export class Siege {
     return undefined
   }
 
-  #unbounded(): string | undefined {
-    const { honestCount, liarCount, sybilCount } = this.#options
-    const everyoneCount = honestCount + liarCount * (1 + sybilCount)
+  #findUnbounded(): string | undefined {
+    const { honestCount, attackerCount, sybilCount } = this.#options
+    const everyoneCount = honestCount + attackerCount * (1 + sybilCount)
     for (const [id, discovery] of this.#honest) {
       if (discovery.list().length > everyoneCount) return `${id} lists more nodes than there are identities`
       const sampled = discovery.sampled().map(({ peer }) => peer)

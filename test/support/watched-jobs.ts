@@ -6,7 +6,7 @@ import { requestInvite, socketFetch } from '../../node/client/index.ts'
 import { SOCKET_NAME } from '../../node/data/index.ts'
 import { signStatement, type User } from '../../node/keys/index.ts'
 import { seededRng, type Rng } from '../../overlay/index.ts'
-import { makeUsers } from './crowd-users.ts'
+import { makeUsers } from './users.ts'
 import { DaemonClient } from './daemon.ts'
 import { Machine, until } from './machine.ts'
 import type { Member } from './machines.ts'
@@ -18,7 +18,7 @@ import { submissionForm } from './statements.ts'
  * immediately, one that starts late, and one that keeps reconnecting.
  */
 
-export interface CrowdOptions {
+export interface WatchedJobsOptions {
   readonly daemonCount: number
   readonly userCount: number
   readonly jobCount: number
@@ -28,7 +28,7 @@ export interface CrowdOptions {
   readonly say?: (line: string) => void
 }
 
-export interface CrowdReport {
+export interface WatchedJobsReport {
   readonly tookMs: number
   readonly eventCount: number
   /** One description for each watcher whose events differ from the job's log. */
@@ -55,7 +55,7 @@ type Event = { readonly number: number; readonly type: string; readonly atMs: nu
 /** Each watcher picks its node independently. A `broken` watcher disconnects after every second event. */
 type WatcherKind = 'early' | 'late' | 'broken'
 
-interface CrowdJob {
+interface WatchedJob {
   readonly id: string
   readonly controller: Member
 }
@@ -67,7 +67,7 @@ const JOBS_AT_ONCE = 8
 /** Delay before a late watcher connects. By then a short job has ended or is well under way. */
 const LATE_MS = 2_000
 /** Metrics polling interval, multiplied by the number of daemons. A scrape costs more than a job. */
-const LOOK_MS = 400
+const POLL_MS = 400
 const PROGRESS_MS = 10_000
 const METRICS: readonly string[] = [
   'roost_net_event_topics_count',
@@ -85,18 +85,21 @@ const METRICS: readonly string[] = [
   'roost_process_cpu_seconds_total',
 ]
 
-export async function crowd(options: CrowdOptions): Promise<CrowdReport> {
+export async function runWatchedJobs(options: WatchedJobsOptions): Promise<WatchedJobsReport> {
   const machines: Machine[] = []
   try {
-    const grid = await patientGrid(options, machines)
-    return await new BatchedProtocol(grid, options).run()
+    const grid = await startGridWithRetries(options, machines)
+    return await new WatchedJobs(grid, options).run()
   } finally {
     await Promise.all(machines.map((machine) => machine.end()))
   }
 }
 
 /** Starts a grid like `gridOf`, but retries joins, which can fail on a busy machine. */
-async function patientGrid({ daemonCount, say = () => {} }: CrowdOptions, machines: Machine[]): Promise<Member[]> {
+async function startGridWithRetries(
+  { daemonCount, say = () => {} }: WatchedJobsOptions,
+  machines: Machine[],
+): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < daemonCount; index++) {
     const machine = new Machine({ ROOST_NAME: `n${index + 1}` })
@@ -135,24 +138,24 @@ const TICKET_MS_MAX = 60_000
 const START_TRIES_COUNT = 5
 const KNOWN_MS_MAX = 300_000
 
-class BatchedProtocol {
+class WatchedJobs {
   readonly #grid: readonly Member[]
-  readonly #options: CrowdOptions
+  readonly #options: WatchedJobsOptions
   readonly #rng: Rng
-  readonly #jobs: CrowdJob[] = []
+  readonly #jobs: WatchedJob[] = []
   readonly #latenciesMs: number[] = []
   readonly #opensMs: number[] = []
   readonly #metrics = new Map<string, { max: number; sum: number }>()
   #breakCount = 0
   #seenCount = 0
 
-  constructor(grid: readonly Member[], options: CrowdOptions) {
+  constructor(grid: readonly Member[], options: WatchedJobsOptions) {
     this.#grid = grid
     this.#options = options
     this.#rng = seededRng(options.seed)
   }
 
-  async run(): Promise<CrowdReport> {
+  async run(): Promise<WatchedJobsReport> {
     const { userCount, jobCount, limitMs, say = () => {} } = this.#options
     const { machine } = this.#grid[0]!
     const { fingerprint } = (await machine.ask('/status')).grid
@@ -173,7 +176,7 @@ class BatchedProtocol {
       }
     }
     const looking = new AbortController()
-    const looks = this.#lookAtMetrics(looking.signal)
+    const looks = this.#pollMetrics(looking.signal)
     const progress = setInterval(
       () => say(`${seconds(startMs)}: ${this.#jobs.length} jobs submitted, ${this.#seenCount} watchers finished`),
       PROGRESS_MS,
@@ -199,9 +202,9 @@ class BatchedProtocol {
     }
   }
 
-  async #submit(user: User, fingerprint: string): Promise<CrowdJob> {
+  async #submit(user: User, fingerprint: string): Promise<WatchedJob> {
     const controller = this.#member()
-    const description = { name: 'crowd', run: ['sleep', String(SLEEP_S_MIN + this.#rng.below(4))] }
+    const description = { name: 'watched', run: ['sleep', String(SLEEP_S_MIN + this.#rng.below(4))] }
     const body = { controller: controller.id, description, inputs: [] }
     const { body: form, headers } = await submissionForm(
       await signStatement(user, fingerprint, { action: 'job.submit', body }),
@@ -213,7 +216,7 @@ class BatchedProtocol {
   }
 
   /** Watches a job to its end. Returns undefined if the events match the job's log, or else describes the problem. */
-  async #watch(job: CrowdJob, kind: WatcherKind, limitMs: number): Promise<string | undefined> {
+  async #watch(job: WatchedJob, kind: WatcherKind, limitMs: number): Promise<string | undefined> {
     const at = this.#member(job.controller)
     const deadlineMs = performance.now() + limitMs
     const seen: Event[] = []
@@ -272,7 +275,7 @@ class BatchedProtocol {
   }
 
   /** Reads a job's full log. Retries if the daemon is busy, as the CLI does. */
-  async #log({ id, controller }: CrowdJob): Promise<Event[]> {
+  async #log({ id, controller }: WatchedJob): Promise<Event[]> {
     let text = ''
     const socket = socketOf(controller.machine.dataDir)
     const isRead = async (): Promise<boolean> => {
@@ -309,10 +312,10 @@ class BatchedProtocol {
     return counts
   }
 
-  async #lookAtMetrics(signal: AbortSignal): Promise<void> {
+  async #pollMetrics(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#readMetrics()
-      await sleep(LOOK_MS * this.#grid.length)
+      await sleep(POLL_MS * this.#grid.length)
     }
   }
 

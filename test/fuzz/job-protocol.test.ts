@@ -5,7 +5,7 @@ import { jobWire, parseUnitId, unitIdOf, type JobId, type JobReply, type JobRequ
 import { JobGrid } from '../aem/protocol/job-grid.ts'
 import { ALWAYS, FINALLY } from '../../sim/jobs/index.ts'
 import { goldenProtocols } from '../golden/examples.ts'
-import { Liar } from './liar.ts'
+import { Forger } from './forger.ts'
 import { SEED } from '../support/seed.ts'
 
 /**
@@ -15,12 +15,12 @@ import { SEED } from '../support/seed.ts'
 
 const FIXED_SEED = 1
 const JOBS_COUNT = 8
-const LIES_COUNT = 2_000
-const SIEGE_MS = 60_000
+const FORGERIES_COUNT = 2_000
+const ATTACK_MS = 60_000
 /** Long enough for holds to expire and deferred work to be retried. */
-const CALM_MS = 300_000
+const RECOVERY_MS = 300_000
 /** How long each of the attacker's queue entries can block capacity. The delays add up. */
-const PLACE_MS = OFFER_MS_MAX + OFFER_BACKOFF.lastMs
+const QUEUE_ENTRY_MS = OFFER_MS_MAX + OFFER_BACKOFF.lastMs
 /** With this seed, the attacker's queue entries on one node outlast the recovery period. */
 const QUEUEING_SEED = 99307293
 
@@ -29,19 +29,19 @@ test.each([FIXED_SEED, QUEUEING_SEED, SEED])(
   async (seed) => {
     const grid = new JobGrid({ seed, machineCount: 4, cores: 4 })
     for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 100 })
-    const assailant = addAssailant(grid, seededRng(seed))
+    const attacker = addAttacker(grid, seededRng(seed))
     await grid.sim.run(100)
     const { rng } = grid.sim
     const exitCodes = new Map<JobId, number>()
     for (let job = 0; job < JOBS_COUNT; job++)
-      grid.sim.act(rng.below(SIEGE_MS / 2), () => {
+      grid.sim.act(rng.below(ATTACK_MS / 2), () => {
         const run = `exit ${job} after ${1 + rng.below(5_000)}`
         exitCodes.set(grid.submit(pick(grid.ids, rng)!, { run, nodes: 1 + rng.below(3) }), job)
       })
-    for (let lie = 0; lie < LIES_COUNT; lie++)
-      grid.sim.act(rng.below(SIEGE_MS), () => assailant.lie([...exitCodes.keys()]))
-    await grid.sim.run(SIEGE_MS)
-    await grid.sim.run(CALM_MS + PLACE_MS * (assailant.replies.get('waiting') ?? 0))
+    for (let sent = 0; sent < FORGERIES_COUNT; sent++)
+      grid.sim.act(rng.below(ATTACK_MS), () => attacker.forge([...exitCodes.keys()]))
+    await grid.sim.run(ATTACK_MS)
+    await grid.sim.run(RECOVERY_MS + QUEUE_ENTRY_MS * (attacker.replies.get('waiting') ?? 0))
 
     const broken = Object.entries({ ...ALWAYS, ...FINALLY }).map(([name, check]) => [name, check(grid)])
     expect(broken.filter(([, reason]) => reason !== undefined)).toEqual([])
@@ -52,41 +52,41 @@ test.each([FIXED_SEED, QUEUEING_SEED, SEED])(
     const started = [...grid.machines.values()].flatMap((machine) => machine.started.map(({ order }) => order.unitId))
     expect(started.filter((unitId) => !exitCodes.has(parseUnitId(unitId)!.jobId))).toEqual([])
     // These replies show that forged requests passed the parser and reached the protocol.
-    expect(assailant.replies.has('refused')).toBe(true)
-    expect(assailant.replies.get('DENIED') ?? 0).toBeGreaterThan(0)
+    expect(attacker.replies.has('refused')).toBe(true)
+    expect(attacker.replies.get('DENIED') ?? 0).toBeGreaterThan(0)
   },
 )
 
-function addAssailant(
+function addAttacker(
   grid: JobGrid,
   rng: Rng,
-): { lie(jobIds: readonly JobId[]): void; readonly replies: ReadonlyMap<string, number> } {
+): { forge(jobIds: readonly JobId[]): void; readonly replies: ReadonlyMap<string, number> } {
   const { examples } = goldenProtocols.find(({ name }) => name === 'aem-1-request')!
   const replies = new Map<string, number>()
   const count = (name: string): void => void replies.set(name, (replies.get(name) ?? 0) + 1)
   let env: CallEnv<JobRequest, JobReply> | undefined
-  let liar: Liar | undefined
+  let forger: Forger | undefined
   grid.sim.addNode({
     mount: (node) => {
-      liar = new Liar([node.runtime], rng)
+      forger = new Forger([node.runtime], rng)
       env = node.serve(jobWire, { answer: () => ({ type: 'noted' }) })
     },
   })
-  const lie = (jobIds: readonly JobId[]): void => {
-    for (const id of grid.ids) liar!.peers.add(id)
+  const forge = (jobIds: readonly JobId[]): void => {
+    for (const id of grid.ids) forger!.peers.add(id)
     const victim: PeerId = pick(grid.ids, rng)!
     const template = pick(Object.values(examples), rng) as object
-    const request = liar!.lie({ ...template, ...trueNames(template, jobIds, rng) }, victim)
+    const request = forger!.forge({ ...template, ...realIds(template, jobIds, rng) }, victim)
     env!.call(victim, request as JobRequest, { timeoutMs: 5_000 }).then(
       ({ type }) => count(type),
       ({ code }: { code: string }) => count(code),
     )
   }
-  return { lie, replies }
+  return { forge, replies }
 }
 
 /** Returns real job and unit ids to replace the example ids in a template. */
-function trueNames(template: object, jobIds: readonly JobId[], rng: Rng): object {
+function realIds(template: object, jobIds: readonly JobId[], rng: Rng): object {
   const jobId = pick(jobIds, rng)
   if (jobId === undefined || rng.below(8) === 0) return {}
   const attempt = 1 + rng.below(2)

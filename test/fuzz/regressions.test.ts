@@ -12,8 +12,8 @@ import {
 import { signLayout } from '../../overlay/layout/layout.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { Simulation, type NodeHost } from '../../sim/engine/index.ts'
-import { isDescriptor } from './liar.ts'
-import { overridden } from './siege.ts'
+import { isDescriptor } from './forger.ts'
+import { overridden } from './protocol-fuzzer.ts'
 
 /** Minimal regression tests for bugs that the fuzzer found. */
 
@@ -38,22 +38,22 @@ test('a node without a layout rejects one whose epoch could never be superseded'
   const simulation = new Simulation({ seed: 1, passage: { encode, decode } })
   const { id, discovery } = addNode(simulation, 'honest')
   let env: Env<unknown, unknown, unknown> | undefined
-  let liar: Runtime | undefined
+  let forger: Runtime | undefined
   simulation.addNode({
     mount: (node) => {
-      liar = node.runtime
+      forger = node.runtime
       env = node.mount(selectionWire, { start: () => {}, receive: () => {}, wake: () => {} }, () => {}) as never
     },
   })
   const borders = { cores: { values: [4], counts: [1] } }
-  const tell = async (epoch: number): Promise<void> => {
-    const layout = signLayout({ epoch, sampleCount: 500, unsure: [], borders, groupings: [['cores']] }, liar!)
+  const sendLayout = async (epoch: number): Promise<void> => {
+    const layout = signLayout({ epoch, sampleCount: 500, unsure: [], borders, groupings: [['cores']] }, forger!)
     env!.send(id, { type: 'layout', layout })
     await simulation.run(5_000)
   }
-  await tell(Number.MAX_SAFE_INTEGER)
+  await sendLayout(Number.MAX_SAFE_INTEGER)
   expect(discovery().selectionState.epoch).toBe(0)
-  await tell(7)
+  await sendLayout(7)
   expect(discovery().selectionState.epoch).toBe(7)
 })
 

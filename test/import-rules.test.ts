@@ -9,21 +9,21 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 const root = join(import.meta.dirname, '..')
 const linter = join(root, 'node_modules/.bin/oxlint')
 const compiler = join(root, 'node_modules/.bin/tsc')
-let house: string
+let project: string
 
 beforeAll(() => {
-  house = mkdtempSync(join(tmpdir(), 'roost-walls-'))
-  cpSync(join(root, '.oxlintrc.json'), join(house, '.oxlintrc.json'))
+  project = mkdtempSync(join(tmpdir(), 'roost-import-rules-'))
+  cpSync(join(root, '.oxlintrc.json'), join(project, '.oxlintrc.json'))
 })
-afterAll(() => rmSync(house, { recursive: true, force: true }))
+afterAll(() => rmSync(project, { recursive: true, force: true }))
 
 function lint(files: Record<string, string>): string {
   for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(house, path)), { recursive: true })
-    writeFileSync(join(house, path), text)
+    mkdirSync(dirname(join(project, path)), { recursive: true })
+    writeFileSync(join(project, path), text)
   }
-  const { stdout, stderr } = spawnSync(linter, ['--format', 'unix'], { cwd: house, encoding: 'utf8' })
-  for (const path of Object.keys(files)) rmSync(join(house, path))
+  const { stdout, stderr } = spawnSync(linter, ['--format', 'unix'], { cwd: project, encoding: 'utf8' })
+  for (const path of Object.keys(files)) rmSync(join(project, path))
   return stdout + stderr
 }
 
@@ -90,9 +90,9 @@ test('the linter accepts permitted imports', () => {
 })
 
 test('pure folders cannot use Node.js or browser types', () => {
-  const folder = join(house, 'pure')
+  const folder = join(project, 'pure')
   mkdirSync(folder)
-  cpSync(join(root, 'tsconfig.base.json'), join(house, 'tsconfig.base.json'))
+  cpSync(join(root, 'tsconfig.base.json'), join(project, 'tsconfig.base.json'))
   writeFileSync(join(folder, 'a.ts'), 'export const id: number = process.pid\nexport const page = document\n')
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ extends: '../tsconfig.base.json', include: ['*.ts'] }))

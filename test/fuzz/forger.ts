@@ -11,7 +11,7 @@ import { randomBytes } from './mutate-bytes.ts'
 /** Maximum number of remembered descriptors, including outdated ones. The oldest is evicted first. */
 const HEARD_COUNT_MAX = 400
 
-export class Liar {
+export class Forger {
   /** The identities that the forger can sign as. The first is its own node. */
   readonly identities: readonly Runtime[]
   /** All peers that the forger knows of. */
@@ -26,7 +26,7 @@ export class Liar {
   }
 
   /** Records the descriptors and numbers in a message for later replay. */
-  hear(message: unknown): void {
+  observe(message: unknown): void {
     if (typeof message === 'number') this.#numbers[this.#rng.below(32)] = message
     if (typeof message !== 'object' || message === null || message instanceof Uint8Array) return
     if (isDescriptor(message)) {
@@ -34,11 +34,11 @@ export class Liar {
       if (this.#heard.length >= HEARD_COUNT_MAX) this.#heard.shift()
       this.#heard.push(message)
     }
-    for (const field of Object.values(message)) this.hear(field)
+    for (const field of Object.values(message)) this.observe(field)
   }
 
   /** Derives a false message for `victim` from a real one. The result may happen to be valid. */
-  lie(message: unknown, victim: PeerId): unknown {
+  forge(message: unknown, victim: PeerId): unknown {
     return this.#changed(message, victim, 1 / (1 + this.#rng.below(8)))
   }
 

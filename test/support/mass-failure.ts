@@ -9,10 +9,10 @@ export interface Figure {
   readonly value: number
   readonly unit: string
   /** The highest acceptable value. */
-  readonly bar?: number
+  readonly target?: number
 }
 
-export interface FortyOptions {
+export interface MassFailureOptions {
   readonly daemonCount: number
   readonly seed: number
   readonly say: (line: string) => void
@@ -34,24 +34,24 @@ const AGREED_MS_MAX = 15_000
  * restarts some daemons, which must rejoin through remembered peers. After each step, every daemon's member list and
  * query results must converge to exactly the live daemons. Rejects if they do not.
  */
-export async function forty(options: FortyOptions): Promise<void> {
+export async function runMassFailure(options: MassFailureOptions): Promise<void> {
   const grid = await LiveGrid.start(options.daemonCount, options.say)
   try {
-    await new Forty(grid, options).run()
+    await new MassFailure(grid, options).run()
   } finally {
     await grid.end()
   }
 }
 
-class Forty {
+class MassFailure {
   readonly #grid: LiveGrid
-  readonly #options: FortyOptions
+  readonly #options: MassFailureOptions
   readonly #rng: Rng
   readonly #living: Set<number>
   /** Peer ids by daemon number. A daemon keeps its id across restarts. */
   readonly #ids = new Map<number, string>()
 
-  constructor(grid: LiveGrid, options: FortyOptions) {
+  constructor(grid: LiveGrid, options: MassFailureOptions) {
     this.#grid = grid
     this.#options = options
     this.#rng = seededRng(options.seed)
@@ -61,33 +61,37 @@ class Forty {
   async run(): Promise<void> {
     const { daemonCount } = this.#options
     for (const { number, id } of await this.#grid.daemons()) this.#ids.set(number, id)
-    const gatheredMs = await this.#agreed()
-    this.#tell({ what: 'convergence after the last start', value: gatheredMs, bar: GATHERED_MS_MAX })
+    const gatheredMs = await this.#awaitConvergence()
+    this.#reportDuration({ what: 'convergence after the last start', value: gatheredMs, target: GATHERED_MS_MAX })
     this.#figure({ what: 'mean CPU time per daemon so far', value: await this.#cpuSecondsOfOne(), unit: 's' })
-    await this.#findOnlyTheLiving('all running')
+    await this.#awaitCompleteResults('all running')
 
     const dead = sample([...this.#living].slice(1), Math.floor(daemonCount / 2), this.#rng)
-    await this.#die(dead, `${dead.length} killed at once`)
-    await this.#comeBack(dead, 'restarted')
+    await this.#kill(dead, `${dead.length} killed at once`)
+    await this.#restart(dead, 'restarted')
 
-    await this.#die([1], 'bootstrap node removed')
+    await this.#kill([1], 'bootstrap node removed')
     const orphans = sample([...this.#living], Math.ceil(daemonCount / 8), this.#rng)
-    await this.#die(orphans, `${orphans.length} more killed`)
-    await this.#comeBack(orphans, 'restarted without the bootstrap node')
+    await this.#kill(orphans, `${orphans.length} more killed`)
+    await this.#restart(orphans, 'restarted without the bootstrap node')
   }
 
-  async #die(numbers: readonly number[], what: string): Promise<void> {
+  async #kill(numbers: readonly number[], what: string): Promise<void> {
     const startedMs = performance.now()
     for (const number of numbers) this.#living.delete(number)
     await Promise.all(numbers.map((number) => this.#grid.kill(number)))
     // The query needs live attributes, so it must omit dead nodes even before membership detects them.
-    await this.#findNobodyDead(what)
-    await this.#agreed()
-    this.#tell({ what: `${what}: survivors converge`, value: performance.now() - startedMs, bar: AGREED_MS_MAX })
-    await this.#findOnlyTheLiving(what)
+    await this.#requireNoDeadFound(what)
+    await this.#awaitConvergence()
+    this.#reportDuration({
+      what: `${what}: survivors converge`,
+      value: performance.now() - startedMs,
+      target: AGREED_MS_MAX,
+    })
+    await this.#awaitCompleteResults(what)
   }
 
-  async #comeBack(numbers: readonly number[], what: string): Promise<void> {
+  async #restart(numbers: readonly number[], what: string): Promise<void> {
     const waiting = [...numbers]
     const startOn = async (): Promise<void> => {
       for (let number = waiting.pop(); number !== undefined; number = waiting.pop()) {
@@ -97,19 +101,19 @@ class Forty {
     }
     const startedMs = performance.now()
     await Promise.all(Array.from({ length: STARTS_AT_ONCE }, startOn))
-    this.#tell({ what: `${numbers.length} ${what}: all respond`, value: performance.now() - startedMs })
-    const agreedMs = await this.#agreed()
-    this.#tell({ what: `${numbers.length} ${what}: all converge`, value: agreedMs, bar: GATHERED_MS_MAX })
-    await this.#findOnlyTheLiving(what)
+    this.#reportDuration({ what: `${numbers.length} ${what}: all respond`, value: performance.now() - startedMs })
+    const agreedMs = await this.#awaitConvergence()
+    this.#reportDuration({ what: `${numbers.length} ${what}: all converge`, value: agreedMs, target: GATHERED_MS_MAX })
+    await this.#awaitCompleteResults(what)
   }
 
   /** Waits until every live daemon lists exactly the live daemons and suspects none. Returns the elapsed time. */
-  async #agreed(): Promise<number> {
+  async #awaitConvergence(): Promise<number> {
     const startedMs = performance.now()
     let differing = [...this.#living]
     while (differing.length > 0) {
       const still: number[] = []
-      for (const number of differing) if (!(await this.#seesJustTheLiving(number))) still.push(number)
+      for (const number of differing) if (!(await this.#hasConverged(number))) still.push(number)
       differing = still
       if (performance.now() - startedMs > AGREE_MS_MAX)
         throw new Error(`daemons ${differing.join(', ')} did not converge on the ${this.#living.size} live daemons`)
@@ -118,7 +122,7 @@ class Forty {
     return performance.now() - startedMs
   }
 
-  async #seesJustTheLiving(number: number): Promise<boolean> {
+  async #hasConverged(number: number): Promise<boolean> {
     const { nodes: counts } = await this.#grid.status(number)
     if (counts.alive !== this.#living.size || counts.suspect > 0) return false
     const nodes = await this.#grid.nodes(number)
@@ -131,12 +135,12 @@ class Forty {
   }
 
   /** Checks that queries from a sample of daemons return no dead node. */
-  async #findNobodyDead(when: string): Promise<void> {
+  async #requireNoDeadFound(when: string): Promise<void> {
     for (const number of sample(this.#living, FINDERS_COUNT, this.#rng)) await this.#foundCount(number, when)
   }
 
   /** Repeats queries until they return all live nodes. A single query may omit a node that is too busy to reply. */
-  async #findOnlyTheLiving(when: string): Promise<void> {
+  async #awaitCompleteResults(when: string): Promise<void> {
     const startedMs = performance.now()
     for (const number of sample(this.#living, FINDERS_COUNT, this.#rng))
       for (let count = 0; count < this.#living.size;) {
@@ -159,8 +163,8 @@ class Forty {
     return daemons.reduce((sum, { process: { pid } }) => sum + cpuSeconds(pid), 0) / daemons.length
   }
 
-  #tell({ what, value, bar }: { what: string; value: number; bar?: number }): void {
-    this.#figure({ what, value: value / 1000, unit: 's', ...(bar !== undefined && { bar: bar / 1000 }) })
+  #reportDuration({ what, value, target }: { what: string; value: number; target?: number }): void {
+    this.#figure({ what, value: value / 1000, unit: 's', ...(target !== undefined && { target: target / 1000 }) })
   }
 
   #figure(figure: Figure): void {
