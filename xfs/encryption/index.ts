@@ -1,2 +1,2 @@
 export { volumeCipher } from './volume-cipher.ts'
-export { generateVolumeKey, keyOfText, textOfKey, VOLUME_KEY_BYTES } from './volume-key.ts'
+export { generateVolumeKey, keyOfText, textOfKey } from './volume-key.ts'

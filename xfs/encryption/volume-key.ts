@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { RoostError } from '../../overlay/index.ts'
 
-export const VOLUME_KEY_BYTES = 32
+const VOLUME_KEY_BYTES = 32
 
 export function generateVolumeKey(): Uint8Array {
   return randomBytes(VOLUME_KEY_BYTES)

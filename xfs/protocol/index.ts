@@ -14,8 +14,6 @@ export {
   acknowledge,
   checkObjectName,
   isAcknowledged,
-  isObjectHash,
-  isVolumeId,
   OBJECT_BYTES_MAX,
   parseAcknowledgement,
   ENCRYPTION_OVERHEAD_BYTES,

@@ -28,11 +28,11 @@ export const SMALL_OBJECT_BYTES_MAX = 16_384
 const VOLUME = /^[a-z0-9][a-z0-9-]{0,63}$/
 const HASH = /^[0-9a-f]{64}$/
 
-export function isVolumeId(text: string): boolean {
+function isVolumeId(text: string): boolean {
   return VOLUME.test(text)
 }
 
-export function isObjectHash(text: string): boolean {
+function isObjectHash(text: string): boolean {
   return HASH.test(text)
 }
 

@@ -2,7 +2,7 @@ import { decode, encode } from 'cborg'
 import { RoostError, shape, type PeerId, type Plain } from '../../overlay/index.ts'
 import { checkObjectName, STORED_BYTES_MAX, type ObjectRequest } from '../protocol/index.ts'
 
-export const CAPABILITY_BYTES_MAX = 4_096
+const CAPABILITY_BYTES_MAX = 4_096
 
 const requestShape = shape.record({
   method: shape.oneOf('get', 'put'),

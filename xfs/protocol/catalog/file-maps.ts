@@ -5,7 +5,7 @@ import { BLOCK_EXTENTS_COUNT, blockKey, type Extent, type Rows, type Upload } fr
 import { findReferringSnapshot } from './snapshots.ts'
 
 /** The maximum number of uploads in progress. One that stalls for `UPLOAD_MS` of group time loses its objects. */
-export const UPLOADS_COUNT_MAX = 1_024
+const UPLOADS_COUNT_MAX = 1_024
 export const UPLOAD_MS = 24 * 3_600_000
 /** How long the map of a deleted or overwritten file is kept, so that open readers can finish. */
 export const RETIRED_MS = 3_600_000

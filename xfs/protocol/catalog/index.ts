@@ -23,7 +23,7 @@ export {
   type Located,
   type Place,
 } from './messages.ts'
-export { NAME_BYTES_MAX, below, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
+export { below, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
 export { CONSISTENCIES, COPIES_COUNT_MAX, STRIPE_COUNT_MAX, type Tuning } from './policy.ts'
 export { posixError, type PosixCode } from './posix.ts'
 export { BLOCK_BYTES, BLOCK_EXTENTS_COUNT, SECRET_BYTES, type Extent } from './rows.ts'

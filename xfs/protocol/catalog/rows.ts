@@ -114,7 +114,7 @@ export interface Reservation {
 export const SECRET_BYTES = 16
 export const KEY_ID_BYTES = 16
 export const ATTRIBUTES_COUNT_MAX = 16
-export const ATTRIBUTE_BYTES_MAX = 1_024
+const ATTRIBUTE_BYTES_MAX = 1_024
 export const ATTRIBUTE_NAME_CHARS_MAX = 255
 export const TARGET_CHARS_MAX = 4_096
 

@@ -12,7 +12,7 @@ const DAY_MS = 24 * 3_600_000
 /**
  * How long a volume grant is valid, in group time. It has to cover a job's time in the queue as well as its run time.
  */
-export const GRANT_MS = 30 * DAY_MS
+const GRANT_MS = 30 * DAY_MS
 /** The maximum number of distinct signing days among one member's valid grants. */
 const DAYS_COUNT_MAX = 64
 

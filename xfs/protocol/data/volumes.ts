@@ -26,7 +26,7 @@ import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 
 /** The kind of the replica groups that hold catalogs. */
-export const VOLUMES_KIND = 'volume'
+const VOLUMES_KIND = 'volume'
 
 /** The timeout for a catalog request. It allows for a leader election. */
 const ASK_MS = 20_000

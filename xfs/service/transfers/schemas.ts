@@ -5,7 +5,7 @@ import { z } from '@hono/zod-openapi'
 const text = z.string()
 const count = z.int().min(0)
 
-export const placeSchema = z
+const placeSchema = z
   .union([
     z.object({ volume: text.min(1).max(64), path: text.min(1).max(8_192) }),
     z.object({ url: text.min(1).max(8_192) }),
