@@ -23,7 +23,7 @@ type Dependencies = Pick<
   'fetchInput' | 'fetchSaved' | 'sandboxSource' | 'files' | 'hostOf' | 'onExit'
 >
 
-/** What runs this node's units: the batch system that the configuration names, else this machine. */
+/** Opens the back end that runs this node's units: the configured batch system, or else local processes. */
 export async function openBackEnd(host: Host, dependencies: Dependencies): Promise<BackEnd> {
   const { self, log, dataDir, config } = host
   if (config['batch'] !== undefined) {
@@ -47,14 +47,14 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
   )
 }
 
-/** What the sandbox of any unit may take. */
+/** Reads `plugins.aem.disk`, the size limit for every sandbox. */
 function diskOf({ config: { disk } }: Host): number | undefined {
   const bytes = disk === undefined ? undefined : parseBytes(disk)
   if (disk === undefined || bytes) return bytes
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk must be a size such as 20GiB')
 }
 
-/** Whom the units of other members run as, where the daemon is root. */
+/** Reads `plugins.aem.users`, the user ids for other members' units. Applies only if the daemon runs as root. */
 function usersOf({ config: { users }, trust }: Host): ExecutionMeans['users'] {
   const ids = users === undefined ? USER_IDS_DEFAULT : parseUserIds(users)
   if (ids === undefined && users !== false)
@@ -74,7 +74,7 @@ const batchSchema = z.strictObject({
   system: z.enum(Object.keys(BATCH_SYSTEMS)).optional(),
   partition: z.string().optional(),
   account: z.string().optional(),
-  /** Where units' directories lie, if not in the daemon's: a path that all hosts of the cluster see. */
+  /** Parent of the unit directories, visible to all cluster hosts. Default: inside the daemon's data directory. */
   directory: z.string().startsWith('/').optional(),
   options: z.array(z.string()).default([]),
 })

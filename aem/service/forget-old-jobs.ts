@@ -3,8 +3,8 @@ import type { JobId, JobStore, JobView } from '../protocol/index.ts'
 import { expired, JOB_RETENTION, type Ended } from '../store/index.ts'
 
 /**
- * Removes ended jobs beyond their count and age, oldest first, with their input files. At the start of the daemon, before
- * anybody reads them. A log that cannot be read is left for who looks into it.
+ * Removes finished jobs that exceed the retention limits, oldest first, together with their input files. Call it at
+ * start-up, before the jobs are loaded. Unreadable logs are left in place for inspection.
  */
 export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: number; log: Log }): Promise<void> {
   const ended: Ended<string>[] = []
@@ -22,7 +22,7 @@ export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: n
   await Promise.all(removals)
 }
 
-/** Of jobs that have ended, those that their controller is to let go. */
+/** Returns the finished jobs that exceed the controller's retention limits. */
 export function expiredJobs(jobs: readonly JobView[], wallMs: number): readonly JobId[] {
   const ended = jobs.map(({ id, endedAtMs = 0 }) => ({ id, endedAtMs }))
   return expired(ended, JOB_RETENTION, wallMs)

@@ -65,7 +65,7 @@ import {
 } from './staging/index.ts'
 import { UsageSync } from './usage-sync.ts'
 
-/** Puts the deciding side of jobs (`aem/protocol`) on this machine's disks and processes, and on the daemon's network. */
+/** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
   const { self, log, trust, dataDir } = host
   const copiesCount = copiesOf(host)
@@ -158,7 +158,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     },
     onError: ({ about, error }) => log.warn({ about, error }, 'background job task failed'),
   }
-  // What is taken while this node is alone goes onto a board later.
+  // Apply the replicated size limit even while this node is alone, because its jobs move to a replicated log later.
   const agent = new JobAgent(ports, {
     ...leaseOf(host),
     ...(copiesCount > 1 && { statementBytesMax: REPLICATED_STATEMENT_BYTES_MAX }),
@@ -184,7 +184,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
   await agent.start(env)
   await logGroups.start(env)
-  // What a crash left of jobs that were never acknowledged. Of others' jobs it is their boards that know.
+  // Remove inputs that a crash left behind for unacknowledged jobs. This is only safe without job log groups, whose
+  // jobs are not in the local list.
   if (logGroups.isEmpty && !localJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
   void records.refresh()
   void archive.trim()
@@ -255,10 +256,10 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   }
 }
 
-/** What happens to every job between its submission and its end; its own log has them. */
+/** Events that every job goes through. They are in the job's own log, so the daemon logs them at debug level. */
 const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['matched', 'placed', 'unit-started', 'unit-exited', 'elements'])
 
-/** A hint to whoever watches; the log is what counts. */
+/** Notifies watchers through pub/sub, on a best-effort basis. The job's log is authoritative. */
 async function publish(host: Host, jobId: string, event: ReturnType<typeof publicEvent>): Promise<void> {
   try {
     await host.events.publish(`job:${jobId}`, event)
@@ -267,17 +268,17 @@ async function publish(host: Host, jobId: string, event: ReturnType<typeof publi
   }
 }
 
-/** Any one of them may die. */
+/** Default number of job log replicas. Tolerates the loss of any one. */
 const COPIES_COUNT = 3
 
-/** How many nodes are to keep the log of each job that is submitted here. */
+/** Reads `plugins.aem.copies`, the number of log replicas for jobs submitted at this node. */
 function copiesOf({ config: { copies = COPIES_COUNT } }: Host): number {
   if (Number.isSafeInteger(copies) && (copies as number) >= 1 && (copies as number) <= REPLICAS_COUNT_MAX)
     return copies as number
   throw new RoostError('CONFIG_MALFORMED', `plugins.aem.copies must be a whole number from 1 to ${REPLICAS_COUNT_MAX}`)
 }
 
-/** How long units run on without a word from here. */
+/** Reads `plugins.aem.lease`, the time for which units keep running without contact with their controller. */
 function leaseOf({ config: { lease } }: Host): { readonly leaseMs?: number } {
   if (lease === undefined) return {}
   const leaseMs = parseDurationMs(lease)
@@ -286,7 +287,7 @@ function leaseOf({ config: { lease } }: Host): { readonly leaseMs?: number } {
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.lease must be a duration from 5s to 7d')
 }
 
-/** How long ended units keep their sandbox and output here. */
+/** Reads `plugins.aem.keep`, the retention time for the sandboxes and output of finished units. */
 function keepOf({ config: { keep } }: Host): { readonly keepMs?: number } {
   if (keep === undefined) return {}
   const keepMs = parseDurationMs(keep)
@@ -294,13 +295,13 @@ function keepOf({ config: { keep } }: Host): { readonly keepMs?: number } {
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.keep must be a duration of at least 1m, such as 7d')
 }
 
-/** Whether units are stopped here for those of a higher priority. */
+/** Reads `plugins.aem.preempt`, which lets higher-priority units preempt others on this node. */
 function preemptsOf({ config: { preempt = false } }: Host): boolean {
   if (typeof preempt === 'boolean') return preempt
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.preempt must be true or false')
 }
 
-/** How much this node keeps for jobs that are checkpointed. */
+/** Reads `plugins.aem.checkpoints`, the size limit for the checkpoints stored on this node. */
 function checkpointBytesOf({ config: { checkpoints } }: Host): number | undefined {
   const bytes = checkpoints === undefined ? undefined : parseBytes(checkpoints)
   if (checkpoints !== undefined && bytes === undefined)
@@ -308,7 +309,7 @@ function checkpointBytesOf({ config: { checkpoints } }: Host): number | undefine
   return bytes
 }
 
-/** What the first gives that does not fail; as the last fails where all do. */
+/** Tries the items in order and returns the first successful result. Throws the last error if all fail. */
 async function firstOf<Item, Result>(items: Iterable<Item>, ask: (item: Item) => Promise<Result>): Promise<Result> {
   let failure: unknown
   for (const item of items)
@@ -320,13 +321,13 @@ async function firstOf<Item, Result>(items: Iterable<Item>, ask: (item: Item) =>
   throw failure
 }
 
-/** What sends mail for jobs that this node controls. */
+/** Reads `plugins.aem.mail`, the command that sends mail for the jobs that this node controls. */
 function mailCommandOf({ config: { mail } }: Host): string | undefined {
   if (mail === undefined || typeof mail === 'string') return mail
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.mail must be a shell command, such as `sendmail -t`')
 }
 
-/** What the operator lets roost promise, if less or more than there is; a cluster may grow meanwhile. */
+/** Returns the allocatable capacity: the configured values, or else the back end's, which change if a cluster grows. */
 function capacityOf({ config }: Host, launcher: BackEnd): Capacity {
   const configured = (name: keyof Capacity): number | undefined => {
     const value = config[name]
@@ -372,8 +373,11 @@ function offerMetrics(host: Host, agent: JobAgent, growth: LogNotifier): void {
   host.metrics.gauge('followers_count', 'Clients following job events on this node', () => growth.count)
 }
 
-/** In less a few slow answers would end units; and who wants more than a week wants `on-node-loss: wait`. */
+/**
+ * Limits for the lease. With a shorter one, a few slow replies would stop units. Jobs that need more than a week should
+ * use `on-node-loss: wait`.
+ */
 const CONFIGURED_LEASE_MS_MIN = 5_000
 const CONFIGURED_LEASE_MS_MAX = 7 * 24 * 3_600_000
-/** In less, output would be gone before who waits for it has read it. */
+/** Minimum retention time. With less, output could be deleted before a waiting client has read it. */
 const CONFIGURED_KEEP_MS_MIN = 60_000

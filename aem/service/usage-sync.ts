@@ -5,7 +5,7 @@ import type { UsageLedger } from '../store/index.ts'
 import { recordsIn } from './api/index.ts'
 import type { ControllerClient } from './peers/index.ts'
 
-/** A home whose jobs this node may control, and who else may. */
+/** A job log that this node replicates, with its submit node (`home`) and all its replicas (`holders`). */
 export interface Kept {
   readonly home: PeerId
   readonly holders: readonly PeerId[]
@@ -22,25 +22,29 @@ export interface UsageSyncDependencies {
 }
 
 const LOOK_MS = 30_000
-/** How soon a home that is new here is noticed: records that come before its past is fetched are fetched with it, and checked a second time. */
+/**
+ * Polling interval for newly replicated job logs. It is short because records that arrive before the history is fetched
+ * are downloaded and verified a second time.
+ */
 const NEW_ORIGIN_POLL_MS = 1_000
-/** Who is away for so long may have been replaced meanwhile, and come back later: then it has missed what others were told. */
+/** After this much downtime, this node may have been replaced as a replica and missed records. */
 const AWAY_MS = 10 * 60_000
-/** A record may come long after its unit has ended, when the node that ran it is back. */
+/** How far back to fetch before the gap. A record can arrive long after its unit ended if its node was down. */
 const LATE_MS = 7 * 86_400_000
-/** How long one node may take with one answer; what is missing then comes the next time. */
+/** Timeout for one node's response. The next attempt fetches the remainder. */
 const ANSWER_MS = 10 * 60_000
 const BATCH_COUNT = 64
 
 /**
- * Fetches the usage records that a home's jobs had before this node came to keep them. New ones it is told with the others (`protocol/accounting/ledger.ts`): each lies with most of them, not with
- * all, so every other is asked. Until all have answered it is tried again, from where it broke off.
+ * Fetches the usage records from before this node became a replica of a job log. New records are pushed to the replicas
+ * (see `protocol/accounting/ledger.ts`). A record is only guaranteed to be on a majority, so all other replicas are
+ * queried. Failed transfers are resumed until every replica has responded.
  */
 export class UsageSync {
   readonly #dependencies: UsageSyncDependencies
   readonly #timer: NodeJS.Timeout
   readonly #stopping = new AbortController()
-  /** By home and node: up to when that one's records are here; without end where all are. */
+  /** For each submit node and replica, the time up to which records have been fetched. Infinity means all of them. */
   readonly #fetchedMs = new Map<string, number>()
   #isPolling = false
   #lastLook = { atMs: -Infinity, originsCount: 0 }
@@ -91,7 +95,7 @@ export class UsageSync {
     await ledger.markComplete(origin, wallMs)
   }
 
-  /** Whether all that this one has is here now. */
+  /** Fetches one replica's records and returns whether the transfer is complete. */
   async #fetch(origin: PeerId, node: PeerId, sinceMs: number): Promise<boolean> {
     const { controllers, log } = this.#dependencies
     const key = `${origin} ${node}`
@@ -121,7 +125,7 @@ export class UsageSync {
     }
   }
 
-  /** Only what the node that ran a unit has signed. */
+  /** Stores the records that belong to `origin` and are signed by the node that ran the unit. */
   async #keep(origin: PeerId, records: readonly UsageRecord[]): Promise<void> {
     const { crypto, ledger } = this.#dependencies
     await ledger.put(records.filter((record) => record.home === origin && isAuthenticRecord(record, crypto)))

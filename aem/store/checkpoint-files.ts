@@ -5,10 +5,10 @@ import { RoostError } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import { isJobId, parseElementId, submittedIdOf, type JobId } from '../protocol/index.ts'
 
-/** What all sandboxes together may take that a node keeps for jobs; `plugins.aem.checkpoints` says otherwise. */
+/** Default limit on the total size of a node's checkpoints. `plugins.aem.checkpoints` overrides it. */
 export const CHECKPOINTS_BYTES_MAX = 256 * 1024 ** 3
 
-/** The sandbox of one unit in a checkpoint. `place` is the index of the unit that will begin with it. */
+/** Identifies one unit's sandbox in a checkpoint. `place` is the index of the unit that will resume from it. */
 export interface SavedUnit {
   readonly jobId: JobId
   readonly checkpoint: number
@@ -22,13 +22,13 @@ export interface KeptFile {
 }
 
 /**
- * Saved sandboxes of jobs that this node keeps, beside the jobs' input files, and gone with them. Each is a file that is there whole or not at all, and whose name says all that is
- * known of it.
+ * Stores sandbox archives next to each job's input files, so that they are removed together. Each archive is written
+ * atomically, and its file name holds all its metadata.
  */
 export class CheckpointFiles {
   readonly #root: string
   readonly #bytesMax: number
-  /** What those will take that are being written. */
+  /** Total size of the archives that are being written. */
   #comingBytes = 0
 
   constructor(root: string, bytesMax = CHECKPOINTS_BYTES_MAX) {
@@ -36,7 +36,10 @@ export class CheckpointFiles {
     this.#bytesMax = bytesMax
   }
 
-  /** Has `write` put it at the path that it is given, and keeps it: on disk when this resolves. `DISK_FULL` beyond what this node may keep. */
+  /**
+   * Stores the archive that `write` creates at the given path. It is on disk when this resolves. Throws `DISK_FULL` if
+   * it would exceed the size limit.
+   */
   async keep(
     unit: SavedUnit,
     { bytes, sha256 }: Pick<KeptFile, 'bytes' | 'sha256'>,
@@ -67,7 +70,7 @@ export class CheckpointFiles {
     }
   }
 
-  /** `RECORD_NOT_FOUND` where it is not here. */
+  /** Returns a stored archive, or throws `RECORD_NOT_FOUND`. */
   async find(unit: SavedUnit): Promise<KeptFile> {
     const directory = this.#directory(unit.jobId)
     const name = (await namesIn(directory)).find((one) => one.startsWith(nameOf(unit)))
@@ -80,7 +83,7 @@ export class CheckpointFiles {
     return { path, bytes: (await stat(path)).size, sha256: name.slice(nameOf(unit).length) }
   }
 
-  /** Removes those of a job, or of an element, that are older than this one. */
+  /** Removes the archives of a job or array element that are older than `checkpoint`. */
   async removeBefore(jobId: JobId, checkpoint: number): Promise<void> {
     const directory = this.#directory(jobId)
     const prefix = `${elementOf(jobId)}-`
@@ -89,14 +92,14 @@ export class CheckpointFiles {
         await rm(join(directory, name), { force: true })
   }
 
-  /** Jobs of which something is here. */
+  /** Returns the jobs that have archives on this node. */
   async jobs(): Promise<readonly JobId[]> {
     const jobIds = (await namesIn(this.#root)).filter(isJobId)
     const kept = await Promise.all(jobIds.map((jobId) => namesIn(this.#directory(jobId))))
     return jobIds.filter((_, index) => kept[index]!.length > 0)
   }
 
-  /** Removes what a crash has left half written. Before anything is kept. */
+  /** Removes partial files left by a crash. Must be called before the first `keep`. */
   async sweep(): Promise<void> {
     for (const jobId of await this.jobs()) {
       const directory = this.#directory(jobId)
@@ -127,14 +130,14 @@ export class CheckpointFiles {
   }
 }
 
-/** How names begin of what is not there whole yet. */
+/** File name prefix of incomplete archives. */
 const UNFINISHED = 'new-'
 
 function nameOf({ jobId, checkpoint, place }: SavedUnit): string {
   return `${elementOf(jobId)}-${checkpoint}-${place}-`
 }
 
-/** The index of an element; of a job that is no array nothing. */
+/** Returns the index of an array element, or an empty string for other jobs. */
 function elementOf(jobId: JobId): string {
   return String(parseElementId(jobId)?.element ?? '')
 }

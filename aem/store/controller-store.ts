@@ -11,7 +11,11 @@ const controllerEntry: shape.Shape<ControllerEntry> = shape.record({
   epoch: shape.integer(1),
 })
 
-/** Who controls the jobs of each home, as this node was told. `STORE_FAILED` where an entry is damaged: whom to obey is not guessed. */
+/**
+ * Opens the store that records the current controller of each submit node's jobs. A corrupt entry causes
+ * `STORE_FAILED`, because guessing could let a stale controller through. The key prefix calls a controller a
+ * `governor`, and `home` is the submit node.
+ */
 export function openControllerStore(database: Database): ControllerStore {
   const write = async (writes: Parameters<Database['write']>[0]): Promise<void> => {
     try {

@@ -15,13 +15,13 @@ export interface Range {
   readonly limit?: number
 }
 
-/** Writes that go to the disk together, while others wait: a sync costs the same for one and for many. */
+/** Maximum number of writes in one group commit. A sync costs the same for one write as for many. */
 const GROUP_COUNT_MAX = 256
 
-/** What LevelDB keeps in memory: a quarter of its own default. Logs of jobs are read seldom, and written a few records at a time. */
+/** LevelDB's buffer sizes, at 25% of its defaults. Job logs are rarely read and are written in small batches. */
 const MEMORY = { writeBufferSize: 1_048_576, cacheSize: 2_097_152 }
 
-/** Opening writes the database's log once more, as a table; and some for its other files. */
+/** Free space needed to reopen the database, on top of the size of its log, which is rewritten as a table. */
 const REOPEN_BYTES = 256 * 1024
 
 interface Waiting {
@@ -30,10 +30,12 @@ interface Waiting {
 }
 
 /**
- * LevelDB, with what it promises held on a disk that fills up too. A write that fails tears LevelDB's log, and what it accepts
- * behind the tear is not read any more when the log is: acknowledged, and gone at the next start. So writes go to it one
- * group at a time, and after one that failed there is none until the database was closed and opened, which reads the log to
- * the tear and begins a new one. That takes space; until there is some, writes are refused and reads go on.
+ * A LevelDB wrapper that stays durable when the disk fills up.
+ *
+ * A failed write leaves a torn record in LevelDB's log. Later writes would be acknowledged but lost at the next start,
+ * because recovery stops at the tear. This class therefore commits one group of writes at a time. After a failure it
+ * reopens the database before writing again, which replays the log up to the tear and starts a new one. Reopening needs
+ * free space. Until there is enough, writes fail and reads keep working.
  */
 export class Database {
   readonly #path: string
@@ -42,16 +44,16 @@ export class Database {
   #isWriting = false
   #isTorn = false
   #isClosed = false
-  /** While it is opened anew, reads wait. */
+  /** Reads wait for this while the database is being reopened. */
   #reopening: Promise<void> | undefined
 
-  /** Made by `openDatabase`. */
+  /** Use `openDatabase` to create an instance. */
   constructor(path: string, level: Level<string, Uint8Array>) {
     this.#path = path
     this.#level = level
   }
 
-  /** All of them or none, on the disk when it resolves. What rejects may have landed all the same. */
+  /** Applies the writes atomically and syncs them. If this rejects, they may still have been applied. */
   async write(writes: readonly Write[]): Promise<void> {
     if (writes.length === 0) return
     const done = Promise.withResolvers<void>()
@@ -65,7 +67,7 @@ export class Database {
     return this.#level.iterator(range).all()
   }
 
-  /** Without another thread, which would cost ten times as much: what is asked for is mostly not there. */
+  /** Reads a key synchronously. Most lookups miss, and using the thread pool would cost ten times as much. */
   async get(key: string): Promise<Uint8Array | undefined> {
     await this.#reopening?.catch(() => undefined)
     return this.#level.getSync(key)
@@ -97,7 +99,7 @@ export class Database {
     this.#isWriting = false
   }
 
-  /** The first that waits, and those behind it while there is room. */
+  /** Takes the oldest pending batch and as many following ones as fit in the group. */
   #nextGroup(): Waiting[] {
     let count = 0
     let writesCount = 0
@@ -126,7 +128,7 @@ export class Database {
     this.#isTorn = false
   }
 
-  /** A database that was closed and cannot be opened for want of space could not even be read. */
+  /** Throws unless there is space to reopen. Otherwise the database would stay closed and could not even be read. */
   async #requireSpace(): Promise<void> {
     let neededBytes = REOPEN_BYTES
     for (const name of await readdir(this.#path))
@@ -136,7 +138,7 @@ export class Database {
   }
 }
 
-/** Opens the plugin's database; `STORE_FAILED` where it is damaged or another process has it. */
+/** Opens the plugin's database. Throws `STORE_FAILED` if it is corrupt or locked by another process. */
 export async function openDatabase(path: string): Promise<Database> {
   const level = new Level<string, Uint8Array>(path, { keyEncoding: 'utf8', valueEncoding: 'view', ...MEMORY })
   try {
@@ -147,7 +149,7 @@ export async function openDatabase(path: string): Promise<Database> {
   }
 }
 
-/** A failed operation of the database: `DISK_FULL`, `DIRECTORY_UNWRITABLE`, or `STORE_FAILED`. */
+/** Converts a database error to `DISK_FULL`, `DIRECTORY_UNWRITABLE` or `STORE_FAILED`. */
 export function storeError(thrown: unknown, doing: string): RoostError {
   return diskError(thrown, doing, 'STORE_FAILED')
 }

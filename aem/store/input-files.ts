@@ -8,8 +8,8 @@ import { diskError } from '../disk/index.ts'
 import { isJobId, type InputFile, type JobId } from '../protocol/index.ts'
 
 /**
- * The input files of the jobs that this node controls, on disk before the job is acknowledged. A file is named by its
- * hash, in a directory of its job: no name from outside reaches the disk.
+ * Stores jobs' input files, which must be on disk before a job is acknowledged. Each job has a directory in which files
+ * are named by their hash, so user-supplied names never reach the file system.
  */
 export class InputFiles {
   readonly #root: string
@@ -18,7 +18,7 @@ export class InputFiles {
     this.#root = root
   }
 
-  /** Writes them all and syncs. `JOB_MALFORMED` where the bytes are not those that `inputs` promises; then nothing stays. */
+  /** Writes and syncs a job's input files. Throws `JOB_MALFORMED`, storing nothing, if they do not match `inputs`. */
   async write(jobId: JobId, inputs: readonly InputFile[], bytesOf: ReadonlyMap<string, Uint8Array>): Promise<void> {
     if (inputs.length === 0) return
     for (const input of inputs) checkBytes(input, bytesOf.get(input.name))
@@ -49,13 +49,13 @@ export class InputFiles {
     return Readable.toWeb(createReadStream(file)) as ReadableStream<Uint8Array>
   }
 
-  /** Most jobs have none, and `rm` takes ten times as long to find that out. */
+  /** Removes a job's files. Checks for them first, because most jobs have none and `rm` is ten times slower. */
   async remove(jobId: JobId): Promise<void> {
     const directory = this.#directory(jobId)
     if (existsSync(directory)) await rm(directory, { recursive: true, force: true })
   }
 
-  /** Removes what a crash left of jobs that were never acknowledged or were forgotten since. */
+  /** Removes the files of all jobs not in `known`, which a crash can leave behind. */
   async sweep(known: ReadonlySet<JobId>): Promise<void> {
     const names = await readdir(this.#root).catch((): string[] => [])
     for (const name of names) if (isJobId(name) && !known.has(name)) await this.remove(name)

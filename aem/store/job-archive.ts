@@ -10,43 +10,46 @@ import {
 } from '../protocol/index.ts'
 import { storeError, type Database, type Write } from './database.ts'
 
-/** What the logs may take together; beyond it those go that ended first. That of a short job has some 2 KiB. */
+/** Size limit for the archive. Above it, the oldest logs are removed. The log of a short job has about 2 KiB. */
 const ARCHIVE_BYTES_MAX = 2 ** 30
-/** Logs that wait for the disk; more are refused. A controller has no more jobs than that. */
+/** Maximum number of logs waiting to be written, which matches a controller's job limit. More are rejected. */
 const WAITING_COUNT_MAX = 10_000
-/** Logs in one write, and ends in one read. */
+/** Number of logs per write, and of index entries per read. */
 const PAGE_COUNT = 128
-/** The archive is looked through whenever this share of its bound has come in, and once in so long. */
+/** The archive is trimmed whenever this fraction of its size limit has been added, and every `TRIM_MS`. */
 const TRIM_SHARE = 1 / 16
 const TRIM_MS = 3_600_000
 
 const LOGS = 'archived!'
-/** `<time until the end of all time>!<id>`, so that the newest is first; with the bytes of that log, and the key of its job. */
+/**
+ * Prefix of the end time index. Keys continue with `<MAX_SAFE_INTEGER - end time>!<id>`, so the newest sorts first.
+ * Values hold the log's size and the job's idempotency key.
+ */
 const ENDS = 'archived-end!'
 const KEYS = 'archived-key!'
 const TIME_DIGITS = 16
 
 export interface ArchiveOptions {
-  /** How long after its end a job is kept. */
+  /** Retention time, measured from the end of a job. */
   readonly ageMaxMs: number
   readonly bytesMax?: number
   readonly wallMs: () => number
-  /** What is old could not be removed; it is tried again. */
+  /** Called if trimming fails. The next trim retries. */
   readonly onError: (error: unknown) => void
 }
 
-/** The logs of jobs that have ended and that their controllers have let go, each whole under its id. None of them takes memory. */
+/** Stores the logs of finished jobs that their controllers have dropped from memory, as one value per job. */
 export class DiskArchive implements JobArchive {
   readonly #database: Database
   readonly #options: Required<ArchiveOptions>
   readonly #timer: NodeJS.Timeout
   readonly #waiting = new Map<JobId, readonly JobEvent[]>()
-  /** The write that those who come now will go with. */
+  /** The next batch write, which newly added logs will join. */
   #next: Promise<void> | undefined
   readonly #mutex = new Mutex()
   #bytesSinceTrim = 0
   #lastEndMs = -Infinity
-  /** Who wants the output of one element mostly wants that of the others too. */
+  /** Caches the last log read, because requests for the elements of an array usually come together. */
   #lastRead: { readonly jobId: JobId; readonly log: WeakRef<readonly JobEvent[]> } | undefined
 
   constructor(database: Database, options: ArchiveOptions) {
@@ -55,14 +58,14 @@ export class DiskArchive implements JobArchive {
     this.#timer = setInterval(() => void this.trim(), TRIM_MS).unref()
   }
 
-  /** When the job ended that did so last, in Unix time; known once the archive was trimmed. */
+  /** Unix time in milliseconds at which the newest archived job ended. Valid after the first trim. */
   get lastEndMs(): number {
     return this.#lastEndMs
   }
 
   /**
-   * Takes a log that has its end, and no other. It can be read at once, and is on the disk when this resolves. `BUSY`; or as the disk fails, and then it
-   * goes with a later write.
+   * Archives the log of a finished job, and ignores other logs. The log is readable immediately and is on disk when
+   * this resolves. Throws `BUSY` if too many logs are pending. After a disk error, it is retried with a later write.
    */
   async put(jobId: JobId, log: readonly JobEvent[]): Promise<void> {
     if (log.at(-1)?.type !== 'ended') return
@@ -98,7 +101,7 @@ export class DiskArchive implements JobArchive {
     return [...new Set([...waiting, ...keys.map((key) => key.slice(LOGS.length))])].slice(0, countMax)
   }
 
-  /** Removes what is too old, or beyond the bound. Never rejects. */
+  /** Removes logs that exceed the age or size limit. Never rejects. */
   trim(): Promise<void> {
     this.#bytesSinceTrim = 0
     return this.#mutex
@@ -107,7 +110,7 @@ export class DiskArchive implements JobArchive {
       .catch(this.#options.onError)
   }
 
-  /** What was put is written when it resolves. */
+  /** Stops trimming and waits for pending writes. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
     await this.#mutex.idle()
@@ -133,7 +136,7 @@ export class DiskArchive implements JobArchive {
   #writesOf(jobId: JobId, log: readonly JobEvent[]): Write[] {
     const value = encode(log)
     this.#bytesSinceTrim += value.length
-    // Another's clock has said when it ended.
+    // The end time may come from another node's clock, so cap it at the local time.
     const endMs = Math.min(log.at(-1)!.atMs, this.#options.wallMs())
     this.#lastEndMs = Math.max(this.#lastEndMs, endMs)
     const key = keyIn(log)
@@ -171,7 +174,7 @@ export class DiskArchive implements JobArchive {
   }
 }
 
-/** The same logs; one that is removed is put into the archive first. */
+/** Wraps a job store so that logs are archived before they are removed. */
 export function withArchive(logs: JobStore, archive: DiskArchive): JobStore {
   return {
     ...logs,
@@ -192,7 +195,7 @@ function endKey(atMs: number): string {
   return ENDS + String(Number.MAX_SAFE_INTEGER - Math.max(0, Math.floor(atMs))).padStart(TIME_DIGITS, '0')
 }
 
-/** Ids and times have no character that comes after `~`. */
+/** Returns the key range for a prefix. All characters in ids and times sort before `~`. */
 function beginningWith(prefix: string): { readonly gte: string; readonly lt: string } {
   return { gte: prefix, lt: `${prefix}~` }
 }

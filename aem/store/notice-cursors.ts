@@ -6,7 +6,7 @@ import { storeError, type Database } from './database.ts'
 const PREFIX = 'told!'
 const END = 'told"'
 
-/** What is older is not needed any more, whatever has become of the job: nothing of that time is told again. */
+/** Retention time for cursors. Older events never trigger notifications, whatever the state of the job. */
 const KEPT_MS = 86_400_000
 
 const entry: shape.Shape<NoticeCursor & { readonly atMs: number }> = shape.record({
@@ -16,7 +16,7 @@ const entry: shape.Shape<NoticeCursor & { readonly atMs: number }> = shape.recor
   atMs: shape.integer(),
 })
 
-/** How far jobs have told of themselves. */
+/** Records, for each job, up to which event notifications have been sent. The key prefix is `told!`. */
 export class NoticeCursorStore {
   readonly #database: Database
 

@@ -4,19 +4,19 @@ import { RoostError } from '../../overlay/index.ts'
 import { storeError, type Database } from './database.ts'
 
 interface Numbered {
-  /** From 1, no gaps. */
+  /** Consecutive, starting at 1. */
   readonly number: number
 }
 
 /**
- * Numbered logs, one for each id, in LevelDB: an entry under `<prefix>!<id>!<number>`, as CBOR. An append is one batch,
- * synced: whole and on disk when it resolves. One that failed may have landed: the next takes its place.
+ * Stores one append-only log per id in LevelDB, with each entry as CBOR under `<prefix>!<id>!<number>`. An append is
+ * one atomic, synced batch. A failed append may still have been written, so the next one overwrites it.
  */
 export class NumberedLogs<Entry extends Numbered> {
   readonly #database: Database
   readonly #prefix: string
   readonly #parse: (value: unknown) => Entry
-  /** The last number of an append that failed, by id. */
+  /** For each id, the highest entry number that a failed append may have written. */
   readonly #unsure = new Map<string, number>()
 
   constructor(database: Database, prefix: string, parse: (value: unknown) => Entry) {
@@ -51,7 +51,7 @@ export class NumberedLogs<Entry extends Numbered> {
     }
   }
 
-  /** Entries from a number on. `STORE_FAILED` where one is damaged or missing: what follows a hole is worth nothing. */
+  /** Reads entries starting at `fromNumber`. Throws `STORE_FAILED` if one is corrupt or the log has a gap. */
   async read(id: string, fromNumber: number): Promise<readonly Entry[]> {
     const rows = await this.#rows({ gte: this.#key(id, fromNumber), lt: this.#end(id) })
     return rows.map(([key, value], index) => {
@@ -63,7 +63,7 @@ export class NumberedLogs<Entry extends Numbered> {
     })
   }
 
-  /** Every id that has a log, in order. */
+  /** Returns the sorted ids of all logs. */
   async list(): Promise<readonly string[]> {
     const ids: string[] = []
     let after = `${this.#prefix}!`
@@ -113,13 +113,13 @@ export class NumberedLogs<Entry extends Numbered> {
     return `${this.#prefix}!${id}!${String(number).padStart(NUMBER_DIGITS, '0')}`
   }
 
-  /** Just after the last possible entry of `id`: `"` follows `!`. */
+  /** Returns the exclusive upper bound for the keys of `id`. `"` sorts directly after `!`. */
   #end(id: string): string {
     return `${this.#prefix}!${id}"`
   }
 }
 
-/** Keys that are read in one go to list logs: most are short, and the rest of a long one is skipped. */
+/** Number of keys per read when listing. Most logs are short, and the remainder of a long one is skipped. */
 const LISTED_KEYS_COUNT = 1_000
-/** As many as `Number.MAX_SAFE_INTEGER` has. */
+/** The number of digits in `Number.MAX_SAFE_INTEGER`. */
 const NUMBER_DIGITS = 16

@@ -1,4 +1,4 @@
-/** How long a controller holds what has ended: the fewer of both bounds. What still runs is never touched. */
+/** Limits on the finished jobs that a controller keeps. The stricter one applies. Active jobs are never removed. */
 export interface Retention {
   readonly countMax: number
   readonly ageMaxMs: number
@@ -12,7 +12,7 @@ export interface Ended<Id> {
   readonly endedAtMs: number
 }
 
-/** Those to forget now, oldest first: all beyond the age, and of the rest the oldest beyond the count. */
+/** Returns the ids that exceed the age or count limit, oldest first. */
 export function expired<Id>(ended: readonly Ended<Id>[], retention: Retention, nowMs: number): readonly Id[] {
   const oldestFirst = ended.toSorted((one, other) => one.endedAtMs - other.endedAtMs)
   const excessCount = oldestFirst.length - retention.countMax

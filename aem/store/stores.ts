@@ -10,7 +10,7 @@ import type { Database } from './database.ts'
 import type { InputFiles } from './input-files.ts'
 import { NumberedLogs } from './numbered-log.ts'
 
-/** The logs of the jobs that this node alone keeps. */
+/** Opens the store for unreplicated job logs. */
 export function openJobLogs(database: Database): JobStore {
   const logs = new NumberedLogs<JobEvent>(database, 'job', parseJobEvent)
   return {
@@ -21,11 +21,11 @@ export function openJobLogs(database: Database): JobStore {
   }
 }
 
-/** The same; `remove` takes their input files too. */
+/** Wraps a job store so that removing a job also removes its input files. */
 export function withInputs(logs: JobStore, inputs: InputFiles): JobStore {
   return {
     ...logs,
-    // The log goes last: a crash in between leaves a job without its files, which only an ended one can bear.
+    // Remove the log last. A crash in between leaves a job without inputs, which is safe only for finished jobs.
     remove: async (jobId) => {
       await inputs.remove(jobId)
       await logs.remove(jobId)
@@ -33,7 +33,7 @@ export function withInputs(logs: JobStore, inputs: InputFiles): JobStore {
   }
 }
 
-/** The logs of the units that this node ran. */
+/** Opens the store for the logs of this node's units. */
 export function openUnitStore(database: Database): UnitStore {
   const logs = new NumberedLogs<UnitEvent>(database, 'unit', parseUnitEvent)
   return {

@@ -3,9 +3,9 @@ import { shape, type PeerId } from '../../overlay/index.ts'
 import { usageRecord, type LedgerStore, type UsageRecord } from '../protocol/index.ts'
 import { storeError, type Database, type Write } from './database.ts'
 
-/** Half a million take some 200 MB; beyond it those that ended first go. */
+/** Maximum number of usage records, which take about 200 MB. Above it, the oldest are removed. */
 export const USAGE_COUNT_MAX = 500_000
-/** As many go at once, so that it is not done for each that comes. */
+/** Number of records removed at a time, so that not every insert triggers a removal. */
 const DROPPED_COUNT = 5_000
 const PAGE_COUNT = 1_000
 
@@ -14,19 +14,19 @@ const COMPLETE_PREFIX = 'usage-whole!'
 const completeUntil = shape.integer()
 
 export interface Period {
-  /** By when units ended, in Unix time: from then on, and before that. */
+  /** Inclusive lower bound on a unit's end time, in Unix milliseconds. `untilMs` is exclusive. */
   readonly fromMs: number
   readonly untilMs: number
 }
 
 /**
- * Usage records in LevelDB, by when their units ended, and by unit. A record that comes again lands where it lies already, so that there is no need to look
- * for it before it is written.
+ * Stores usage records in LevelDB, keyed by end time and unit id. A duplicate overwrites itself, so writes need no
+ * prior lookup.
  */
 export class UsageLedger implements LedgerStore {
   readonly #database: Database
   readonly #countMax: number
-  /** Those that came again count again, until the next start; so some may go a little early. */
+  /** Number of records. Duplicates inflate it until the next start, so records may be removed slightly early. */
   #count: number
 
   private constructor(database: Database, count: number, countMax: number) {
@@ -55,7 +55,10 @@ export class UsageLedger implements LedgerStore {
     }
   }
 
-  /** Until when this node surely has what most of those had who keep the jobs of a home; undefined where it was never one of them. */
+  /**
+   * Returns the time up to which this node has all of a submit node's records that reached a majority of its replicas.
+   * Returns undefined if this node has never synchronised them.
+   */
   async completeUntil(origin: PeerId): Promise<number | undefined> {
     const key = COMPLETE_PREFIX + origin
     const [row] = await this.#database.entries({ gte: key, lt: `${key}!`, limit: 1 })
@@ -66,7 +69,7 @@ export class UsageLedger implements LedgerStore {
     await this.#database.write([{ type: 'put', key: COMPLETE_PREFIX + origin, value: encode(Math.floor(untilMs)) }])
   }
 
-  /** Those of a period, in the order in which their units ended. */
+  /** Yields the records of a period in order of end time. */
   async *read({ fromMs, untilMs }: Period): AsyncGenerator<UsageRecord, void, void> {
     const lt = `${PREFIX}!${digits(untilMs)}`
     for (let after = `${PREFIX}!${digits(fromMs)}`; ;) {
@@ -86,14 +89,14 @@ export class UsageLedger implements LedgerStore {
   }
 }
 
-/** `"` follows `!`. */
+/** Exclusive upper bound for record keys. `"` sorts directly after `!`. */
 const END = `${PREFIX}"`
 
 function keyOf({ endedAtMs, unitId }: UsageRecord): string {
   return `${PREFIX}!${digits(endedAtMs)}!${unitId}`
 }
 
-/** As many as `Number.MAX_SAFE_INTEGER` has. */
+/** Pads a time to the 16 digits of `Number.MAX_SAFE_INTEGER`, so that keys sort numerically. */
 function digits(atMs: number): string {
   return String(Math.min(atMs, Number.MAX_SAFE_INTEGER)).padStart(16, '0')
 }

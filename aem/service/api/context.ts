@@ -21,11 +21,11 @@ export interface ApiDependencies {
   readonly remoteJobs: RemoteJobs
   readonly sessions: ExecSessions
   readonly sendsMail: boolean
-  /** Whether files of volumes can be used from here. */
+  /** Whether this node can access volumes. */
   readonly hasVolumes: boolean
 }
 
-/** A request that may have to be asked elsewhere. */
+/** The context of an API request, which may have to be forwarded to another node. */
 export interface ApiRequest extends Reading {
   readonly signal: AbortSignal
 }

@@ -17,7 +17,7 @@ export class EventApi {
     this.#resolver = resolver
   }
 
-  /** Of an element those that the log of its array has of it, numbered on their own. */
+  /** Streams a job's events as NDJSON. An array element's events are extracted from the array's log and renumbered. */
   async events(prefix: string, query: EventsQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const place = await this.#resolver.resolve(prefix, call)
     const element = parseElementId(place.id)?.element
@@ -39,7 +39,7 @@ export class EventApi {
     const { agent, growth, remoteJobs, self } = this.#dependencies
     if (controller !== undefined) {
       if (!query.follow) return () => eachOf(remoteJobs.events(id, query.from, call.signal))
-      // Asked once before the first byte, so that a controller that cannot be reached is told as such.
+      // Contact the controller before the response starts, so that a failure can still be returned as an error.
       await remoteJobs.events(id, query.from, call.signal)
       return (signal) => remoteJobs.follow(id, controller, query.from, signal)
     }
@@ -52,14 +52,14 @@ export class EventApi {
           yield publicEvent(event)
         }
       } catch (thrown) {
-        // Another node controls it now.
+        // If another node has taken over the job, continue there.
         if (!query.follow || call.caller.via === 'peer' || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
         yield* remoteJobs.follow(id, self, next, signal)
       }
     }
   }
 
-  /** What was sent to the caller's own job, under one of these names or any, until the job has ended or there were enough. */
+  /** Streams the custom events of the caller's job, optionally filtered by name, up to `count` or the job's end. */
   async sent({ from, name, count }: SentQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const place = await this.#resolver.resolve(jobOf(call.caller).id, call)
     const element = parseElementId(place.id)?.element

@@ -5,23 +5,23 @@ import { ExecSession, type BackEnd, type ExecOutput } from '../../execution/inde
 import { EXEC_ACTION, readExec, type CheckStatement, type TerminalSize, type UnitId } from '../../protocol/index.ts'
 import { arrivedVia } from '../http/index.ts'
 
-/** Programs that run beside units at once. */
+/** Maximum number of concurrent exec sessions on a node. */
 export const SESSIONS_COUNT_MAX = 64
 
-/** What the user of a program has to say to it. */
+/** Client input for an exec session: stdin data, the end of stdin, or a new terminal size. */
 export interface ExecInput {
-  /** Base64. */
+  /** Data for stdin, in base64. */
   readonly input?: string | undefined
   readonly isOver?: boolean | undefined
   readonly terminal?: TerminalSize | undefined
 }
 
-/** Programs that owners of jobs run beside the units of this node. */
+/** Manages the `roost exec` sessions that job owners run in this node's units. */
 export class ExecSessions {
   readonly #launcher: BackEnd
   readonly #check: CheckStatement
   readonly #self: PeerId
-  /** By a name that only who began it knows. */
+  /** Sessions by a random id that is revealed only to the client that opened the session. */
   readonly #sessions = new Map<string, ExecSession>()
 
   constructor(launcher: BackEnd, check: CheckStatement, self: PeerId) {
@@ -30,7 +30,10 @@ export class ExecSessions {
     this.#self = self
   }
 
-  /** Begins one, for the owner of the job alone, and by the node that he has signed for. Gives a line of JSON with its name, and one for each piece of what comes of it. */
+  /**
+   * Starts a session. The request must be signed by the job's owner and arrive through the node that it names. Returns
+   * NDJSON: one line with the session id, then one for each chunk of output and for the exit.
+   */
   open(unitId: UnitId, statement: Parameters<CheckStatement>[0], caller: Caller): ReadableStream<Uint8Array> {
     const unit = this.#launcher.runningUnit(unitId)
     const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })

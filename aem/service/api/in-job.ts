@@ -14,23 +14,23 @@ export class InJobApi {
     this.#dependencies = dependencies
   }
 
-  /** An event of a program to all who listen to its own job. */
+  /** Sends a custom event to everyone who follows the caller's job. */
   async send(event: SentEvent, { caller }: ApiRequest): Promise<void> {
     await this.#dependencies.agent.sendFrom(jobOf(caller).unit, event)
   }
 
-  /** What a program says of itself. */
+  /** Records custom metrics for the calling unit. */
   measure(metrics: Attributes, { caller }: ApiRequest): void {
     this.#dependencies.agent.measured(jobOf(caller).unit, metrics)
   }
 
-  /** Another size of its own job, for a program in it. */
+  /** Resizes the caller's job. */
   async resize(size: Size, { caller }: ApiRequest): Promise<void> {
     await this.#dependencies.agent.resizeFrom(jobOf(caller).unit, size)
   }
 }
 
-/** The unit that asks by its socket. */
+/** Returns the job and unit of a request made through a unit's socket. Throws `DENIED` for any other caller. */
 export function jobOf({ job }: Caller): JobCaller {
   if (job) return job
   throw new RoostError('DENIED', 'this route is only available inside a job', {

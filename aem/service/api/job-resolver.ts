@@ -3,7 +3,7 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { isJobId, splitElement, type JobId } from '../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 
-/** Ids that are told of a prefix: more than one say that it is ambiguous. */
+/** Maximum number of ids returned for a prefix. Two are enough to show that it is ambiguous. */
 const KEPT_COUNT_MAX = 10
 
 type Dependencies = Pick<ApiDependencies, 'agent' | 'controllers' | 'logGroups' | 'archive'>
@@ -41,7 +41,7 @@ export class JobResolver {
     }
   }
 
-  /** Jobs whose logs lie here, whoever controls them, if anybody does. */
+  /** Returns matching ids of jobs whose logs are stored on this node, whether or not they have a controller. */
   async storedIds(prefix: string): Promise<JobId[]> {
     const { logGroups, archive } = this.#dependencies
     const ids = new Set([...logGroups.ids(prefix), ...(await archive.ids(prefix, KEPT_COUNT_MAX))])
@@ -49,7 +49,7 @@ export class JobResolver {
   }
 }
 
-/** Which job, and who controls it where it is not this node. */
+/** A job's full id and its controller. `controller` is absent if it is this node. */
 export interface JobLocation {
   readonly id: JobId
   readonly controller?: PeerId

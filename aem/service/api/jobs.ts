@@ -26,7 +26,7 @@ import {
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { JobResolver } from './job-resolver.ts'
 
-/** Jobs in one list; there may be more, and these are the newest. */
+/** Maximum length of a job list. Longer lists are cut to the newest jobs. */
 const JOBS_LISTED_MAX = 1_000
 
 type Dependencies = Pick<
@@ -74,13 +74,13 @@ export class JobApi {
     }
     const response = await this.#dependencies.remoteJobs.ask(place.id, `/jobs/${place.id}`, forwardedInit(call))
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
-    // What its owner signs next is about the job that is named here.
+    // The client signs its next request for the returned id, so a peer must not be able to substitute another job.
     if (job.id !== place.id)
       throw new RoostError('MESSAGE_MALFORMED', `the controller returned a different job than ${place.id}`)
     return job
   }
 
-  /** What its owner signed to have run. */
+  /** Returns the job description as its owner signed it. */
   async written(prefix: string, call: ApiRequest): Promise<Record<string, unknown>> {
     const { agent, readers, remoteJobs } = this.#dependencies
     const { id, controller } = await this.#resolver.resolve(prefix, call)
@@ -94,7 +94,7 @@ export class JobApi {
     return (body as { readonly description: Record<string, unknown> }).description
   }
 
-  /** What the owner of a job wants of it, signed. */
+  /** Performs a job action signed by the job's owner, and returns the updated job. */
   async perform(action: JobAction, prefix: string, statement: Uint8Array, call: ApiRequest): Promise<Job> {
     const { agent } = this.#dependencies
     const place = await this.#resolver.resolve(prefix, call)
@@ -113,7 +113,7 @@ export class JobApi {
     return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
   }
 
-  /** Only for nodes that run a unit of the job: what the user gave is nobody else's. */
+  /** Streams an input file. Inputs are private, so only nodes that run a unit of the job may fetch them. */
   async input(id: JobId, name: string, { caller }: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const { agent, inputs, logGroups } = this.#dependencies
     const view = agent.view(id) ?? logGroups.view(id)

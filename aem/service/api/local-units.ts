@@ -16,7 +16,7 @@ export class LocalUnitApi {
     this.#dependencies = dependencies
   }
 
-  /** These are of units that this very node ran. */
+  /** Opens an exec session in a unit that runs on this node. */
   unitExec(unitId: UnitId, statement: Uint8Array, { caller }: ApiRequest): ReadableStream<Uint8Array> {
     return this.#dependencies.sessions.open(unitId, decodeStatement(statement), caller)
   }
@@ -25,7 +25,7 @@ export class LocalUnitApi {
     await this.#dependencies.sessions.write(session, input)
   }
 
-  /** Who is elsewhere has no business with the processes of this machine. */
+  /** Describes a local process for `roost attach`. Requests from peers are denied. */
   attachable(pid: number, { caller }: ApiRequest): Attachable {
     if (caller.via === 'peer') throw new RoostError('DENIED', 'a process can only be attached from its own machine')
     return this.#dependencies.launcher.attachable(pid)
@@ -63,7 +63,7 @@ export class LocalUnitApi {
     return Readable.toWeb(handle.createReadStream()) as ReadableStream<Uint8Array>
   }
 
-  /** What a unit has left here is its owner's; one that has left nothing is `UNIT_NOT_FOUND`. */
+  /** Throws unless the caller owns the unit's job. Throws `UNIT_NOT_FOUND` if this node has no data for the unit. */
   #requireReader(unitId: UnitId, call: ApiRequest): void {
     const { launcher, readers } = this.#dependencies
     const order = launcher.orderOf(unitId)

@@ -24,11 +24,14 @@ export interface SubmitDependencies {
   readonly self: PeerId
   readonly controllers: ControllerClient
   readonly logGroups: LogGroups
-  /** Whether files of volumes can be used from here. */
+  /** Whether this node can access volumes. */
   readonly hasVolumes: boolean
 }
 
-/** Keeps the input files and takes the job on, both on disk when it resolves. The same statement again, or the same job under the same key, is one job. */
+/**
+ * Stores the input files and accepts the job. Both are on disk when this resolves. Submission is idempotent: the same
+ * signed request, or the same job with the same key, returns the existing job.
+ */
 export async function submitJob(form: SubmittedForm, dependencies: SubmitDependencies): Promise<JobView> {
   const { agent, inputs, check, crypto } = dependencies
   const jobId = jobIdOf(form.statement, crypto)
@@ -53,13 +56,16 @@ export async function submitJob(form: SubmittedForm, dependencies: SubmitDepende
     return await agent.submit(verified)
   } catch (thrown) {
     const error = asRoostError(thrown)
-    // Where it may have been taken on all the same it keeps its files: a sweep at the next start settles it.
+    // If the outcome is uncertain, the job may exist and need its files. The sweep at the next start removes orphans.
     if (error.certain && agent.view(jobId) === undefined) await inputs.remove(jobId)
     throw error
   }
 }
 
-/** Not where descriptions are read: so are the logs of jobs that were taken without this. */
+/**
+ * Rejects descriptions that can never be satisfied. This is not part of the parser, which must still read the logs of
+ * jobs that were accepted without these checks.
+ */
 function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
   if ((arrangement?.placesMin ?? 0) > nodes)
     throw malformedJob(['spread', 'min'], `must not exceed the number of nodes (${nodes})`)
@@ -67,7 +73,7 @@ function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
   if (fault !== undefined) throw malformedJob(['stage', 'out'], fault)
 }
 
-/** Gives the input files to those who keep the job: to most of them, or the submission fails. */
+/** Copies the input files to the job log's replicas. Throws `GROUP_UNREACHABLE` unless a majority stores them. */
 async function spread(form: SubmittedForm, origin: PeerId, dependencies: SubmitDependencies): Promise<void> {
   const { self, logGroups, controllers } = dependencies
   const replicas = logGroups.replicasOf(origin)
@@ -84,7 +90,7 @@ async function spread(form: SubmittedForm, origin: PeerId, dependencies: SubmitD
   )
 }
 
-/** Keeps the input files of a job that another node is about to accept; `permit` throws where they are not for this node. */
+/** Stores the input files of a job that another node is about to accept. `permit` throws to refuse them. */
 export async function copyInputs(
   form: SubmittedForm,
   { inputs, check, crypto }: Pick<SubmitDependencies, 'inputs' | 'check' | 'crypto'>,

@@ -5,12 +5,12 @@ import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '..
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
 
-/** Who controls the jobs of this node may change while one is submitted: for so long it is tried again, with a pause. */
+/** How long to retry a submission while the leader of this node's job log changes. */
 const LEADER_WAIT_MS_MAX = 60_000
 const LEADER_RETRY_MS = 250
-/** How long one who controls them may take to answer: it writes the job to several disks. */
+/** Timeout for a forwarded submission. The leader has to write the job to several disks. */
 const LEADER_REQUEST_MS = 15_000
-/** It changed hands at this very moment, or who controls them is gone, or says nothing. The same statement again is the same job. */
+/** Errors that indicate a replaced, dead or unresponsive leader. Retrying is safe because submission is idempotent. */
 const AGAIN_CODES: ReadonlySet<string> = new Set([
   'CONTROLLER_SUPERSEDED',
   'PEER_UNREACHABLE',
@@ -31,7 +31,7 @@ export class SubmitApi {
     this.#dependencies = dependencies
   }
 
-  /** A job that is submitted here while another node controls this one's jobs is handed on to it. */
+  /** Accepts a job, or forwards it if another node currently controls this node's jobs. */
   async submit(request: Request, { caller, signal }: ApiRequest): Promise<Submitted> {
     const { logGroups, self, controllers, sendsMail } = this.#dependencies
     const form = await readForm(request)
@@ -63,7 +63,7 @@ export class SubmitApi {
       }
   }
 
-  /** A home that asks whom it takes for the holder of its board may be wrong for a moment. */
+  /** Rejects a submission forwarded by a submit node that wrongly believes this node leads its job log. */
   #requireLeader(origin: PeerId | undefined): void {
     const { logGroups, agent, self } = this.#dependencies
     if (origin === undefined || !logGroups.replicasOf(origin).includes(self)) return
@@ -71,7 +71,7 @@ export class SubmitApi {
       throw new RoostError('CONTROLLER_SUPERSEDED', `this node no longer controls the jobs submitted at ${origin}`)
   }
 
-  /** Keeps a copy of a job's input files, for a home whose board this node keeps. */
+  /** Stores a copy of a job's input files, if this node replicates the job log of the submit node. */
   async copy(request: Request, { caller }: ApiRequest): Promise<void> {
     const { logGroups } = this.#dependencies
     const { statement, files } = await readForm(request)

@@ -8,11 +8,13 @@ import { boundedJson, topSchema, type Top, type TopNode } from '../http/index.ts
 import { unreachedNode, type ControllerClient } from '../peers/index.ts'
 import type { ApiRequest } from './context.ts'
 
-/** How long nodes have to say how they do: who does not, is told of as such, and asked again for the next look. */
+/**
+ * Timeout for a node's reply. A node that misses it is listed as unreached and is queried again for the next sample.
+ */
 const ASK_TIMEOUT_MS = 1_500
-/** Ten thousand units of some 500 bytes. */
+/** Size limit for a node's reply. Allows 10,000 units of about 500 bytes. */
 const TOP_BYTES_MAX = 8_388_608
-/** Who watches at the same time shares one look at the grid. */
+/** How long a sample is reused, so that concurrent viewers share it. */
 const SHARED_MS = 900
 
 export interface TopDependencies {
@@ -23,7 +25,7 @@ export interface TopDependencies {
   readonly controllers: Pick<ControllerClient, 'of' | 'ask' | 'nodeCoverage'>
 }
 
-/** How the machines and the units on them do at this moment. */
+/** Samples the current resource use of nodes and their units, for `roost top`. */
 export class TopSampler {
   readonly #dependencies: TopDependencies
   readonly #processors = new Processors()
@@ -33,7 +35,7 @@ export class TopSampler {
     this.#dependencies = dependencies
   }
 
-  /** Of all nodes that answer; a node that is asked by another one tells of itself. */
+  /** Returns a sample of all responding nodes. For a request from a peer, returns only this node. */
   look({ caller }: Pick<ApiRequest, 'caller'>): Promise<Top> {
     if (caller.via === 'peer') return this.#own().then((node) => ({ nodes: [node], unreached: [] }))
     const nowMs = performance.now()
@@ -41,7 +43,7 @@ export class TopSampler {
     return this.#last.top
   }
 
-  /** Again and again, until whoever looks has seen enough. */
+  /** Yields samples, `everyMs` apart, until the signal aborts. */
   async *follow(everyMs: number, { caller }: ApiRequest, signal: AbortSignal): AsyncGenerator<Top, void, void> {
     while (!signal.aborted) {
       yield await this.look({ caller })
@@ -57,7 +59,7 @@ export class TopSampler {
     const call = asked.map(async (node) => {
       const response = await controllers.ask(node, '/top', { signal })
       const { nodes } = topSchema.parse(await boundedJson(response, TOP_BYTES_MAX))
-      // Nobody tells of others.
+      // A node may report only on itself.
       return nodes.filter(({ id }) => id === node)
     })
     const [own, answers] = await Promise.all([this.#own(), Promise.allSettled(call)])
@@ -102,7 +104,10 @@ export class TopSampler {
   }
 }
 
-/** How many processors of this machine are busy, whoever keeps them so: since somebody asked before, or for a moment where that was long ago. */
+/**
+ * Measures the number of busy CPUs on this machine, counting all processes. Averages over the time since the previous
+ * call, or over a short new interval if that call was too long ago.
+ */
 class Processors {
   #before = { ...readTimes(), atMs: -Infinity }
 

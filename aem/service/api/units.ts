@@ -24,7 +24,7 @@ import type { ExecInput } from './exec-sessions.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
 
-/** One unit of a job: of its last attempt where none is given. */
+/** Identifies a unit within a job. `attempt` defaults to the latest attempt. */
 export interface UnitAt {
   readonly index: number
   readonly attempt?: number | undefined
@@ -61,7 +61,7 @@ export class UnitApi {
       bodyOf(Response.json(await this.#local.unitFiles(unitId, call))),
     )
     const { files, ...listing } = filesSchema.parse(await boundedJson(new Response(stream), FILES_BYTES_MAX))
-    // They are written into a directory of the owner's: the unit's node does not choose under which names.
+    // The client writes these files to the owner's disk, so do not let the worker return names outside `stage.out`.
     const patterns = Patterns.of(job.description?.stage.out ?? [])
     return { files: files.filter(({ name }) => patterns.matches(name)), ...listing }
   }
@@ -71,7 +71,7 @@ export class UnitApi {
     return this.#atUnit(prefix, at, call, { path }, (unitId) => this.#local.unitFile(unitId, name, call))
   }
 
-  /** Begins a program beside those of a unit; what is said to it goes the same way. */
+  /** Opens an exec session on the node that runs the unit. `writeExec` sends input along the same route. */
   async exec(
     prefix: string,
     index: number,
@@ -136,14 +136,14 @@ export class UnitApi {
   ): Promise<ReadableStream<Uint8Array>> {
     const { self, controllers } = this.#dependencies
     if (node === self) return here(unitId)
-    // It would come there as if its owner had asked here.
+    // Do not forward for a peer: the request would look as if the owner had made it through this node.
     if (call.caller.via === 'peer')
       throw new RoostError('DENIED', `unit ${unitId} is on another node, and requests from peers are not forwarded`)
     const { path, init } = there
     return bodyOf(await controllers.ask(node, `/units/${unitId}${path}`, { ...forwardedInit(call), ...init }))
   }
 
-  /** Where a unit was in an earlier attempt, as the job's log has it. */
+  /** Looks up in the job's log which node ran a unit in an earlier attempt. */
   async #nodeIn({ id }: Job, { index, attempt }: Required<UnitAt>, signal: AbortSignal): Promise<PeerId> {
     const element = parseElementId(id)?.element
     const read = element === undefined ? (event: JobEvent) => [event] : elementReader(element)
@@ -161,11 +161,11 @@ export class UnitApi {
   }
 }
 
-/** What the node of a unit is asked, behind the unit's own path. */
+/** A request to the node that has a unit. `path` is relative to `/units/{unitId}`. */
 interface RemoteRequest {
   readonly path: string
   readonly init?: RequestInit
 }
 
-/** The same where that is this node. */
+/** Handles a request for a unit on this node. */
 type LocalHandler = (unitId: UnitId) => Promise<ReadableStream<Uint8Array>>

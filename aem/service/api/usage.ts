@@ -6,12 +6,12 @@ import { boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } 
 import { unreachedNode, type ControllerClient, type Coverage } from '../peers/index.ts'
 import type { ApiRequest } from './context.ts'
 
-/** How long the other nodes have to begin with what they have, and to come to its end. */
+/** Time allowed for a node to start its response. `ANSWER_TIMEOUT_MS` limits the whole response. */
 const ASK_TIMEOUT_MS = 5_000
 const ANSWER_TIMEOUT_MS = 60_000
-/** Records of one node in one answer: who has more keeps a ledger of his own, and asks for shorter periods. */
+/** Maximum number of records in one node's response. Larger exports must be split into shorter periods. */
 const RECORDS_COUNT_MAX = 200_000
-/** Records that are looked at before others have their turn: a signature takes some 100 µs. */
+/** Number of records to process before yielding to the event loop. Verifying a signature takes about 100 µs. */
 const AT_ONCE_COUNT = 50
 
 export interface UsageDependencies {
@@ -25,8 +25,9 @@ export interface UsageDependencies {
 type Unreached = UsageSums['unreached']
 
 /**
- * What has been used in the grid, from the ledgers of all nodes that can be reached. Most records lie in several of them, and count once: each is known by its unit.
- * So it does not matter who controlled which job when, nor who is away, as long as one that has a record is there.
+ * Collects usage records from the ledgers of all reachable nodes. Most records are stored on several nodes and are
+ * deduplicated by unit id. Failovers and outages therefore do not affect the result, as long as one copy of each record
+ * is reachable.
  */
 export class UsageAccounts {
   readonly #dependencies: UsageDependencies
@@ -42,7 +43,7 @@ export class UsageAccounts {
     return { totals: totals.list(), ...this.#dependencies.controllers.nodeCoverage(unreached) }
   }
 
-  /** The records themselves, as they are read. A node that is asked by another one gives what it has itself. */
+  /** Streams individual records in the given format. For a request from a peer, returns only local records. */
   async records(
     query: UsageQuery,
     format: FormatName,
@@ -87,7 +88,7 @@ export class UsageAccounts {
     }
   }
 
-  /** Each record once: those that are here, and what others have beside. Whose answer breaks off is `unreached`, too. */
+  /** Yields local and then remote records, without duplicates. Adds a node to `unreached` if its response fails. */
   async *#once(
     query: UsageQuery,
     responses: ReadonlyMap<PeerId, Response>,
@@ -102,7 +103,7 @@ export class UsageAccounts {
     for (const [node, response] of responses)
       try {
         for await (const record of recordsIn(response)) {
-          // Another node's word for what a third one has said counts only with the signature of that one.
+          // Accept a relayed record only with the signature of the node that ran the unit.
           const isNew = !seen.has(record.unitId) && isSelected(record, query)
           if (!isNew || !isAuthenticRecord(record, this.#dependencies.crypto)) continue
           seen.add(record.unitId)
@@ -114,7 +115,10 @@ export class UsageAccounts {
   }
 }
 
-/** Who reads records one by one was told at the beginning whose are missing: where there are more by the end, the stream breaks off. */
+/**
+ * Fails the stream at its end if more nodes have become unreachable. The client received the list of unreached nodes
+ * before the first record, and would otherwise assume that nothing else is missing.
+ */
 async function* requireComplete(
   records: AsyncIterable<UsageRecord>,
   unreached: Unreached,
@@ -129,7 +133,7 @@ async function* requireComplete(
     )
 }
 
-/** The records of another node's answer, as it gives them; whether they are true is not looked at. */
+/** Parses the usage records in a peer's response without verifying their signatures. */
 export async function* recordsIn(response: Response): AsyncGenerator<UsageRecord, void, void> {
   let count = 0
   for await (const line of boundedLines(response)) {

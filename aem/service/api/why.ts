@@ -38,20 +38,23 @@ import type { ApiRequest } from './context.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
 
-/** Nodes that one answer tells of. In a larger grid they are a sample, and the answer says so. */
+/** Maximum number of nodes in an explanation. A larger grid is sampled, and the result is marked as incomplete. */
 export const WHY_NODES_MAX = 500
-/** Of those in a sample, how many are looked for that match: they tell most. */
+/** Number of matching nodes to search for when sampling. They are the most informative. */
 const MATCHING_COUNT = 100
-/** How long nodes have to say what they are, and then to say what they have promised. */
+/** Timeout for each of the two rounds of requests: attributes, then allocations. */
 const ASK_MS = 3_000
-/** Busy nodes that are asked until when, and as many free ones for whom they keep room; of the others it is not told. */
+/**
+ * Maximum number of busy nodes to ask when they will have capacity, and of free nodes to ask what they have reserved.
+ * Other nodes are explained without these details.
+ */
 const CAPACITY_QUERIES_MAX = 32
-/** Units that begin later whose nodes are asked what they wait for: the others wait for the same, or begin soon. */
+/** Maximum number of starting units whose wait reason is fetched. Others usually share the reason or start soon. */
 const WAITS_ASKED_MAX = 8
 const WAIT_BYTES_MAX = 4_096
-/** Answers under way at once on one node: each wakes hundreds of others. More are `BUSY`. */
+/** Maximum number of concurrent explanations, since each contacts hundreds of nodes. Further requests get `BUSY`. */
 const AT_ONCE_MAX = 4
-/** A node's promises, and a whole answer of five hundred nodes with a long reason each. */
+/** Size limit for a capacity report. `WHY_BYTES_MAX` allows an explanation with long reasons for 500 nodes. */
 const CAPACITY_BYTES_MAX = 262_144
 const WHY_BYTES_MAX = 4_194_304
 
@@ -69,7 +72,7 @@ export interface WhyDependencies {
   readonly localUnits: Pick<LocalUnitApi, 'unitWait'>
 }
 
-/** Why a job does not run: asks the nodes what they are at this moment, and sorts them by what stands in the way. */
+/** Explains why a job is not running, by querying the nodes' current state and grouping them by obstacle. */
 export class JobExplainer {
   readonly #dependencies: WhyDependencies
   #underWayCount = 0
@@ -78,7 +81,10 @@ export class JobExplainer {
     this.#dependencies = dependencies
   }
 
-  /** Of a job, by its controller: that one knows who refused it. One that runs or has ended is told of in the headline alone. */
+  /**
+   * Explains a submitted job. The request is forwarded to the controller, which knows which nodes refused the job. For
+   * a job that is running or has ended, only a headline is returned, unless the job is waiting to grow.
+   */
   async ofJob(prefix: string, call: ApiRequest): Promise<Why> {
     const { agent, controllers, jobs, nodes } = this.#dependencies
     const { id, state, reason, description } = await jobs.show(prefix, call)
@@ -111,13 +117,13 @@ export class JobExplainer {
     return { job, ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view) })) }
   }
 
-  /** Of a description that was not submitted. Only for who is at this node: another one asks its own. */
+  /** Explains a description that has not been submitted. Requests from peers are denied. */
   async ofDescription(raw: unknown, call: ApiRequest): Promise<Why> {
     if (call.caller.via === 'peer') throw new RoostError('DENIED', 'send this request to your local node')
     return whyOf(await this.#explain(readDescription(raw), call))
   }
 
-  /** Nodes that get no jobs from this one for a while, or from who controls its jobs in its place. */
+  /** Returns this node's blocklist, merged with that of the node that has taken over its jobs, if any. */
   async avoided(call: ApiRequest): Promise<AvoidedNodes> {
     const { agent, nodes, runtime } = this.#dependencies
     const answer = await this.#askLeader('GET', '/avoided', call)
@@ -131,7 +137,10 @@ export class JobExplainer {
     return { nodes: [...here, ...there.filter(({ id }) => !agent.avoided.has(id))] }
   }
 
-  /** Here, and where the jobs of this node are controlled. Of other nodes only those have a say whose jobs are placed from here. */
+  /**
+   * Removes a node from the blocklist, both here and on the current controller of this node's jobs. A peer may request
+   * this only if this node controls the peer's jobs. Returns whether the node was listed.
+   */
   async forgive(node: PeerId, call: ApiRequest): Promise<boolean> {
     const { agent } = this.#dependencies
     const { caller } = call
@@ -142,10 +151,10 @@ export class JobExplainer {
     return wasAvoided || (answer !== undefined && forgivenSchema.parse(answer).wasAvoided)
   }
 
-  /** The answer of who has taken over the jobs of this node; undefined where nobody has, or another node asks. */
+  /** Forwards a request to the node that took over this node's jobs. Returns undefined if none did, or for a peer. */
   async #askLeader(method: string, path: string, { caller, signal }: ApiRequest): Promise<unknown> {
     const { self, logGroups, controllers } = this.#dependencies
-    // To ask for the holder of a board that is not there would make one.
+    // Check for replicas first, because `ownLeader` would create a missing job log group.
     if (caller.via === 'peer' || logGroups.replicasOf(self).length <= 1) return undefined
     const leader = await logGroups.ownLeader()
     if (leader === self) return undefined
@@ -153,7 +162,7 @@ export class JobExplainer {
     return boundedJson(await controllers.ask(leader, path, { method, signal: inTime }), WHY_BYTES_MAX)
   }
 
-  /** Of this node. */
+  /** Returns this node's capacity and allocations. */
   capacityReport(): NodeCapacity {
     return structuredClone(this.#dependencies.agent.capacityReport()) as NodeCapacity
   }
@@ -183,7 +192,7 @@ export class JobExplainer {
     }
   }
 
-  /** The nodes, those that do not answer included. */
+  /** Collects the current state of the nodes, including those that do not respond. */
   async #look(
     description: JobDescription,
     { jobId, signal }: { readonly jobId: JobId | undefined; readonly signal: AbortSignal },
@@ -224,7 +233,7 @@ export class JobExplainer {
     return { facts: [...facts.values()].slice(0, WHY_NODES_MAX), isWhole: isComplete && facts.size <= WHY_NODES_MAX }
   }
 
-  /** What batch systems say of units that they have and that have not begun, as far as their nodes answer. */
+  /** Asks the nodes of starting units what they wait for, such as a batch queue. Omits nodes that do not respond. */
   async #waits({ units }: JobView, call: ApiRequest): Promise<UnitWait[]> {
     const { self, controllers, localUnits } = this.#dependencies
     const starting = units.filter(({ state }) => state === 'starting').slice(0, WAITS_ASKED_MAX)
@@ -239,7 +248,7 @@ export class JobExplainer {
     return asked.flatMap((result) => (result.status === 'fulfilled' && result.value ? [result.value as UnitWait] : []))
   }
 
-  /** What these nodes have promised, as far as they say so. */
+  /** Fetches capacity reports from the given nodes, omitting those that do not respond. */
   async #fetchCapacities(ids: readonly PeerId[]): Promise<ReadonlyMap<PeerId, CapacityReport>> {
     const { self, agent, controllers } = this.#dependencies
     const signal = AbortSignal.timeout(ASK_MS)
@@ -268,7 +277,7 @@ function settled(headline: string, { nodes }: JobDescription): Omit<Why, 'job'> 
   return { headline, wantedCount: nodes, matchingCount: 0, groups: [], conditions: [], nodes: [], isWhole: true }
 }
 
-/** The same as the routes show it, none of it shared. */
+/** Returns a deep copy of an explanation with the API's type. */
 function whyOf(explained: Explained): Why {
   return structuredClone(explained) as Why
 }

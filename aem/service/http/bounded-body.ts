@@ -1,6 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
 
-/** The text of another node's answer, which may be anybody's: `MESSAGE_TOO_LARGE` as soon as it is longer, and the rest is not read. */
+/** Reads an untrusted response as text. Stops and throws `MESSAGE_TOO_LARGE` as soon as it exceeds `bytesMax`. */
 export async function boundedText(response: Response, bytesMax: number): Promise<string> {
   const decoder = new TextDecoder()
   let text = ''
@@ -13,7 +13,7 @@ export async function boundedText(response: Response, bytesMax: number): Promise
   return text + decoder.decode()
 }
 
-/** Lines of another node's answer, as they come: `MESSAGE_TOO_LARGE` where one has more than `LINE_CHARS_MAX`. */
+/** Streams the lines of an untrusted response. Throws `MESSAGE_TOO_LARGE` if a line exceeds `LINE_CHARS_MAX`. */
 export async function* boundedLines({ body }: Response): AsyncGenerator<string, void, void> {
   const decoder = new TextDecoder()
   let rest = ''
@@ -27,7 +27,7 @@ export async function* boundedLines({ body }: Response): AsyncGenerator<string, 
 
 const LINE_CHARS_MAX = 65_536
 
-/** The same as JSON; `MESSAGE_MALFORMED` where it is none. */
+/** Reads an untrusted response of at most `bytesMax` as JSON. Throws `MESSAGE_TOO_LARGE` or `MESSAGE_MALFORMED`. */
 export async function boundedJson(response: Response, bytesMax: number): Promise<unknown> {
   const text = await boundedText(response, bytesMax)
   try {

@@ -1,10 +1,10 @@
 import type { JobEvent, JobId } from '../../protocol/index.ts'
 
-/** Wakes whoever follows a job on this node when its log has grown. The events themselves are read from the log. */
+/** Wakes a job's local followers when its log grows. They then read the new events from the log. */
 export class LogNotifier {
   readonly #waiting = new Map<JobId, Set<() => void>>()
 
-  /** How many follow now. */
+  /** The current number of followers. */
   get count(): number {
     let count = 0
     for (const wakes of this.#waiting.values()) count += wakes.size
@@ -15,7 +15,7 @@ export class LogNotifier {
     for (const wake of this.#waiting.get(jobId) ?? []) wake()
   }
 
-  /** Registers a wake until the returned function is called. */
+  /** Calls `wake` whenever the job's log grows. Returns a function that unsubscribes. */
   watch(jobId: JobId, wake: () => void): () => void {
     const wakes = this.#waiting.get(jobId) ?? new Set()
     this.#waiting.set(jobId, wakes.add(wake))
@@ -28,18 +28,18 @@ export class LogNotifier {
 
 export interface EventStreamOptions {
   readonly from: number
-  /** Goes on after the last event, until the job has ended. */
+  /** Whether to wait for new events until the job ends. */
   readonly follow: boolean
   readonly signal: AbortSignal
 }
 
 /**
- * How often the log of a job is looked at that says nothing. Where another node has taken the job over nothing grows here any more, and the look finds that out; whoever
- * follows goes on there.
+ * Polling interval for an idle log. After a failover there are no more local notifications, so only polling reveals
+ * that followers must move to the new controller.
  */
 const LOOK_MS = 10_000
 
-/** The events of a job as they come: each once, in order, from its log. */
+/** Yields the events in a job's log in order, each exactly once. */
 export async function* eventStream(
   jobId: JobId,
   read: (fromNumber: number) => Promise<readonly JobEvent[]>,
@@ -53,7 +53,7 @@ export async function* eventStream(
   signal.addEventListener('abort', wake, { once: true })
   try {
     while (!signal.aborted) {
-      // Before the read, so that what is appended meanwhile is not slept through.
+      // Reset before reading, so that an append during the read is not missed.
       hasGrown = Promise.withResolvers()
       const events = await read(next)
       for (const event of events) {
@@ -73,13 +73,13 @@ export async function* eventStream(
   }
 }
 
-/** Lines of JSON (NDJSON), one ahead of the reader; they stop when `signal` aborts or the reader goes away. */
+/** Encodes values as NDJSON, buffering one line. Stops when `signal` aborts or the reader cancels. */
 export function jsonLines(
   values: (signal: AbortSignal) => AsyncGenerator<unknown, void, void>,
   signal: AbortSignal,
 ): ReadableStream<Uint8Array> {
   const encoder = new TextEncoder()
-  // A generator that waits cannot be told to return: it is woken instead.
+  // `return()` cannot interrupt a generator that is awaiting, so cancel it through a signal.
   const cancelled = new AbortController()
   const lines = values(AbortSignal.any([signal, cancelled.signal]))
   return new ReadableStream<Uint8Array>({

@@ -1,19 +1,19 @@
 import { isFinal, isLabelName, JOB_STATES, type JobState, type JobView } from '../../protocol/index.ts'
 
-/** Which jobs a list is to have; the lists are texts with commas. */
+/** Filters for a job list. `state` and `label` are comma-separated lists. */
 export interface JobFilter {
-  /** The beginning of their ids. */
+  /** A prefix of the job id. */
   readonly prefix?: string | undefined
   readonly user?: string | undefined
   readonly state?: string | undefined
   readonly label?: string | undefined
   readonly sinceMs?: number | undefined
-  /** Reservations alone, or jobs alone; both where it is not given. */
+  /** True selects only reservations, and false only jobs. Default: both. */
   readonly reserved?: boolean | undefined
   readonly all: boolean
 }
 
-/** Whether a list has this job. Without `all` those that have ended are left out, unless a state is asked for. */
+/** Returns a predicate for the filter. Finished jobs are excluded unless `all` is set or `state` selects them. */
 export function filterJobs(filter: JobFilter): (view: JobView) => boolean {
   const { prefix = '', user, state, label, sinceMs = 0, reserved, all } = filter
   const states = state === undefined ? undefined : new Set(state.split(','))
@@ -27,7 +27,7 @@ export function filterJobs(filter: JobFilter): (view: JobView) => boolean {
     labels.every(([name, value]) => view.description.labels[name] === value)
 }
 
-/** Whether jobs that have ended may be in such a list. Reservations are few, and left out of this. */
+/** Returns whether the filter can match finished jobs. Returns false for lists of reservations, which are few. */
 export function hasEndedOnes({ state, all, reserved }: JobFilter): boolean {
   return !reserved && (state === undefined ? all : state.split(',').filter(isState).some(isFinal))
 }
@@ -36,7 +36,7 @@ export function isState(text: string): text is JobState {
   return (JOB_STATES as readonly string[]).includes(text)
 }
 
-/** `team=render,stage=2%2C3` as names and values; undefined where it is no such text. */
+/** Parses a filter such as `team=render,stage=2%2C3` into names and values. Returns undefined if it is invalid. */
 export function readLabelFilter(text: string): [name: string, value: string][] | undefined {
   try {
     const pairs = text.split(',').map((pair): [string, string] => {
@@ -45,7 +45,7 @@ export function readLabelFilter(text: string): [name: string, value: string][] |
     })
     return pairs.every(([name]) => isLabelName(name)) ? pairs : undefined
   } catch {
-    // No percent-encoding.
+    // Invalid percent-encoding.
     return undefined
   }
 }

@@ -19,25 +19,28 @@ import type { Job } from './schemas.ts'
 import { STATEMENT_HEADER } from './statement-header.ts'
 import { decodeStatement } from './statement.ts'
 
-/** The signed wish to read that came with a request, and who brought it. */
+/** The caller of a request, and the signed read request that came with it, if any. */
 export interface Reading {
   readonly caller: Caller
   readonly statement?: string | undefined
-  /** It is for something that a job's controller asks further, whichever node was asked first, and that tells nothing new to who has seen the job. */
+  /**
+   * Accepts the signed request through any node. Set for follow-up requests that a controller makes on the owner's
+   * behalf, which reveal nothing new to a node that has seen the job.
+   */
   readonly isPassedOn?: boolean
 }
 
 /**
- * Whether a statement comes by the node that it was signed for. Nodes that are asked about a job see what its owner
- * has signed, and could show it to others.
+ * Returns whether a signed request arrived through the node that it names. Every node that handles a request sees the
+ * owner's signature, and could otherwise replay it to other nodes.
  */
 export function arrivedVia(via: PeerId, caller: Caller, self: PeerId): boolean {
   return via === (caller.peer ?? self)
 }
 
 /**
- * Who may read what of a job. Everybody sees that it exists, whose it is, how it stands and why, where its units are, and what happened to
- * it; its owner alone sees its description, its input files' names and its output. Finer policies are asked here.
+ * Controls read access to jobs. Any member can see a job's owner, state, reason, nodes and events. Only the owner can
+ * see its description, input file names and output. Finer-grained policies belong here too.
  */
 export class ReadAccess {
   readonly #check: CheckStatement
@@ -48,7 +51,10 @@ export class ReadAccess {
     this.#runtime = runtime
   }
 
-  /** Whether a request comes from who may read all of a job; who may read an array may read its elements. A statement that is not in order is refused as such. */
+  /**
+   * Returns whether the caller may read a job's private data. Access to an array includes its elements. Throws if the
+   * signed request is invalid or stale.
+   */
   mayRead(job: { readonly id: JobId; readonly owner: PeerId }, { statement, caller, isPassedOn }: Reading): boolean {
     if (statement === undefined) return false
     const value = decodeStatement(Buffer.from(statement, 'base64'))
@@ -69,12 +75,12 @@ export class ReadAccess {
   }
 }
 
-/** A request about a job, as it is passed on to the node that answers. */
+/** Returns the fetch options for forwarding a request, including its signature header. */
 export function forwardedInit({ statement, signal }: Reading & { readonly signal: AbortSignal }): RequestInit {
   return { signal, ...(statement !== undefined && { headers: { [STATEMENT_HEADER]: statement } }) }
 }
 
-/** The view as its owner sees it: the same fields, none of them shared with whoever changes them. */
+/** Returns a deep copy of a job as its owner may see it. */
 export function ownJob(view: JobView): Job {
   const {
     array,
@@ -93,7 +99,7 @@ export function ownJob(view: JobView): Job {
   }
 }
 
-/** The view as everybody sees it. */
+/** Returns a job as any member may see it, without its description and inputs. */
 export function publicJob(view: JobView): Job {
   const { description: _description, inputs: _inputs, ...visible } = ownJob(view)
   return visible

@@ -15,10 +15,15 @@ import { FORMAT_NAMES, GROUPINGS } from '../../accounting/index.ts'
 import { isState, readLabelFilter } from './job-filter.ts'
 import { STATEMENT_HEADER, STATEMENT_HEADER_CHARS_MAX } from './statement-header.ts'
 
-/** What the routes take and give. Times are Unix milliseconds by the controller's clock. */
+/**
+ * Request and response schemas of the job routes. Times are Unix milliseconds on the controller's clock.
+ *
+ * In field names, `home` is the submit node, `keepers` are checkpoint replicas, `promises` are allocations, `room` is
+ * free capacity, `lacks` describes a missing feature, and `isWhole` means that a result is complete.
+ */
 
 const peer = z.string().max(64)
-/** An element of an array has its index behind the id. */
+/** A job id, followed by an index for an array element. */
 const jobId = z.string().max(34)
 
 const amount = z.int().optional()
@@ -137,7 +142,7 @@ const descriptionSchema = z
 
 const checkpointNumber = z.coerce.number().int().min(1)
 
-/** The sandbox of a unit that is to be kept. */
+/** Describes a unit's sandbox archive that a checkpoint replica should fetch. */
 export const savedSandboxSchema = z.object({
   unitId: z.string().max(64),
   checkpoint: z.int().min(1),
@@ -154,7 +159,7 @@ export const checkpointParameter = {
   }),
 }
 
-/** The part of a file that is wanted (RFC 9110, section 14). */
+/** Headers of a range request (RFC 9110, section 14). */
 export const partHeadersSchema = z.object({
   range: z.string().max(100).optional().openapi({ description: 'The remaining range, such as `bytes=500-`.' }),
   'if-range': z.string().max(200).optional().openapi({ description: 'The `etag` of the partial download.' }),
@@ -190,7 +195,7 @@ const checkpointsSchema = z
   })
   .openapi('Checkpoints')
 
-/** What is said at once to a program beside a unit. */
+/** Maximum length of one base64 input message to an exec session. */
 const INPUT_CHARS_MAX = 1_048_576
 const terminalSide = z.int().min(1).max(10_000)
 
@@ -200,7 +205,7 @@ export const execInputSchema = z.object({
   terminal: z.object({ rows: terminalSide, columns: terminalSide }).optional(),
 })
 
-/** A job of a thousand units, each with a reason. */
+/** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
 export const JOB_BYTES_MAX = 4_194_304
 
 const copies = z.int().openapi({ description: 'The number of replicas of the job log.' })
@@ -317,7 +322,7 @@ export const jobListSchema = z
   })
   .openapi('JobList')
 
-/** Lists are texts with commas, as they travel from node to node. */
+/** Query of the job list. Lists stay comma-separated strings, so they can be forwarded to other nodes unchanged. */
 export const jobListQuerySchema = z.object({
   prefix: z.string().max(64).optional().openapi({ description: 'Filter by id prefix.' }),
   user: z
@@ -356,7 +361,7 @@ export const jobListQuerySchema = z.object({
     .openapi({ description: `Include jobs that are ${FINAL_STATES.join(', ')}.` }),
 })
 
-/** As many files as are listed, with the longest names. */
+/** Size limit for a file list. Allows the maximum number of files with names of maximum length. */
 export const FILES_BYTES_MAX = 8 * 1024 ** 2
 
 export const filesSchema = z
@@ -467,7 +472,7 @@ export const capacityReportSchema = z
   })
   .openapi('Room')
 
-/** An answer without `wait` says that the unit has begun, or waits for nobody else. */
+/** What a starting unit is waiting for. `wait` is absent if it has started or waits for nothing external. */
 export const waitSchema = z
   .object({
     wait: z
@@ -480,7 +485,7 @@ export const waitSchema = z
   .openapi('UnitWait')
 const wallMs = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER)
 
-/** Whose use is meant: of units that ended in this period. */
+/** Filters for usage records. The period applies to the time at which a unit ended. */
 export const usageQuerySchema = z.object({
   user: peer.optional().openapi({ description: "A user's key id." }),
   job: jobId.optional().openapi({ description: 'A job id or id prefix.' }),
@@ -520,7 +525,7 @@ export const usageSumsSchema = z
   })
   .openapi('UsageSums')
 
-/** What a program says of itself, by names. */
+/** Custom metrics that a job's program reports, by name. */
 export const metricsSchema = z.record(z.string().max(64), z.union([z.number(), z.string().max(256), z.boolean()]))
 
 export const topSchema = z
@@ -584,7 +589,7 @@ export const eventsQuerySchema = z.object({
   follow: z.stringbool().default(false).openapi({ description: 'Keep streaming until the job ends.' }),
 })
 
-/** An event as a program sends it. */
+/** A custom event sent by a job's program. */
 export const sentEventSchema = z.object({
   name: z
     .string()
@@ -597,7 +602,7 @@ const unitIndex = z
   .min(0)
   .max(NODES_MAX - 1)
 
-/** One of the three, as a program says it. */
+/** A resize request from a job's program: a new unit count, a relative change, or specific units to release. */
 export const sizeSchema = z
   .union([
     z.strictObject({ count: z.int().min(0).max(NODES_MAX) }),
@@ -619,7 +624,7 @@ export const sentQuerySchema = z.object({
     .openapi({ description: 'Stop after this many events.' }),
 })
 
-/** Who wants to read what is the owner's alone says so under signature. */
+/** The header with the signed request that is needed to read a job's private data. */
 export const readingHeadersSchema = z.object({
   [STATEMENT_HEADER]: z.string().max(STATEMENT_HEADER_CHARS_MAX).optional().openapi({
     description:
@@ -639,7 +644,7 @@ export const unitParamsSchema = jobParamsSchema.extend({
     .int()
     .min(0)
     .max(NODES_MAX - 1)
-    // A number that is coerced takes null too, and would be described as optional: in a path nothing is.
+    // A coerced number accepts null and would be documented as optional, but path parameters are always required.
     .openapi({ param: { name: 'index', in: 'path', required: true }, type: 'integer' }),
 })
 

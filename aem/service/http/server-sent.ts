@@ -1,10 +1,10 @@
-/** What browsers ask for with `EventSource` (HTML Living Standard, section 9.2). */
+/** The media type that `EventSource` requests (HTML Living Standard, section 9.2). */
 const EVENT_STREAM = 'text/event-stream'
 const NDJSON = 'application/x-ndjson'
 
 /**
- * A stream of JSON, one value a line, as whoever asks wants it: as it is, or as server-sent events. An event that has a `number` has that as its id, by
- * which a browser goes on where it broke.
+ * Returns an NDJSON stream unchanged, or as server-sent events if the Accept header asks for them. A value's `number`
+ * becomes its event id, which lets a browser resume after a disconnect.
  */
 export function pushed(
   lines: ReadableStream<Uint8Array>,
@@ -23,7 +23,7 @@ export function pushed(
   return { type: EVENT_STREAM, body: lines.pipeThrough(new TextDecoderStream() as never).pipeThrough(events) }
 }
 
-/** The number of the event that a browser wants next, by the last that it has. */
+/** Returns the event number at which to resume, given a Last-Event-ID header. */
 export function nextNumber(lastEventId: string | undefined): number | undefined {
   return lastEventId !== undefined && /^\d{1,15}$/.test(lastEventId) ? Number(lastEventId) + 1 : undefined
 }

@@ -15,7 +15,7 @@ const signedStatement = shape.record({
   signature: shape.bytes(256),
 })
 
-/** A signed statement as the command line sends it, CBOR; `MESSAGE_MALFORMED` or `MESSAGE_TOO_LARGE` where it is none. */
+/** Decodes a signed request from CBOR without verifying it. Throws `MESSAGE_MALFORMED` or `MESSAGE_TOO_LARGE`. */
 export function decodeStatement(bytes: Uint8Array): Plain & {} {
   if (bytes.length > STATEMENT_BYTES_MAX)
     throw new RoostError('MESSAGE_TOO_LARGE', `the signed request exceeds the limit of ${STATEMENT_BYTES_MAX} bytes`, {
@@ -32,21 +32,21 @@ export function decodeStatement(bytes: Uint8Array): Plain & {} {
   }
 }
 
-/** As a form carries it. */
+/** Encodes a signed request as CBOR. */
 export function encodeStatement(statement: Plain & {}): Uint8Array<ArrayBuffer> {
   return encode(statement) as Uint8Array<ArrayBuffer>
 }
 
-/** The home that a submission names, whatever it is and whoever has signed it. */
+/** Returns the submit node named in a submission, without validating the value or the signature. */
 export function originOf(value: Plain & {}): unknown {
   return (value as { statement?: { body?: { controller?: unknown } } }).statement?.body?.controller
 }
 
-/** Checks statements for the deciding side by the daemon's trust. */
+/** Adapts the daemon's trust service to the signature check that the job protocol expects. */
 export function checkWith(trust: Trust): CheckStatement {
   return (value, action, options) => {
     signedStatement(value, 'statement')
-    // The value itself and no copy: trust knows one again that it has checked.
+    // Pass the original object, because the trust service caches verifications by identity.
     const signed = value as unknown as SignedStatement
     const member = trust.check(signed, action, options)
     return { owner: member.id, body: signed.statement.body }

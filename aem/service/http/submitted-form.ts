@@ -4,9 +4,10 @@ import type { InputFiles } from '../../store/index.ts'
 import { decodeStatement, encodeStatement } from './statement.ts'
 
 /**
- * The body of a submission is a form (multipart/form-data): `statement`, a SignedStatement `job.submit` as CBOR, and each
- * input file as raw bytes in a field named by its SHA-256. So names never pass through a form, equal files travel once, and
- * the signature covers every byte. Without files the statement may be the whole body (application/cbor).
+ * The body of a submission, sent as multipart/form-data. The `statement` field holds a signed `job.submit` request as
+ * CBOR. Each input file is a field named after its SHA-256. File names therefore never pass through form encoding,
+ * identical files are sent once, and the signature covers every byte. A submission without files may instead send the
+ * signed request as the whole body (application/cbor).
  */
 export interface SubmittedForm {
   readonly statement: Plain & {}
@@ -37,7 +38,7 @@ export async function readForm(request: Request): Promise<SubmittedForm> {
   return { statement, files }
 }
 
-/** The form as it travels on. */
+/** Encodes a submission as a form, for forwarding. */
 export function formOf({ statement, files }: SubmittedForm): FormData {
   const form = new FormData()
   form.set(STATEMENT_FIELD, new Blob([encodeStatement(statement)]))
@@ -45,7 +46,7 @@ export function formOf({ statement, files }: SubmittedForm): FormData {
   return form
 }
 
-/** A submission again, with the files as they were kept. */
+/** Rebuilds a submission from its signed request and the stored input files. */
 export async function keptForm(
   job: { readonly id: JobId; readonly statement: Plain & {}; readonly inputs: readonly InputFile[] },
   inputs: InputFiles,

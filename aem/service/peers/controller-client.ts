@@ -12,26 +12,26 @@ import {
 import { jobCoverage, nodeCoverage, unreachedNode, type Coverage, type UnreachedNode } from './coverage.ts'
 import { boundedJson, boundedText, jobListSchema, type JobList, type JobListQuery } from '../http/index.ts'
 
-/** Jobs elsewhere whose controllers are remembered; beyond it the one that was found first is looked up again. */
+/** Size of the cache of remote jobs' controllers. The oldest entry is evicted first. */
 const FOUND_COUNT_MAX = 1_000
-/** How long nodes that are asked together have. */
+/** Timeout for a request that is sent to many nodes in parallel. */
 const ASK_TIMEOUT_MS = 3_000
-/** A thousand jobs of some 600 bytes, and room for long names. */
+/** Size limit for a job list. Allows 1,000 jobs of about 600 bytes, with a margin for long names. */
 const LIST_BYTES_MAX = 4_194_304
-/** Of a job of a thousand units: a few thousand events of some 300 bytes, and what the user signed. */
+/** Size limit for a job log. A job of 1,000 units has a few thousand 300-byte events, plus the signed submission. */
 const LOG_BYTES_MAX = 16_777_216
-/** What went wrong, with a hint. */
+/** Size limit for an error response. */
 const ERROR_BYTES_MAX = 65_536
-/** How long a log may take to arrive: a controller that stands still would hold its watchers for ever. */
+/** Timeout for fetching a log, so that a stalled controller does not block watchers forever. */
 const LOG_TIMEOUT_MS = 15_000
 
 type Reach = Pick<Host, 'self' | 'nodes' | 'directory' | 'peerFetch' | 'trust'>
 
-/** Where jobs are controlled, and how to ask there. */
+/** Locates the controllers of jobs and sends requests to them. */
 export class ControllerClient {
   readonly #host: Reach
   readonly #find: JobAgent['findController']
-  /** Controllers that said so themselves. A job stays with its controller, and a look-up takes a dozen requests. */
+  /** Cache of confirmed controllers. Jobs rarely change controller, and a lookup takes about 12 requests. */
   readonly #found = new Map<JobId, PeerId>()
 
   constructor(host: Reach, find: JobAgent['findController']) {
@@ -39,30 +39,32 @@ export class ControllerClient {
     this.#find = find
   }
 
-  /** Whether jobs are found by asking everybody. */
+  /** Whether the grid is small enough to find a job by asking every node. */
   get isSmallGrid(): boolean {
     return this.#living().length <= CONTROLLERS_ASKED_MAX
   }
 
-  /** Who said last that it controls the job. */
+  /** Returns a job's cached controller, if any. */
   known(jobId: JobId): PeerId | undefined {
     return this.#found.get(jobId)
   }
 
-  /** Its controller is another one now, or away: it is looked up anew. */
+  /** Drops a job's cached controller after it has changed or become unreachable. */
   forget(jobId: JobId): void {
     this.#found.delete(jobId)
   }
 
   /**
-   * The job whose id begins so, and its controller; a prefix is asked of the living nodes, as far as they can all be asked. Jobs that are controlled come before
-   * those that are only kept, there or here (`keptHere`). `JOB_NOT_FOUND`, `ID_AMBIGUOUS`; `GROUP_UNREACHABLE` where it is there, and nobody takes it over in
-   * time; `PEER_UNREACHABLE` where none is found, and not all were searched.
+   * Resolves an id or prefix to a job and its controller. A prefix is sent to the live nodes, up to the fan-out limit.
+   * Jobs with a controller take precedence over jobs that are only stored, whether remotely or locally (`keptHere`).
+   *
+   * Throws `JOB_NOT_FOUND` or `ID_AMBIGUOUS`. Throws `GROUP_UNREACHABLE` if the job exists but no node takes it over in
+   * time, and `PEER_UNREACHABLE` if nothing was found but some nodes could not be searched.
    */
   async resolve(prefix: string, keptHere: readonly JobId[] = []): Promise<{ id: JobId; controller: PeerId }> {
     if (isJobId(prefix)) return { id: prefix, controller: await this.#controllerOf(prefix) }
     const { answers, unreached } = await this.list({ prefix, all: true }, await this.#likeliestFirst())
-    // A node of an older version knows no prefix, and lists its newest jobs.
+    // Filter again, because older versions ignore the prefix and list their newest jobs.
     const isSelected = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
     const controlled = new Map(
       answers.flatMap(({ node, list }) => list.jobs.flatMap(({ id }) => (isSelected(id) ? [[id, node] as const] : []))),
@@ -85,7 +87,7 @@ export class ControllerClient {
     const controller = await this.#find(jobId, { living: () => this.#living(), pointers }).catch(
       async (thrown: unknown) => {
         if (this.isSmallGrid || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
-        // The directory does not point to what has ended long ago.
+        // Jobs that ended long ago are no longer in the directory.
         const likeliest = await this.#likeliestFirst()
         return this.#find(jobId, { living: () => likeliest, pointers: async () => [] })
       },
@@ -94,15 +96,15 @@ export class ControllerClient {
     return controller
   }
 
-  /** In a large grid those first who control jobs of this node's user. */
+  /** Returns the nodes to search. In a large grid, controllers of the local user's jobs come first. */
   async #likeliestFirst(): Promise<readonly PeerId[]> {
     const living = this.#living()
     return this.isSmallGrid ? living : [...new Set([...(await this.of(this.#host.trust.user)), ...living])]
   }
 
   /**
-   * Nodes that may control jobs of `user`; of whoever it is, every living one. Never this node. In a small grid the directory only adds who is away, and
-   * will be missed.
+   * Returns the other nodes that may control jobs of `user`, or all other live nodes if `user` is undefined. In a small
+   * grid, the directory only adds controllers that are down, so that they can be reported as unreached.
    */
   async of(user: string | undefined): Promise<readonly PeerId[]> {
     const { directory, self } = this.#host
@@ -112,7 +114,7 @@ export class ControllerClient {
     return [...new Set([...(this.isSmallGrid ? living : []), ...found])].filter((node) => node !== self)
   }
 
-  /** The lists of these nodes, and who did not give one. */
+  /** Fetches job lists from the given nodes, and reports the nodes that returned none. */
   async list(
     query: Partial<JobListQuery>,
     nodes: readonly PeerId[],
@@ -153,7 +155,9 @@ export class ControllerClient {
     return jobCoverage(reports, unreached, this.#host)
   }
 
-  /** The log of a job from this number on, as its controller has it; `CALL_TIMEOUT` where that takes too long. */
+  /**
+   * Fetches a job's events from its controller, starting at number `from`. Throws `CALL_TIMEOUT` if that is too slow.
+   */
   async events(
     controller: PeerId,
     id: JobId,
@@ -178,7 +182,7 @@ export class ControllerClient {
     }
   }
 
-  /** One request to a node's job routes. A failed status is thrown as the error that it carries. */
+  /** Sends a request to a node's job routes. Throws the remote error if the response is not successful. */
   async ask(node: PeerId, path: string, init: RequestInit = {}): Promise<Response> {
     let response: Response
     try {
@@ -219,7 +223,7 @@ export class ControllerClient {
   }
 }
 
-/** That there is no such job is said only where every node has looked through all of its own. */
+/** Builds the error for an unmatched prefix. It is `JOB_NOT_FOUND` only if every node was fully searched. */
 function notFound(prefix: string, unsearchedCount: number): RoostError {
   if (unsearchedCount === 0) return new RoostError('JOB_NOT_FOUND', `no job matches the id prefix ${prefix}`)
   const nodes = unsearchedCount === 1 ? 'one node' : `${unsearchedCount} nodes`

@@ -3,27 +3,28 @@ import { isFinal, type JobId, type JobAgent, type JobView } from '../../protocol
 import type { Host } from '../../../overlay/contract/index.ts'
 import type { ControllerClient } from './controller-client.ts'
 
-/** A record lives two days in the directory; well before that it is put again. */
+/** Interval for republishing a record, well within the directory's expiry time of two days. */
 const REPUBLISH_MS = 6 * 3_600_000
-/** How often it is looked which are due, and how soon one that nobody took is. */
+/** Interval for checking which records are due, and the retry delay after a failed put. */
 const TICK_MS = 30_000
 /**
- * Between two puts. Each is some twenty requests, which cost the grid three times as much as to run a short job: of a thousand that come at once the last is in the directory after
- * minutes, and until then is found by asking around.
+ * Pause between puts. A put takes about 20 requests, which costs the grid three times as much as running a short job. A
+ * burst of 1,000 jobs therefore takes minutes to publish. Until then, jobs are found by asking nodes directly.
  */
 const PUT_GAP_MS = 250
-/** How long an ended job stays in the directory. Later it is found by asking the nodes that controlled jobs of its user. */
+/** How long a finished job is republished. After that, it is found through the controllers of its user's jobs. */
 const ENDED_KEPT_MS = 2 * 24 * 3_600_000
 
 /**
- * Keeps the directory's pointers to the jobs of this node fresh. In a grid that is asked as a whole a pointer only tells of a job whose
- * keepers are all away: there jobs get one that last, and the others when the grid has grown.
+ * Publishes and refreshes the directory records of the jobs that this node controls. In a small grid, lookups ask every
+ * node, so a record matters only if all replicas of a job are down. Only long-running jobs are published then, and the
+ * rest follow if the grid grows.
  */
 export class DirectoryPublisher {
   readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'>
   readonly #agent: Pick<JobAgent, 'views' | 'leaderships'>
   readonly #grid: Pick<ControllerClient, 'isSmallGrid'>
-  /** When the record of a job is to be put again; at once where there is none. */
+  /** When each job's record must be republished. A job without an entry is due immediately. */
   readonly #dueMs = new Map<JobId, number>()
   readonly #timer: NodeJS.Timeout
   readonly #ending = new AbortController()
@@ -45,7 +46,7 @@ export class DirectoryPublisher {
     if (!this.#grid.isSmallGrid) void this.refresh()
   }
 
-  /** Puts what is due, one after another. */
+  /** Publishes all due records sequentially. */
   async refresh(): Promise<void> {
     if (this.#isPutting) return
     this.#isPutting = true
@@ -63,7 +64,7 @@ export class DirectoryPublisher {
     this.#ending.abort()
   }
 
-  /** What goes on comes before what has ended. */
+  /** Returns the next job to publish, preferring active jobs to finished ones. */
   #nextDue(): JobView | undefined {
     const { nowMs, wallMs } = this.#host.runtime
     const views = this.#agent
@@ -79,7 +80,7 @@ export class DirectoryPublisher {
     return active[0] ?? due[0]
   }
 
-  /** The directory says it once, and tries again by itself. */
+  /** Announces this node as a controller for a user. The directory deduplicates and retries announcements. */
   #announce(user: string): void {
     const { directory, log } = this.#host
     directory
@@ -96,7 +97,7 @@ export class DirectoryPublisher {
       await directory.publishJob({ jobId: view.id, controllers: [self, ...others], epoch, owner: view.owner })
       this.#dueMs.set(view.id, runtime.nowMs + REPUBLISH_MS)
     } catch (error) {
-      // Alone in the grid, or cut off.
+      // This is expected if the node is alone or partitioned.
       this.#dueMs.set(view.id, runtime.nowMs + TICK_MS)
       log.debug({ job: view.id, error }, 'failed to publish job in the directory')
     }

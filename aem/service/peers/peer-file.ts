@@ -4,10 +4,10 @@ import type { HttpResponse } from '../../../http/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { FileSource } from '../../execution/index.ts'
 
-/** How long a node may say nothing while it gives a file. */
+/** Idle timeout for a file transfer from a peer. */
 const SILENCE_MS = 60_000
 
-/** Errors that another attempt may change. */
+/** Errors that are worth retrying. */
 const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'PEER_UNREACHABLE',
   'CONNECTION_LOST',
@@ -18,11 +18,11 @@ const TRANSIENT_CODES: ReadonlySet<string> = new Set([
 ])
 
 export interface PeerFile extends Omit<FileSource, 'request'> {
-  /** The tag that it comes with is its SHA-256. */
+  /** Whether the response's ETag is the file's SHA-256. */
   readonly isTaggedByHash?: boolean
 }
 
-/** A file that another node gives, when it is asked so (`fileAnswer`). */
+/** Returns a download source for a file that a peer serves with `fileAnswer`. `ask` sends the request. */
 export function peerFile(
   { isTaggedByHash, ...what }: PeerFile,
   ask: (init: { readonly headers: Record<string, string>; readonly signal: AbortSignal }) => Promise<Response>,
@@ -58,7 +58,7 @@ export function peerFile(
   }
 }
 
-/** Ends a request whose other side says nothing for too long. */
+/** Aborts a request if the peer sends no data for too long. */
 class Silence {
   readonly #end = new AbortController()
   readonly #ms: number
@@ -91,21 +91,21 @@ class Silence {
     }
   }
 
-  /** Why it ended, if it was for this. */
+  /** Returns a timeout error if the timer has fired, and otherwise `thrown`. */
   orElse(thrown: unknown): unknown {
     return this.signal.aborted ? new Error(`the node sent no data for ${this.#ms / 1_000} s`) : thrown
   }
 }
 
-/** What a request says of the part that it wants. */
+/** The range headers of a request. */
 export interface WantedPart {
   readonly range?: string | undefined
   readonly 'if-range'?: string | undefined
 }
 
 /**
- * Answers with a file, or with the rest of it where that is asked for and it is still the same (RFC 9110, sections 13.1.5 and 14). `tag` names these very bytes; where it is not given, length and time
- * of the last change do.
+ * Serves a file, or its remainder if a range is requested and the file is unchanged (RFC 9110, sections 13.1.5 and 14).
+ * `tag` is the ETag. By default, it is derived from the size and modification time.
  */
 export async function fileAnswer(
   handle: FileHandle,

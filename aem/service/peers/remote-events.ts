@@ -2,19 +2,19 @@ import { RoostError, type CallEnv, type PeerId } from '../../../overlay/index.ts
 import type { Events } from '../../../overlay/contract/index.ts'
 import { EVENTS_COUNT_MAX, JobFeed, type JobEvent, type JobId } from '../../protocol/index.ts'
 
-/** Events that wait for a reader who is slower than the job. Beyond it the stream breaks off, and the reader comes again. */
+/** Maximum number of events buffered for a slow reader. On overflow the stream fails, and the reader must reconnect. */
 const WAITING_COUNT_MAX = 1_000
 
 export interface RemoteEventsDependencies {
   readonly env: Pick<CallEnv<never, never>, 'rng' | 'sleep'>
   readonly events: Events
-  /** Who controls it as far as is known: another one after a takeover. */
+  /** Returns the job's last known controller, which changes after a failover. */
   readonly controller: () => PeerId
-  /** Events from the controller's log. */
+  /** Reads events from the controller's log. */
   readonly read: (fromNumber: number, signal: AbortSignal) => Promise<readonly JobEvent[]>
 }
 
-/** Follows a job that another node controls, to its end: by pub/sub, and by the controller's log wherever that falls short. */
+/** Follows a remote job to its end through pub/sub, filling any gaps from the controller's log. */
 export async function* remoteEvents(
   id: JobId,
   { env, events, controller, read }: RemoteEventsDependencies,
@@ -41,7 +41,7 @@ export async function* remoteEvents(
       return controller()
     },
     read: async (number: number) => {
-      // A log may have come as a whole, thousands of events long: it is given as fast as it is read.
+      // One read can return thousands of events. Hand them over in pages, at the reader's pace.
       if ((log.at(-1)?.number ?? 0) <= number) log = await read(number, signal)
       while (waiting.length > 0 && !signal.aborted) await isDrained.promise
       log = log.filter((event) => event.number >= number)

@@ -13,7 +13,7 @@ import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job } from '../h
 import type { ControllerClient } from './controller-client.ts'
 import { remoteEvents, type RemoteEventsDependencies } from './remote-events.ts'
 
-/** Errors of a controller that is none any more, or gone. What is asked of another one then is safe to ask twice. */
+/** Errors that indicate a replaced or unreachable controller. The requests retried after them are idempotent. */
 const MOVED_CODES: ReadonlySet<string> = new Set([
   'JOB_NOT_FOUND',
   'CONTROLLER_SUPERSEDED',
@@ -31,7 +31,7 @@ export interface RemoteJobsDependencies {
   readonly hints: Host['events']
 }
 
-/** Jobs that another node controls, whichever it is at the moment: a takeover is a delay. */
+/** Accesses jobs at their current controller. To callers, a failover appears only as a delay. */
 export class RemoteJobs {
   readonly #dependencies: RemoteJobsDependencies
 
@@ -43,14 +43,14 @@ export class RemoteJobs {
     return this.#atController(id, (controller) => this.#dependencies.controllers.ask(controller, path, init))
   }
 
-  /** Events from a job's log; this node may have come to control it meanwhile. */
+  /** Reads a job's events, locally if this node has become its controller in the meantime. */
   async events(id: JobId, from: number, signal: AbortSignal): Promise<readonly JobEvent[]> {
     const { agent, controllers } = this.#dependencies
     if (await agent.answersFor(id)) return (await agent.events(id, from)).map(publicEvent)
     return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal }))
   }
 
-  /** Events to the job's last; `controller` is who controlled it a moment ago. */
+  /** Follows a job's events until it ends. `controller` is its last known controller. */
   follow(id: JobId, controller: PeerId, from: number, signal: AbortSignal): AsyncGenerator<JobEvent, void, void> {
     const { env, hints, controllers } = this.#dependencies
     const read = (number: number, within: AbortSignal): Promise<readonly JobEvent[]> => this.events(id, number, within)
@@ -58,7 +58,7 @@ export class RemoteJobs {
     return remoteEvents(id, { env, events: hints, controller: controllerNow, read }, { from, signal })
   }
 
-  /** How a job ends, once it has: by hints where they come, else by its log. */
+  /** Waits for a job to end and returns its final state. Uses pub/sub, and falls back to reading the log. */
   async end(id: JobId): Promise<FinalState> {
     const signal = new AbortController().signal
     const { controller } = await this.#dependencies.controllers.resolve(id)
@@ -68,7 +68,7 @@ export class RemoteJobs {
     throw new RoostError('CONNECTION_LOST', `the event stream of job ${id} closed before the job ended`)
   }
 
-  /** A job as everybody sees it, whoever controls it. */
+  /** Returns the public view of a local or remote job. */
   async look(id: JobId): Promise<Job> {
     const { agent } = this.#dependencies
     if (await agent.answersFor(submittedIdOf(id))) return publicJob(await agent.find(id))
@@ -90,7 +90,7 @@ export class RemoteJobs {
     }
   }
 
-  /** Asks who controls a job, and once more where another one does by now. */
+  /** Sends a request to a job's controller. If the controller may have changed, looks it up again and retries once. */
   async #atController<Result>(id: JobId, ask: (controller: PeerId) => Promise<Result>): Promise<Result> {
     const { controllers } = this.#dependencies
     const submittedId = submittedIdOf(id)

@@ -22,7 +22,7 @@ export function jobRoutes(handlers: RouteHandlers) {
 /** For the typed client: `hc<JobApp>('http://roost/aem', { fetch })`. */
 export type JobApp = ReturnType<typeof jobRoutes>
 
-/** The same as the plugin contract has it. */
+/** Adapts the router to the plugin contract. */
 export function asRoutes(app: JobApp): Routes {
   return {
     app: app as unknown as Routes['app'],

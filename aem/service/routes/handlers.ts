@@ -17,7 +17,7 @@ import type {
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles } from '../staging/index.ts'
 
-/** What answers. */
+/** The services that handle the job routes. */
 export interface RouteHandlers {
   readonly submissions: SubmitApi
   readonly jobs: JobApi
@@ -52,7 +52,7 @@ export const push = (context: RouteContext, lines: ReadableStream<Uint8Array>) =
 export const OCTETS = 'application/octet-stream'
 export const NDJSON = 'application/x-ndjson'
 
-/** Ids are lower case; a prefix of one may be typed in any, and have an element behind it. */
+/** Validates a job id or prefix, with an optional array index, and converts it to lower case. */
 export function jobPrefix(text: string): string {
   const prefix = text.toLowerCase()
   const { submitted, element } = splitElement(prefix)

@@ -12,12 +12,14 @@ const failure = {
   default: { description: 'An error', content: { 'application/json': { schema: errorSchema } } },
 }
 
-/** The typed client is told of the answer alone: its `fetch` throws what went wrong. */
+/** Declares a route's responses. The type omits errors, because the typed client's `fetch` throws them. */
 const answered = <Answer extends object>(answer: Answer): { readonly 200: Answer } => ({ 200: answer, ...failure })
 export const json = <Schema extends z.ZodType>(schema: Schema, description: string) =>
   answered({ description, content: { 'application/json': { schema } } } as const)
 
-/** Bytes as they come; how each route fails it says before the first one, and afterwards by breaking off. */
+/**
+ * Declares a streamed response. A failure before the first byte returns an error, and a later one aborts the stream.
+ */
 export const bytes = (type: string, description: string) =>
   answered({ description, content: { [type]: { schema: z.string().openapi({ format: 'binary' }) } } })
 
@@ -30,7 +32,7 @@ export const unitIdParameter = {
   unitId: z.string().min(1).max(64).openapi({ description: 'The id of a unit that ran on this node.' }),
 }
 
-/** A path or query that does not fit its schema becomes `USAGE`, naming the field. */
+/** Turns a validation failure into a `USAGE` error that names the field. */
 function refuseInvalid(result: { success: true } | { success: false; error: z.ZodError; target: string }): void {
   if (result.success) return
   const [issue] = result.error.issues

@@ -15,32 +15,34 @@ import type { CheckpointFiles, SavedUnit } from '../../store/index.ts'
 import { decodeStatement, encodeStatement, type SavedSandbox } from '../http/index.ts'
 import { fileAnswer, peerFile, type ControllerClient, type RemoteJobs, type WantedPart } from '../peers/index.ts'
 
-/** How long a unit looks for the sandbox that it begins with: those who keep it may be restarting. */
+/** How long a unit keeps trying to fetch its checkpoint, since the replicas may be restarting. */
 const FETCH_MS_MAX = 10 * 60_000
 const FETCH_AGAIN_MS = 2_000
-/** How long one can go on with a job that has ended, and not well. */
+/** How long the checkpoints of an unsuccessful job are kept, so that another job can resume from them. */
 const PAST_MS = 7 * 86_400_000
-/** How often it is looked whose checkpoints nobody needs any more. */
+/** Interval for garbage-collecting checkpoints. */
 const MAINTENANCE_MS = 60_000
 
-/** Reasons for which another job's checkpoint will never come. */
+/** Errors after which fetching another job's checkpoint can never succeed. */
 const PERMANENT_CODES: ReadonlySet<string> = new Set(['DENIED', 'JOB_NOT_FOUND', 'RECORD_NOT_FOUND'])
 
 export interface CheckpointsDependencies {
   readonly self: PeerId
   readonly files: CheckpointFiles
   readonly controllers: ControllerClient
-  /** A job as this node knows it that controls it, or keeps its log for others. */
+  /** Returns a job that this node controls or whose log it replicates. */
   readonly view: (jobId: JobId) => JobView | undefined
   readonly remoteJobs: Pick<RemoteJobs, 'look'>
   readonly check: CheckStatement
   readonly log: Log
-  /** Unix time. */
+  /** Returns the Unix time in milliseconds. */
   readonly wallMs: () => number
 }
 
 /**
- * Sandboxes that are kept for jobs, by those who keep their logs: from the nodes that ran their units (`sandbox-copies.ts`) to those that run them next. Who these are stands in the logs.
+ * Stores and serves checkpoints on the replicas of a job's log. A replica fetches each sandbox archive from the node
+ * that runs the unit (see `sandbox-copies.ts`) and serves it to the node that runs the unit next. The job's log
+ * determines which nodes are authorised.
  */
 export class Checkpoints {
   readonly #dependencies: CheckpointsDependencies
@@ -49,7 +51,7 @@ export class Checkpoints {
     this.#dependencies = dependencies
   }
 
-  /** Fetches and keeps a sandbox of a job whose log this node has, from the node that runs that unit. */
+  /** Fetches a sandbox archive from the node that runs the unit, and stores it. This node must have the job's log. */
   async take(jobId: JobId, unit: SavedSandbox, peer: PeerId | undefined): Promise<void> {
     const { controllers } = this.#dependencies
     const { node, unitId } = savedUnits(this.#requireView(jobId))[unit.place] ?? {}
@@ -65,7 +67,7 @@ export class Checkpoints {
     await this.keep(jobId, unit, (file) => downloadFrom(source, file, AbortSignal.timeout(TAKE_MS_MAX), options))
   }
 
-  /** What is kept of a job here, for the nodes that run it now. */
+  /** Serves a stored sandbox archive to a node that currently runs the job. */
   async kept(unit: SavedUnit, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
     const view = this.#requireView(unit.jobId)
     if (peer === undefined || !view.units.some(({ node }) => node === peer))
@@ -73,7 +75,7 @@ export class Checkpoints {
     return this.#answer(unit, part)
   }
 
-  /** The same for another job of its owner that goes on with it, and whose `statement` says so. */
+  /** Serves a stored sandbox archive to another job of the same owner, whose signed submission names the checkpoint. */
   async past(unit: SavedUnit, statement: Uint8Array, part: WantedPart): Promise<Response> {
     const { owner, submission } = VerifiedSubmission.verify(decodeStatement(statement), this.#dependencies.check)
     const { job, checkpoint } = submission.description.checkpoint?.from ?? {}
@@ -107,7 +109,7 @@ export class Checkpoints {
     }
   }
 
-  /** Asks each keeper once; or says why there is nothing yet. */
+  /** Tries each checkpoint replica once. Returns undefined on success, or else the reasons for failure. */
   async #tryFetch(order: UnitOrder, path: string, signal: AbortSignal): Promise<string | undefined> {
     const reasons: string[] = []
     const { keepers: replicas, ...unit } = order.saved
@@ -118,7 +120,7 @@ export class Checkpoints {
         await this.#fetchFrom(replica, { ...unit, place: order.index }, order, path, signal)
         return undefined
       } catch (thrown) {
-        // That a node runs its own job is known everywhere a moment later.
+        // `DENIED` is temporary for a job's own checkpoint, because the replica may not have seen the placement yet.
         const { cause } = thrown as Error
         if (!order.saved && asRoostError(cause).code === 'DENIED') throw cause
         reasons.push(asRoostError(thrown).message)
@@ -126,7 +128,7 @@ export class Checkpoints {
     return reasons.join('; ')
   }
 
-  /** That of another job, whose controller knows who keeps it. */
+  /** Asks another job's controller for the replicas of the checkpoint that this unit starts from. */
   async #checkpointOfOtherJob({ checkpoint }: UnitOrder): Promise<SavedState & { readonly jobId: JobId }> {
     const { job, checkpoint: number } = checkpoint!.from!
     const { checkpoints } = await this.#dependencies.remoteJobs.look(job)
@@ -154,7 +156,7 @@ export class Checkpoints {
     await downloadFrom(source, path, signal)
   }
 
-  /** Removes now and then what is kept of jobs that are done, and of others that have ended long ago. */
+  /** Periodically removes the checkpoints of successful jobs, and of other jobs that ended more than `PAST_MS` ago. */
   async collectGarbage({ sleep }: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
     const { files, view, log, wallMs } = this.#dependencies
     for (;;) {
@@ -170,7 +172,7 @@ export class Checkpoints {
     }
   }
 
-  /** Keeps one where `write` puts it, and no longer what is older than the oldest that the job can begin with. */
+  /** Stores an archive produced by `write`, and removes archives older than the job's oldest retained checkpoint. */
   async keep(jobId: JobId, unit: SavedSandbox, write: (path: string) => Promise<void>): Promise<void> {
     const { files, view } = this.#dependencies
     const [oldest] = view(jobId)?.checkpoints?.kept ?? []
@@ -185,5 +187,5 @@ export class Checkpoints {
   }
 }
 
-/** A week: what is slower is not there when it is needed. */
+/** Timeout for replicating an archive. A copy that takes more than a week would be too late to be useful. */
 const TAKE_MS_MAX = 7 * 86_400_000

@@ -2,10 +2,10 @@ import type { GridFiles } from '../../../overlay/contract/index.ts'
 import type { PeerId, Plain } from '../../../overlay/index.ts'
 import { VerifiedSubmission, volumeInputsOf, type CheckStatement, type JobInputs } from '../../protocol/index.ts'
 
-/** Inputs of one job that are looked for: the others of so many lie where they lie. */
+/** Maximum number of a job's volume inputs that are considered for data locality. */
 const INPUTS_COUNT_MAX = 4
 
-/** Which nodes have the files with which a job begins, and which are to have them too. */
+/** Returns the data locality port, which finds the nodes that store a job's inputs and copies inputs to a node. */
 export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
   const inputsOf = (statement: NonNullable<Plain>) => {
     const { owner, submission } = VerifiedSubmission.verify(statement, check)

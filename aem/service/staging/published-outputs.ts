@@ -4,7 +4,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { borrowFor, listOutputs, openOutput, OUTPUT_FILES_MAX, type BackEnd } from '../../execution/index.ts'
 import { parseUnitId, volumePathOf, type Publisher, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 
-/** Puts what units have left in their sandboxes into volumes, as their owners may write there. */
+/** Copies units' output files to volumes, with the permissions of the job's owner. */
 export class PublishedOutputs implements Publisher {
   readonly #files: GridFiles
   readonly #launcher: Pick<BackEnd, 'directoryOf'>

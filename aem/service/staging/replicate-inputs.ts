@@ -2,10 +2,10 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { formOf, type SubmittedForm } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 
-/** How long the input files may take to the others who keep the job. */
+/** Timeout for copying input files to the job log's replicas. */
 const SPREAD_MS_MAX = 60_000
 
-/** Gives the input files of a job to others who keep it, and says how many have them then. */
+/** Sends a job's input files to the given replicas, and returns how many of them stored the files. */
 export async function replicateInputs(
   form: SubmittedForm,
   replicas: readonly PeerId[],

@@ -10,11 +10,11 @@ export interface SandboxCopiesDependencies {
   readonly self: PeerId
   readonly launcher: BackEnd
   readonly controllers: Pick<ControllerClient, 'ask'>
-  /** Keeps one on this very node, where `write` puts it. */
+  /** Stores an archive on this node. `write` must create it at the given path. */
   keep(jobId: JobId, saved: SavedSandbox, write: (path: string) => Promise<void>): Promise<void>
 }
 
-/** A copy that others may fetch now. */
+/** A sandbox archive that the listed replicas may fetch. */
 interface Offer {
   readonly path: string
   readonly bytes: number
@@ -22,7 +22,7 @@ interface Offer {
   keepers: readonly PeerId[]
 }
 
-/** Copies of the sandboxes of units that run here, until those who are to keep them have fetched them. */
+/** Archives the sandboxes of local units, and serves the archives until the checkpoint replicas have fetched them. */
 export class SandboxCopies implements Saver {
   readonly #dependencies: SandboxCopiesDependencies
   readonly #offers = new Map<string, Offer>()
@@ -85,7 +85,7 @@ export class SandboxCopies implements Saver {
     await (await controllers.ask(replica, `/jobs/${jobId}/checkpoints`, init)).body?.cancel()
   }
 
-  /** For those who were asked to keep it. */
+  /** Serves an archive to one of the replicas that were asked to store it. */
   async answer(unitId: UnitId, checkpoint: number, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
     const offer = this.#offers.get(keyOf(unitId, checkpoint))
     if (!offer?.keepers.includes(peer!))
@@ -101,7 +101,7 @@ function keyOf(unitId: UnitId, checkpoint: number): string {
   return `${unitId}/${checkpoint}`
 }
 
-/** Resolves when more than half have, and fails as the first did once they cannot any more. */
+/** Resolves once a majority of the promises has resolved. Rejects with the first error once that is impossible. */
 async function mostOf(works: readonly Promise<void>[]): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   let [doneCount, failedCount] = [0, 0]

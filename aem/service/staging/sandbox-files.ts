@@ -19,8 +19,8 @@ export interface SandboxFilesDependencies {
 }
 
 /**
- * Files that units begin with from the sandboxes of other jobs. They go from node to node. The one that has the file gives it to whoever shows what its owner has signed: a job that asks
- * for this very file.
+ * Transfers input files directly from the sandboxes of other jobs. A node serves a file to any peer that presents a
+ * submission which names that file and is signed by the same owner.
  */
 export class SandboxFiles {
   readonly #dependencies: SandboxFilesDependencies
@@ -41,7 +41,7 @@ export class SandboxFiles {
     })
   }
 
-  /** `DENIED` where the statement asks for something else, or is of somebody else. */
+  /** Serves a sandbox file. Throws `DENIED` if the submission does not name the file or has a different owner. */
   async give(unitId: UnitId, path: string, statement: Uint8Array, part: WantedPart): Promise<Response> {
     const { launcher, check } = this.#dependencies
     const { work } = launcher.directoryOf(unitId)
@@ -61,7 +61,7 @@ export class SandboxFiles {
     return fileAnswer(handle, part)
   }
 
-  /** Where the unit was in its last attempt. */
+  /** Returns the node and unit id of the source unit's latest attempt. */
   async #find({ job: id, unit: index }: SandboxFile): Promise<{ readonly node: PeerId; readonly unitId: UnitId }> {
     const { units } = await this.#dependencies.remoteJobs.look(id)
     const { node, unitId } = units[index] ?? {}
